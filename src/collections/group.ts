@@ -17,11 +17,11 @@ import type { Group, GroupWhen, NotAsync } from "../groups/index.ts";
 import { type CollectionDefinition, openCollection } from "./definition.ts";
 import type { Access } from "./member/access.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
+import { DEADLINE } from "./member/writes.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { ReadsOf } from "./read-only.ts";
 import type { CollectionsMachine } from "./state/index.ts";
 import { type On, transact } from "./transaction.ts";
-import { DEADLINE } from "./writes.ts";
 
 /** A handle to a group of collections. It has all features of a `Group` except custom commands, which need a group with a custom state machine. */
 export interface CollectionGroup

@@ -2,13 +2,14 @@
  * Replicated collections: maps, sets, lists, priority queues and locks. Reads are local, and writes are commands in the group's log.
  *
  * `state/` is the state machine: the group's data and its single command. `member/` is this node's side: it sends commands, notifies watchers and tracks a
- * transaction's reads. The files in this folder are the public API: one for each kind of collection, and one for the group.
+ * transaction's reads. `views/` has the public class of each kind of collection, with its change buffer, and `queue/` has the node's side of job
+ * queues. The files in this folder are the group's public API, and what the kinds share.
  */
 export * from "./api/index.ts";
-export { type CacheItem, type CacheWriter, cacheWriterOf } from "./cache.ts";
 export { CollectionsRegistry } from "./collections.ts";
 export { openCollection } from "./definition.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
-export type { QueueFigures } from "./queue-figures.ts";
+export type { QueueFigures } from "./queue/queue-figures.ts";
 export { collectionsMachine } from "./state/index.ts";
 export { transact } from "./transaction.ts";
+export { type CacheItem, type CacheWriter, cacheWriterOf } from "./views/cache.ts";

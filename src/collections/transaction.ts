@@ -12,8 +12,6 @@ import { viewOf } from "./definition.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { TransactionDraft } from "./member/draft.ts";
 import { DraftAccess } from "./member/draft-access.ts";
-import type { LeaseOptions, Written } from "./options.ts";
-import type { Note, Operation } from "./state/index.ts";
 import {
   computedRequestOf,
   DEADLINE,
@@ -23,7 +21,9 @@ import {
   LEASED,
   leaseNotesOf,
   type Method,
-} from "./writes.ts";
+} from "./member/writes.ts";
+import type { LeaseOptions, Written } from "./options.ts";
+import type { Note, Operation } from "./state/index.ts";
 
 /** The write methods that a transaction may use. They return nothing, because the group has not applied them yet. */
 export type WritesOf<C> = {

@@ -11,7 +11,7 @@ import {
 import { captureState, restoreState } from "../../src/collections/state/snapshot.ts";
 import { writeCodec } from "../../src/collections/state/write.ts";
 import { Rejection } from "../../src/env/index.ts";
-import { runtimeOf } from "../../src/groups/machine/index.ts";
+import { runtimeOf } from "../../src/groups/machine/runtime.ts";
 import { UniqueId } from "../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 import { RandomOperations } from "../queues/state-operations.ts";

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { MosaikError } from "../../src/env/index.ts";
+import { ExportReader } from "../../src/groups/formation/export.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "../../src/groups/machine/plain/plain-chunks.ts";
 import { encodeSnapshot } from "../../src/groups/replica/snapshot-format.ts";
-import { ExportReader } from "../../src/groups/restoring/export.ts";
 import type { IncarnationId } from "../../src/storage/index.ts";
 import { DecodeError } from "../../src/wire/index.ts";
 import { FuzzRandom } from "./fuzz-random.ts";

@@ -1,14 +1,4 @@
-import {
-  chunksOf,
-  type Digest,
-  HASH_BYTES,
-  type SnapshotOffer,
-  type ThrownCommand,
-} from "../../src/groups/bonds/frame-codecs.ts";
-import { BOND_FRAMES, type BondFrame, decodeFrame, decodeHello, encodeHello } from "../../src/groups/bonds/frames.ts";
-import { readEntries, readMessage, writeEntries, writeMessage } from "../../src/groups/bonds/raft-codec.ts";
-import type { MemberStatus } from "../../src/groups/bonds/status.ts";
-import type { StoreHistory } from "../../src/groups/bonds/store-history.ts";
+import { defineMachine } from "../../src/groups/index.ts";
 import {
   decodeConfiguration,
   decodeGenesis,
@@ -22,16 +12,26 @@ import {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-} from "../../src/groups/entries/entries.ts";
-import { memberId } from "../../src/groups/entries/member-id.ts";
-import type { Support } from "../../src/groups/entries/versions.ts";
-import { defineMachine } from "../../src/groups/index.ts";
-import { runtimeOf } from "../../src/groups/machine/index.ts";
+} from "../../src/groups/log/entries.ts";
+import { memberId } from "../../src/groups/log/member-id.ts";
+import { encodeSessions } from "../../src/groups/log/session-codec.ts";
+import { SessionTable } from "../../src/groups/log/session-table.ts";
+import type { Support } from "../../src/groups/log/versions.ts";
 import { PlainStateBuilder, plainChunks } from "../../src/groups/machine/plain/plain-chunks.ts";
-import type { FormerIncarnation } from "../../src/groups/replica/index.ts";
+import { runtimeOf } from "../../src/groups/machine/runtime.ts";
+import {
+  chunksOf,
+  type Digest,
+  HASH_BYTES,
+  type SnapshotOffer,
+  type ThrownCommand,
+} from "../../src/groups/peers/frame-codecs.ts";
+import { BOND_FRAMES, type BondFrame, decodeFrame, decodeHello, encodeHello } from "../../src/groups/peers/frames.ts";
+import { readEntries, readMessage, writeEntries, writeMessage } from "../../src/groups/peers/raft-codec.ts";
+import type { MemberStatus } from "../../src/groups/peers/status.ts";
+import type { StoreHistory } from "../../src/groups/peers/store-history.ts";
+import type { FormerIncarnation } from "../../src/groups/replica/snapshot-format.ts";
 import { encodeSnapshot, SnapshotDecoder } from "../../src/groups/replica/snapshot-format.ts";
-import { encodeSessions } from "../../src/groups/sessions/session-codec.ts";
-import { SessionTable } from "../../src/groups/sessions/session-table.ts";
 import type { PeerId } from "../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../src/raft/index.ts";
 import type { IncarnationId, StoreId } from "../../src/storage/index.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { GOSSIP_FRAMES } from "../../src/discovery/gossip/messages.ts";
-import { BOND_FRAMES, decodeFrame, FRAME } from "../../src/groups/bonds/frames.ts";
+import { BOND_FRAMES, decodeFrame, FRAME } from "../../src/groups/peers/frames.ts";
 import { INSPECTION_FRAMES } from "../../src/inspection/frames.ts";
 import { RELAY_MESSAGES } from "../../src/relay/messages.ts";
 import { FuzzRandom } from "./fuzz-random.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { GROUP_FEATURE } from "../../src/groups/bonds/index.ts";
 import { type GroupCode, THIS_CODE } from "../../src/groups/index.ts";
+import { GROUP_FEATURE } from "../../src/groups/peers/shared-links.ts";
 import { defineStateMachine, type Group } from "../../src/index.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { type Nodes, scenario } from "./nodes.ts";

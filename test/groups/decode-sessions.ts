@@ -1,5 +1,5 @@
-import { readSessions } from "../../src/groups/sessions/session-codec.ts";
-import type { SessionTable } from "../../src/groups/sessions/session-table.ts";
+import { readSessions } from "../../src/groups/log/session-codec.ts";
+import type { SessionTable } from "../../src/groups/log/session-table.ts";
 
 /** Runs `readSessions` to its end. */
 export function decodeSessions(bytes: Uint8Array): SessionTable {

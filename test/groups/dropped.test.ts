@@ -2,8 +2,8 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { MosaikError } from "../../src/env/index.ts";
 import { THIS_CODE } from "../../src/groups/api/groups.ts";
-import { RELEASED_FORMAT } from "../../src/groups/entries/index.ts";
 import { defineMachine, type Group, type GroupCode, type LeadershipPreference } from "../../src/groups/index.ts";
+import { RELEASED_FORMAT } from "../../src/groups/log/versions.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { type AnyMachine, scenario } from "./nodes.ts";
 

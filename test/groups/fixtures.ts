@@ -1,7 +1,7 @@
 // What tests of this folder share. No part of the product.
 
-import { type CommandBatch, encodeBatch, readCommands } from "../../src/groups/entries/index.ts";
-import type { DecodedCommand, MachineRuntime } from "../../src/groups/machine/index.ts";
+import { type CommandBatch, encodeBatch, readCommands } from "../../src/groups/log/batches.ts";
+import type { DecodedCommand, MachineRuntime } from "../../src/groups/machine/runtime.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 
 export function batchOf(commands: readonly Uint8Array[]): CommandBatch {

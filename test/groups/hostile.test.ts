@@ -1,5 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { LIMITS, silentLogger } from "../../src/env/index.ts";
+import { defineStateMachine, GROUP_PROTOCOL } from "../../src/groups/index.ts";
+import { memberId } from "../../src/groups/log/member-id.ts";
 import {
   type BondFrame,
   decodeFrame,
@@ -7,10 +9,8 @@ import {
   encodeFrame,
   encodeHello,
   FRAME,
-} from "../../src/groups/bonds/frames.ts";
-import type { MemberStatus } from "../../src/groups/bonds/status.ts";
-import { memberId } from "../../src/groups/entries/member-id.ts";
-import { defineStateMachine, GROUP_PROTOCOL } from "../../src/groups/index.ts";
+} from "../../src/groups/peers/frames.ts";
+import type { MemberStatus } from "../../src/groups/peers/status.ts";
 import { hashBytes, Identity, type PeerId, UniqueId } from "../../src/identity/index.ts";
 import type { RaftMessage } from "../../src/raft/index.ts";
 import type { StoreId } from "../../src/storage/index.ts";

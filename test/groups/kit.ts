@@ -1,11 +1,12 @@
 import { fail, ok } from "node:assert/strict";
 import { type Env, LIMITS, VirtualWorld } from "../../src/env/index.ts";
-import { checkGroupRule, GroupRoles } from "../../src/groups/access/index.ts";
-import { chunksOf, HASH_BYTES } from "../../src/groups/bonds/frame-codecs.ts";
-import type { SnapshotFrame } from "../../src/groups/bonds/frames.ts";
-import { SharedLinks } from "../../src/groups/bonds/shared-links.ts";
-import type { MemberStatus } from "../../src/groups/bonds/status.ts";
-import { memberId } from "../../src/groups/entries/member-id.ts";
+import { memberId } from "../../src/groups/log/member-id.ts";
+import { chunksOf, HASH_BYTES } from "../../src/groups/peers/frame-codecs.ts";
+import type { SnapshotFrame } from "../../src/groups/peers/frames.ts";
+import { GroupRoles } from "../../src/groups/peers/group-roles.ts";
+import { checkGroupRule } from "../../src/groups/peers/group-rule.ts";
+import { SharedLinks } from "../../src/groups/peers/shared-links.ts";
+import type { MemberStatus } from "../../src/groups/peers/status.ts";
 import { hash, type PeerId, type UniqueId } from "../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../src/raft/index.ts";
 import { type IncarnationId, MemoryStorage, type StoreId } from "../../src/storage/index.ts";

@@ -1,13 +1,13 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
 
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { ENTRY_VERSION } from "../../src/groups/entries/index.ts";
 import {
   defineMachine,
   defineStateMachine,
   type PendingRestore,
   type PendingRestores,
 } from "../../src/groups/index.ts";
+import { ENTRY_VERSION } from "../../src/groups/log/entries.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";

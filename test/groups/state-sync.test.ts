@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
-import { GROUP_FEATURE } from "../../src/groups/bonds/index.ts";
 import { runtimeOf, THIS_CODE } from "../../src/groups/index.ts";
+import { GROUP_FEATURE } from "../../src/groups/peers/shared-links.ts";
 import { defineMachine, defineStateMachine, type StateSync } from "../../src/index.ts";
 import { scenario } from "./nodes.ts";
 import {

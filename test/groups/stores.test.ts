@@ -1,6 +1,6 @@
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { MosaikError, type Receipt } from "../../src/env/index.ts";
-import { memberId } from "../../src/groups/entries/member-id.ts";
+import { memberId } from "../../src/groups/log/member-id.ts";
 import { hashBytes, type UniqueId } from "../../src/identity/index.ts";
 import type { Network } from "../../src/network/network.ts";
 import type { StoreId } from "../../src/storage/index.ts";

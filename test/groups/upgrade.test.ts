@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { THIS_CODE } from "../../src/groups/api/groups.ts";
-import { LOG_FORMAT, RELEASED_FORMAT } from "../../src/groups/entries/index.ts";
 import {
   type AnyMachine,
   defineMachine,
@@ -9,6 +8,7 @@ import {
   type OpenOptions,
   type RoleOptions,
 } from "../../src/groups/index.ts";
+import { LOG_FORMAT, RELEASED_FORMAT } from "../../src/groups/log/versions.ts";
 import { SimDisk, simStorageFactory } from "../../src/storage/sim/sim-disk.ts";
 import { type NodeOptions, type Nodes, scenario } from "./nodes.ts";
 

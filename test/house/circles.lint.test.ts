@@ -106,3 +106,19 @@ test("finds a circle of files through every import that runs, and through no era
   for (const text of [...erased.map((start) => `${start} "../x/a.ts";`), 'type A = import("../x/a.ts").A;'])
     deepEqual(circlesWith(text), [], text);
 });
+
+/** The folders of `src/groups`, in the order of the code map in CONTRIBUTING.md. */
+const GROUP_FOLDERS = "machine log replica peers catch-up driver leader raft-node formation member api".split(" ");
+
+test("each folder of src/groups imports only from earlier ones", () => {
+  const rankOf = (path: string): number => GROUP_FOLDERS.findIndex((name) => path.startsWith(`src/groups/${name}/`));
+  const sources = readSources("src/groups").filter(({ path }) => path !== "src/groups/index.ts" && !isTest(path));
+  const wrong = sources.flatMap((source) => {
+    const own = rankOf(source.path);
+    if (own === -1) return [`${source.path} is in no listed folder`];
+    return importsOf(source)
+      .filter(({ from }) => rankOf(posix.join(posix.dirname(source.path), from)) > own)
+      .map(({ from }) => `${source.path} imports ${from}`);
+  });
+  deepEqual(wrong, []);
+});

@@ -87,7 +87,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // The socket of a data directory, on both sides.
   { path: /^src\/operate\/(operator-desk|ask-node)\.ts$/, names: names("node:fs node:net process") },
   // Decides only which buffer holds an entry, which nothing can observe.
-  { path: /^src\/groups\/entries\/entry-arena\.ts$/, names: names("WeakRef") },
+  { path: /^src\/groups\/log\/entry-arena\.ts$/, names: names("WeakRef") },
   // A schedule passes dates to a cron library.
   { path: /^src\/collections\/queue\/schedule\.ts$/, names: names("Date") },
   // Dates are values that are encoded and decoded.

@@ -1,7 +1,6 @@
 import { type Env, Scope, silentLogger, type VirtualWorld } from "../../src/env/index.ts";
-import { decodeFrame, encodeFrame } from "../../src/groups/bonds/frames.ts";
-import type { Bond, BondFrame } from "../../src/groups/bonds/index.ts";
-import type { MemberContext } from "../../src/groups/context/context.ts";
+import { loadSnapshot } from "../../src/groups/catch-up/load-store.ts";
+import type { MemberContext } from "../../src/groups/driver/context.ts";
 import type { RaftDriver } from "../../src/groups/driver/raft-driver.ts";
 import {
   ENTRY_COMMANDS,
@@ -12,12 +11,15 @@ import {
   encodeOpen,
   encodeRun,
   encodeSession,
-} from "../../src/groups/entries/entries.ts";
-import { memberId } from "../../src/groups/entries/member-id.ts";
-import { defineMachine, runtimeOf } from "../../src/groups/machine/index.ts";
-import type { AppliedBatch } from "../../src/groups/replica/index.ts";
-import { ReplicaRunner } from "../../src/groups/replica-runner/replica-runner.ts";
-import { loadSnapshot } from "../../src/groups/snapshots/index.ts";
+} from "../../src/groups/log/entries.ts";
+import { memberId } from "../../src/groups/log/member-id.ts";
+import { defineMachine } from "../../src/groups/machine/define.ts";
+import { runtimeOf } from "../../src/groups/machine/runtime.ts";
+import type { Bond } from "../../src/groups/peers/bond.ts";
+import type { BondFrame } from "../../src/groups/peers/frames.ts";
+import { decodeFrame, encodeFrame } from "../../src/groups/peers/frames.ts";
+import { ReplicaRunner } from "../../src/groups/raft-node/replica-runner.ts";
+import type { AppliedBatch } from "../../src/groups/replica/replica.ts";
 import { hash, type UniqueId } from "../../src/identity/index.ts";
 import { Durations } from "../../src/metrics/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../src/raft/index.ts";

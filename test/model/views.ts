@@ -1,6 +1,6 @@
-import type { MemberStatus } from "../../src/groups/bonds/status.ts";
-import { memberId } from "../../src/groups/entries/member-id.ts";
 import { decideFounding, type Seen, shouldSetAside } from "../../src/groups/formation/formation-rules.ts";
+import { memberId } from "../../src/groups/log/member-id.ts";
+import type { MemberStatus } from "../../src/groups/peers/status.ts";
 import { incarnation as incarnationId, peer, statusOf, store as storeId } from "../groups/kit.ts";
 import {
   hasVoter,

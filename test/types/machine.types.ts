@@ -2,20 +2,19 @@
 
 import { z } from "zod";
 import { Rejection } from "../../src/env/index.ts";
-import {
-  type AnyMachine,
-  type Applied,
-  type CommandOf,
-  type CommandResult,
-  type CommandResults,
-  command,
-  defineMachine,
-  defineStateMachine,
-  type NoMachine,
-  type Positioned,
-  type QueryOf,
-  type QueryResult,
-} from "../../src/groups/machine/index.ts";
+import { command, defineMachine } from "../../src/groups/machine/define.ts";
+import { defineStateMachine } from "../../src/groups/machine/state-machine.ts";
+import type {
+  AnyMachine,
+  Applied,
+  CommandOf,
+  CommandResult,
+  CommandResults,
+  NoMachine,
+  Positioned,
+  QueryOf,
+  QueryResult,
+} from "../../src/groups/machine/types.ts";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 function same<A, B>(_proof: Equal<A, B>): void {}

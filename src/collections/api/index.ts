@@ -1,13 +1,10 @@
 /** The public names of collections. The package exports everything that is listed here. */
-export { type Cell, defineCell, defineOnce, type Once } from "../cell.ts";
+
 export type { Collections } from "../collections.ts";
 export type { CollectionDefinition } from "../definition.ts";
 export type { CollectionGroup } from "../group.ts";
 export type { Key } from "../keys.ts";
 export type { Lease } from "../lease.ts";
-export { defineList, type ListChange, type ReplicatedList } from "../list.ts";
-export { defineLocks, type Locks } from "../locks.ts";
-export { defineMap, type MapChange, type MapEntry, type ReplicatedMap } from "../map.ts";
 export type {
   KeyOptions,
   LeaseOptions,
@@ -17,13 +14,6 @@ export type {
   WriteOptions,
   Written,
 } from "../options.ts";
-export {
-  definePriorityQueue,
-  type PriorityQueue,
-  type PriorityQueueChange,
-  type Range,
-  type Ranked,
-} from "../priority-queue.ts";
 export type {
   Job,
   JobChange,
@@ -37,6 +27,17 @@ export type {
 } from "../queue/types.ts";
 export { defineQueue } from "../queue/view.ts";
 export type { ReadsOf } from "../read-only.ts";
-export { defineSet, type ReplicatedSet, type SetChange } from "../set.ts";
 export type { JobName, JobState } from "../state/queue/index.ts";
 export type { On, WritesOf } from "../transaction.ts";
+export { type Cell, defineCell, defineOnce, type Once } from "../views/cell.ts";
+export { defineList, type ListChange, type ReplicatedList } from "../views/list.ts";
+export { defineLocks, type Locks } from "../views/locks.ts";
+export { defineMap, type MapChange, type MapEntry, type ReplicatedMap } from "../views/map.ts";
+export {
+  definePriorityQueue,
+  type PriorityQueue,
+  type PriorityQueueChange,
+  type Range,
+  type Ranked,
+} from "../views/priority-queue.ts";
+export { defineSet, type ReplicatedSet, type SetChange } from "../views/set.ts";

@@ -1,7 +1,7 @@
 import type { Wait } from "../../env/index.ts";
 import type { Access } from "../member/access.ts";
 import { refusalError } from "../member/refusals.ts";
-import type { SendBatch } from "../send-many.ts";
+import type { SendBatch } from "../member/send-many.ts";
 import {
   type AddJob,
   addManyToQueue,

@@ -1,5 +1,5 @@
 import { checkNotPromise, LIMITS } from "../../env/index.ts";
-import { BATCH_BYTES_MAX } from "../send-many.ts";
+import { BATCH_BYTES_MAX } from "../member/send-many.ts";
 import { assertKind, type CollectionsState, KIND, type ListCollection, type ListItem } from "../state/index.ts";
 import {
   followedJob,

@@ -1,10 +1,10 @@
 import type { Deadline, Handle, Options, Subscription, Wait } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Lease } from "../lease.ts";
-import type { ReplicatedList } from "../list.ts";
 import type { WatchOptions, Written } from "../options.ts";
 import type { JobName, JobState } from "../state/queue/index.ts";
 import type { On } from "../transaction.ts";
+import type { ReplicatedList } from "../views/list.ts";
 
 /** `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group time. */
 export type Limit = Options<{ running: number; rate: Readonly<{ count: number; perMs: number }> }>;

@@ -13,11 +13,11 @@ import {
   wrongCall,
 } from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection, followedListOf } from "../definition.ts";
-import { changeBytes, type EntryChange, EntryChanges } from "../entry-changes.ts";
 import type { Access, Request } from "../member/access.ts";
+import { sendMany } from "../member/send-many.ts";
+import { asBoolean, DEADLINE, NO_OPTIONS } from "../member/writes.ts";
 import type { ValueOptions, WatchOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
-import { sendMany } from "../send-many.ts";
 import { type ItemChange, KIND, type Operation } from "../state/index.ts";
 import {
   type AddJob,
@@ -38,7 +38,7 @@ import {
   retryInQueue,
 } from "../state/queue/index.ts";
 import { Values } from "../values.ts";
-import { asBoolean, DEADLINE, NO_OPTIONS } from "../writes.ts";
+import { changeBytes, type EntryChange, EntryChanges } from "../views/entry-changes.ts";
 import { jobBatchSender } from "./add-many.ts";
 import type { AttemptOwner } from "./attempt.ts";
 import { type FollowSettings, QueueFollower } from "./follower.ts";

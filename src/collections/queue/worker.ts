@@ -2,7 +2,7 @@ import { LIMITS, type MosaikError, mosaikError, type Timer, whenAborted } from "
 import { CapturedContext } from "../../tracing/index.ts";
 import type { Access } from "../member/access.ts";
 import { Heartbeat, readClocks } from "../member/heartbeat.ts";
-import { BATCH_BYTES_MAX } from "../send-many.ts";
+import { BATCH_BYTES_MAX } from "../member/send-many.ts";
 import type { CollectionsState, ItemChange, Operation } from "../state/index.ts";
 import {
   type AttemptOutcome,

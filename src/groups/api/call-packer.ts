@@ -2,8 +2,8 @@ import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { commandTracer } from "../../tracing/index.ts";
 import { ByteWriter } from "../../wire/index.ts";
-import type { GroupMember } from "../member/index.ts";
-import { CallPack, type PackedCallers } from "../requests/index.ts";
+import { CallPack, type PackedCallers } from "../driver/call-pack.ts";
+import type { GroupMember } from "../member/group-member.ts";
 
 /** A buffer is replaced once this much of it is used. Each is twice as large as the last, so a group that writes little holds little. */
 const BUFFER_BYTES = { min: 1024, max: 64 * 1024 } as const;

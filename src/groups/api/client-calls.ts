@@ -14,25 +14,26 @@ import {
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type CommandTrace, commandTracer, type Span } from "../../tracing/index.ts";
-import { bytesOf, type EncodedBatch, encodeBatch, valueFormOf } from "../entries/index.ts";
-import { copyOf, type MachineRuntime, type Positioned } from "../machine/index.ts";
-import type { GroupMember } from "../member/index.ts";
-import type { RaftNode } from "../node/index.ts";
-import type { AppliedBatch } from "../replica/index.ts";
+import { type MayStayUnhandled, PendingCall, type ResultOf, resultsOf } from "../driver/pending-call.ts";
+import type { Submission } from "../driver/proposer.ts";
 import {
-  type MayStayUnhandled,
   outcomeForgotten,
   outcomeUnknown,
   overloaded,
-  PendingCall,
-  type ResultOf,
   rejectedWithoutReason,
-  resultsOf,
-  StrongRead,
-  type Submission,
   writeRefused,
-} from "../requests/index.ts";
-import { type BatchOutcome, decodeReceipt, type ReceiptParts } from "../sessions/index.ts";
+} from "../driver/proposer-errors.ts";
+import { StrongRead } from "../driver/strong-read.ts";
+import { bytesOf, type EncodedBatch, encodeBatch } from "../log/batches.ts";
+import { decodeReceipt, type ReceiptParts } from "../log/receipts.ts";
+import type { BatchOutcome } from "../log/session-table.ts";
+import { valueFormOf } from "../log/versions.ts";
+import { copyOf } from "../machine/plain/plain-copy.ts";
+import type { MachineRuntime } from "../machine/runtime.ts";
+import type { Positioned } from "../machine/types.ts";
+import type { GroupMember } from "../member/group-member.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { AppliedBatch } from "../replica/replica.ts";
 import type { Consistency } from "./types.ts";
 
 /** Turns the application's calls into commands and reads, and their outcomes into results and errors. */

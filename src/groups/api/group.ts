@@ -23,8 +23,9 @@ import {
   withAnySignal,
 } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
-import type { MemberOptions } from "../context/index.ts";
-import { peerOf } from "../entries/index.ts";
+import type { MemberOptions } from "../driver/context.ts";
+import { noResult, resultOf, resultsOf } from "../driver/pending-call.ts";
+import { peerOf } from "../log/member-id.ts";
 import type {
   AnyMachine,
   Applied,
@@ -34,9 +35,9 @@ import type {
   Positioned,
   QueryOf,
   QueryResult,
-} from "../machine/index.ts";
-import type { GroupMember, Reset, Watch } from "../member/index.ts";
-import { noResult, resultOf, resultsOf } from "../requests/index.ts";
+} from "../machine/types.ts";
+import type { GroupMember } from "../member/group-member.ts";
+import type { Reset, Watch } from "../member/member-events.ts";
 import {
   addHints,
   CALL,

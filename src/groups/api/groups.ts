@@ -15,14 +15,20 @@ import { idOfName, type PeerId, type Secret, secretsOf, type UniqueId } from "..
 import { memoryStorageFactory, type StorageFactory } from "../../storage/index.ts";
 import type { ProtocolHandler } from "../../transport/index.ts";
 import { CLOSE, type Hello, type Link } from "../../wire/index.ts";
-import { assertSameRule, checkGroupRule } from "../access/index.ts";
-import { decodeHello, GROUP_FEATURE, GROUP_PROTOCOL, type LinkDecision, SharedLinks } from "../bonds/index.ts";
-import type { MemberOptions } from "../context/index.ts";
-import { KnownVoters } from "../context/index.ts";
-import { LOG_FORMAT } from "../entries/index.ts";
-import { LeaderSpreader } from "../leading/index.ts";
-import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
-import { GroupMember, inspectMember, type JoinOptions, type MemberHooks } from "../member/index.ts";
+import type { MemberOptions } from "../driver/context.ts";
+import { KnownVoters } from "../driver/known-voters.ts";
+import { LeaderSpreader } from "../leader/leader-spreader.ts";
+import { LOG_FORMAT } from "../log/versions.ts";
+import { noMachine } from "../machine/define.ts";
+import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
+import type { AnyMachine, NoMachine } from "../machine/types.ts";
+import { GroupMember, type JoinOptions } from "../member/group-member.ts";
+import { inspectMember } from "../member/inspect.ts";
+import type { MemberHooks } from "../member/member-hooks.ts";
+import { GROUP_PROTOCOL, type LinkDecision } from "../peers/bonds.ts";
+import { decodeHello } from "../peers/frames.ts";
+import { assertSameRule, checkGroupRule } from "../peers/group-rule.ts";
+import { GROUP_FEATURE, SharedLinks } from "../peers/shared-links.ts";
 import { GroupHandle } from "./group.ts";
 import {
   checkJoinFields,

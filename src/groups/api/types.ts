@@ -11,7 +11,6 @@ import type {
 } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import type { StorageFactory } from "../../storage/index.ts";
-import type { GroupRule } from "../access/index.ts";
 import type {
   AnyMachine,
   Applied,
@@ -23,8 +22,9 @@ import type {
   Positioned,
   QueryOf,
   QueryResult,
-} from "../machine/index.ts";
-import type { Reset } from "../member/index.ts";
+} from "../machine/types.ts";
+import type { Reset } from "../member/member-events.ts";
+import type { GroupRule } from "../peers/group-rule.ts";
 
 /**
  * The consistency of a query. `strong` (the default) is linearizable: it sees every write that resolved on any member

@@ -15,9 +15,10 @@ import {
   type Term,
 } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
-import { storeOf, votersOf } from "../entries/index.ts";
-import type { ReplicaState } from "../replica/index.ts";
-import type { FetchedSnapshot } from "../snapshots/index.ts";
+import type { FetchedSnapshot } from "../catch-up/snapshot-transfer.ts";
+import { votersOf } from "../log/entries.ts";
+import { storeOf } from "../log/member-id.ts";
+import type { ReplicaState } from "../replica/snapshot-format.ts";
 import type { GroupMonitor, MonitorSource } from "./group-monitor.ts";
 import { lookDelayMs, StoreWriter } from "./store-writer.ts";
 import { TICK_MS, ticks, turnTicks } from "./ticks.ts";

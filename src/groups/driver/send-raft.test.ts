@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { incarnation, peer, sharedLinks, store } from "../../../test/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Envelope, MemberId } from "../../raft/index.ts";
-import { type BondFrame, encodeFrame } from "../bonds/frames.ts";
-import type { Bonds } from "../bonds/index.ts";
-import { memberId } from "../entries/index.ts";
+import { memberId } from "../log/member-id.ts";
+import type { Bonds } from "../peers/bonds.ts";
+import { type BondFrame, encodeFrame } from "../peers/frames.ts";
 import { sendRaft } from "./send-raft.ts";
 
 const [ADA, BOB] = [memberId(peer("ada"), store("ada")), memberId(peer("bob"), store("bob"))];

@@ -2,8 +2,9 @@ import { LIMITS } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import { bytesOf, type Envelope, type MemberId, type RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { Bonds, SharedLinks } from "../bonds/index.ts";
-import { peerOf } from "../entries/index.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bonds } from "../peers/bonds.ts";
+import type { SharedLinks } from "../peers/shared-links.ts";
 
 export interface RaftSender {
   readonly self: MemberId;

@@ -1,9 +1,9 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../context/index.ts";
-import { memberId, peerOf } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberContext } from "../driver/context.ts";
+import { memberId, peerOf } from "../log/member-id.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
 import {
   haveOthersLeft,
   isGone,

@@ -5,8 +5,8 @@ import fc from "../../../test/property.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { LogPosition, MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import { type MemberStatus, NO_STORE } from "../bonds/status.ts";
-import { memberId } from "../entries/member-id.ts";
+import { memberId } from "../log/member-id.ts";
+import { type MemberStatus, NO_STORE } from "../peers/status.ts";
 import {
   decideFounding,
   type FoundingView,

@@ -4,15 +4,19 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Entry, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { notAllowed } from "../access/index.ts";
-import { type Bond, LEFT_MAX } from "../bonds/index.ts";
-import type { MemberContext, PendingRestores } from "../context/index.ts";
-import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
-import { type OwningMember, RaftNode } from "../node/index.ts";
-import type { Replica } from "../replica/index.ts";
-import { drawIncarnation, isImported, Restore, readImport, snapshotRefused, writeImport } from "../restoring/index.ts";
-import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/index.ts";
+import { loadStore, loadStoreOrClose, type StoreContent } from "../catch-up/load-store.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { PendingRestores } from "../driver/pending-restores.ts";
+import { decodeGenesis, ENTRY_GENESIS, encodeGenesis } from "../log/entries.ts";
+import { memberId, peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { notAllowed } from "../peers/group-roles.ts";
+import { LEFT_MAX } from "../peers/status.ts";
+import type { OwningMember } from "../raft-node/owning-member.ts";
+import { RaftNode } from "../raft-node/raft-node.ts";
+import type { Replica } from "../replica/replica.ts";
 import { AbandonRule } from "./abandon-rule.ts";
+import { isImported, readImport, snapshotRefused, writeImport } from "./export.ts";
 import {
   decideFounding,
   type FoundingStep,
@@ -24,7 +28,9 @@ import {
 } from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
+import { drawIncarnation } from "./new-incarnation.ts";
 import { logRecovered, type NewIncarnation, Recovery, tellProbe } from "./recovery.ts";
+import { Restore } from "./restore.ts";
 
 /** How long a member waits for each member with a lower ID before forming the group. With `expect: 1`, it waits once. */
 const BOOTSTRAP_DELAY_MS = 1_000;

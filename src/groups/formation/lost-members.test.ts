@@ -4,8 +4,9 @@ import { peer, statusOf, store } from "../../../test/groups/kit.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { DialError, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
-import { type Bond, LOST_TOLD_MAX } from "../bonds/index.ts";
-import { memberId } from "../entries/index.ts";
+import { memberId } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { LOST_TOLD_MAX } from "../peers/frames.ts";
 import { LostMembers } from "./lost-members.ts";
 
 function bondOf(name: string, at = name, isVolatile = true): Bond {

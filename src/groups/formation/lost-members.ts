@@ -3,8 +3,9 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
-import { type Bond, LOST_TOLD_MAX } from "../bonds/index.ts";
-import { peerOf } from "../entries/index.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { LOST_TOLD_MAX } from "../peers/frames.ts";
 
 /**
  * Tracks in-memory members whose processes have exited. Their votes and logs are permanently lost.

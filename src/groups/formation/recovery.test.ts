@@ -7,7 +7,7 @@ import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, LogPosition } from "../../raft/index.ts";
 import type { MemoryStorage } from "../../storage/index.ts";
-import type { MemberContext } from "../context/context.ts";
+import type { MemberContext } from "../driver/context.ts";
 import {
   ENTRY_COMMANDS,
   ENTRY_GENESIS,
@@ -18,13 +18,15 @@ import {
   encodeOpen,
   encodeRun,
   encodeSession,
-  LOG_FORMAT,
-  memberId,
-} from "../entries/index.ts";
-import { ChunkList, defineMachine, runtimeOf } from "../machine/index.ts";
-import type { RaftNode } from "../node/index.ts";
-import { emptyReplica } from "../replica-runner/index.ts";
-import { ExportReader, exportState, readImport } from "../restoring/export.ts";
+} from "../log/entries.ts";
+import { memberId } from "../log/member-id.ts";
+import { LOG_FORMAT } from "../log/versions.ts";
+import { defineMachine } from "../machine/define.ts";
+import { ChunkList } from "../machine/plain/plain-chunks.ts";
+import { runtimeOf } from "../machine/runtime.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { emptyReplica } from "../raft-node/replay.ts";
+import { ExportReader, exportState, readImport } from "./export.ts";
 import type { Seen } from "./formation-rules.ts";
 import { type NewIncarnation, type RecoverForce, Recovery } from "./recovery.ts";
 

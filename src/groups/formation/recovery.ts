@@ -3,15 +3,17 @@ import { MosaikError, mosaikError, type RecoverRefusal } from "../../env/index.t
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, LogPosition } from "../../raft/index.ts";
 import type { IncarnationId, Successor } from "../../storage/index.ts";
-import { notAllowed } from "../access/index.ts";
-import type { MemberContext } from "../context/index.ts";
-import { type CommandPlace, memberId } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
-import { type FormerIncarnation, Pause } from "../replica/index.ts";
-import { replayStore } from "../replica-runner/index.ts";
-import { drawIncarnation, writeNewIncarnation } from "../restoring/index.ts";
-import type { StoreContent } from "../snapshots/index.ts";
+import type { StoreContent } from "../catch-up/load-store.ts";
+import type { MemberContext } from "../driver/context.ts";
+import { memberId } from "../log/member-id.ts";
+import type { CommandPlace } from "../log/no-op-records.ts";
+import { notAllowed } from "../peers/group-roles.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { replayStore } from "../raft-node/replay.ts";
+import { Pause } from "../replica/slices.ts";
+import type { FormerIncarnation } from "../replica/snapshot-format.ts";
 import { isNewer, type Seen } from "./formation-rules.ts";
+import { drawIncarnation, writeNewIncarnation } from "./new-incarnation.ts";
 
 /** How long discovering and connecting to a live member may take. Recovery waits this long after the last pending attempt. */
 const LOOK_AROUND_MS = 1_000;

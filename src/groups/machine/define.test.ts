@@ -5,17 +5,10 @@ import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { isRejection, LIMITS, MosaikError, Rejection } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { DecodeError, messagePack } from "../../wire/index.ts";
-import {
-  type AnyMachine,
-  type ApplyContext,
-  type CommandOutcome,
-  command,
-  defineMachine,
-  defineStateMachine,
-  type MachineInstance,
-  noMachine,
-  runtimeOf,
-} from "./index.ts";
+import { command, defineMachine, noMachine } from "./define.ts";
+import { type CommandOutcome, type MachineInstance, runtimeOf } from "./runtime.ts";
+import { defineStateMachine } from "./state-machine.ts";
+import type { AnyMachine, ApplyContext } from "./types.ts";
 
 const context: ApplyContext = {
   position: 1,

@@ -3,8 +3,11 @@ import { spawnSync } from "node:child_process";
 import { describe, mock, test } from "node:test";
 import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { UniqueId } from "../../identity/index.ts";
+import { defineMachine } from "./define.ts";
 import { enterCommand, type GroupValues, leaveCommand, outsideCommand, whileCommandsRun } from "./determinism.ts";
-import { type ApplyContext, defineMachine, defineStateMachine, runtimeOf } from "./index.ts";
+import { runtimeOf } from "./runtime.ts";
+import { defineStateMachine } from "./state-machine.ts";
+import type { ApplyContext } from "./types.ts";
 
 const values: GroupValues = { timeMs: 86_400_000, position: 7, groupId: UniqueId.from("group") };
 

@@ -3,15 +3,10 @@ import { describe, test } from "node:test";
 import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { Rejection } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
-import {
-  type AnyMachine,
-  type ApplyContext,
-  type CommandOutcome,
-  defineMachine,
-  defineStateMachine,
-  type MachineInstance,
-  runtimeOf,
-} from "./index.ts";
+import { defineMachine } from "./define.ts";
+import { type CommandOutcome, type MachineInstance, runtimeOf } from "./runtime.ts";
+import { defineStateMachine } from "./state-machine.ts";
+import type { AnyMachine, ApplyContext } from "./types.ts";
 
 /** Counts the runs of commands, outside of the state. */
 let runs = 0;

@@ -16,35 +16,41 @@ import {
   type StorageFactory,
 } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
-import { type CheckedRule, GroupRoles } from "../access/index.ts";
-import {
-  type Bond,
-  type BondFrame,
-  Bonds,
-  DISTANCE_MAX,
-  type MemberStatus,
-  NO_STORE,
-  NO_STORE_HISTORY,
-  observersOf,
-  StatusSender,
-  storeHistoryOf,
-} from "../bonds/index.ts";
-import type { MemberContext, MemberOptions, StepOutcome } from "../context/index.ts";
-import { Compatibility } from "../context/index.ts";
-import { DiskSpace, TICK_MS } from "../driver/index.ts";
-import { peerOf } from "../entries/index.ts";
-import { Founder, LostMembers } from "../formation/index.ts";
-import { DeployReadiness, Health } from "../health/index.ts";
-import { type LeaderSpreader, SpreadMember } from "../leading/index.ts";
-import { LeaveProtocol, Shutdown, VoterRemoval } from "../leaving/index.ts";
-import { type MemberPart, type MemberView, type OwningMember, type RaftNode, viewOf } from "../node/index.ts";
-import { type MachineFailure, machineFailed } from "../replica/index.ts";
-import { MemberFigures, type NoLeaderReason, Proposer, ReadRequests } from "../requests/index.ts";
-import { exportState } from "../restoring/index.ts";
+import { Compatibility } from "../driver/compatibility.ts";
+import type { MemberContext, MemberOptions, StepOutcome } from "../driver/context.ts";
+import { DiskSpace } from "../driver/disk-space.ts";
+import { MemberFigures } from "../driver/member-figures.ts";
+import { Proposer } from "../driver/proposer.ts";
+import type { NoLeaderReason } from "../driver/proposer-errors.ts";
+import { ReadRequests } from "../driver/read-requests.ts";
+import { TICK_MS } from "../driver/ticks.ts";
+import { exportState } from "../formation/export.ts";
+import { Founder } from "../formation/founder.ts";
+import { LostMembers } from "../formation/lost-members.ts";
+import type { LeaderSpreader } from "../leader/leader-spreader.ts";
+import { SpreadMember } from "../leader/spread-member.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { Bonds, StatusSender } from "../peers/bonds.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import { GroupRoles } from "../peers/group-roles.ts";
+import type { CheckedRule } from "../peers/group-rule.ts";
+import { observersOf } from "../peers/observer-peers.ts";
+import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/status.ts";
+import { NO_STORE_HISTORY, storeHistoryOf } from "../peers/store-history.ts";
+import { type MemberPart, type MemberView, viewOf } from "../raft-node/member-view.ts";
+import type { OwningMember } from "../raft-node/owning-member.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { type MachineFailure, machineFailed } from "../replica/replica.ts";
+import { DeployReadiness } from "./deploy-readiness.ts";
+import { Health } from "./health.ts";
 import { LeaderRoute } from "./leader-route.ts";
+import { LeaveProtocol } from "./leave-protocol.ts";
 import { MemberEvents } from "./member-events.ts";
 import type { MemberHooks } from "./member-hooks.ts";
+import { Shutdown } from "./shutdown.ts";
 import { Ticker } from "./ticker.ts";
+import { VoterRemoval } from "./voter-removal.ts";
 
 export type JoinOptions = MemberOptions & {
   /** Reports the group's problems when inspection clients must not see its name. */

@@ -1,5 +1,5 @@
-import { GROUP_ROLES } from "../access/index.ts";
-import { peerOf } from "../entries/index.ts";
+import { peerOf } from "../log/member-id.ts";
+import { GROUP_ROLES } from "../peers/group-rule.ts";
 import type { GroupMember } from "./group-member.ts";
 
 /** The state of a member as plain JSON, for `inspect()`. */

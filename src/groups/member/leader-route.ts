@@ -1,10 +1,14 @@
 import { MosaikError, queueMicrotask } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
-import type { Bond, BondFrame, Bonds } from "../bonds/index.ts";
-import type { NumberedBatch } from "../entries/index.ts";
-import type { MemberView, RaftNode } from "../node/index.ts";
-import type { Proposer, ReadRequests } from "../requests/index.ts";
+import type { Proposer } from "../driver/proposer.ts";
+import type { ReadRequests } from "../driver/read-requests.ts";
+import type { NumberedBatch } from "../log/batches.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { Bonds } from "../peers/bonds.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import type { MemberView } from "../raft-node/member-view.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
 
 /** Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while there is no leader. */
 export class LeaderRoute {

@@ -1,10 +1,11 @@
 import { LIMITS, type Logger, SubscriptionQueue } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, SetAside, Storage } from "../../storage/index.ts";
-import type { Bond, MemberStatus } from "../bonds/index.ts";
-import { isSucceeded } from "../formation/index.ts";
-import type { MemberView } from "../node/index.ts";
-import type { AppliedCommand } from "../replica/index.ts";
+import { isSucceeded } from "../formation/formation-rules.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { MemberStatus } from "../peers/status.ts";
+import type { MemberView } from "../raft-node/member-view.ts";
+import type { AppliedCommand } from "../replica/replica.ts";
 import type { GroupMember } from "./group-member.ts";
 
 /** The maximum number of rival incarnations to report. */

@@ -1,5 +1,5 @@
-import type { GroupRolesOptions } from "../access/index.ts";
-import type { ShutdownOptions } from "../leaving/index.ts";
+import type { GroupRolesOptions } from "../peers/group-roles.ts";
+import type { ShutdownOptions } from "./shutdown.ts";
 
 /** How the library's own state machines adapt a member. Applications cannot pass these. */
 export interface MemberHooks extends Pick<GroupRolesOptions, "isUpkeep">, Pick<ShutdownOptions, "aroundLeave"> {

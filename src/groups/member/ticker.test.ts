@@ -1,7 +1,7 @@
 import { ok } from "node:assert/strict";
 import { test } from "node:test";
 import { Scope, VirtualWorld } from "../../env/index.ts";
-import { TICK_MS } from "../driver/index.ts";
+import { TICK_MS } from "../driver/ticks.ts";
 import { Ticker, type TickerOptions } from "./ticker.ts";
 
 interface Rig {

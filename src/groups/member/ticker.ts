@@ -1,6 +1,6 @@
 import { queueMicrotask, type Scope, type Timer } from "../../env/index.ts";
-import type { Activity, MemberOptions } from "../context/index.ts";
-import { TICK_MS, ticks, turnTicks } from "../driver/index.ts";
+import type { Activity, MemberOptions } from "../driver/context.ts";
+import { TICK_MS, ticks, turnTicks } from "../driver/ticks.ts";
 import type { GroupMember } from "./group-member.ts";
 
 /** A group counts as idle after this time without an event. */

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { types } from "node:util";
 import { encodeMessagePack } from "../../wire/index.ts";
-import type { CommandOutcome } from "../machine/index.ts";
+import type { CommandOutcome } from "../machine/runtime.ts";
 
 /** Maximum values and characters that a digest covers, so that its cost does not grow with the result. */
 const STEPS_MAX = 64;

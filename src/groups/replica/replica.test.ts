@@ -19,9 +19,12 @@ import {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-} from "../entries/entries.ts";
-import { memberId } from "../entries/member-id.ts";
-import { type AnyMachine, type ApplyContext, defineMachine, defineStateMachine, runtimeOf } from "../machine/index.ts";
+} from "../log/entries.ts";
+import { memberId } from "../log/member-id.ts";
+import { defineMachine } from "../machine/define.ts";
+import { runtimeOf } from "../machine/runtime.ts";
+import { defineStateMachine } from "../machine/state-machine.ts";
+import type { AnyMachine, ApplyContext } from "../machine/types.ts";
 import { FailedCommands } from "./failed-commands.ts";
 import { type AppliedBatch, type MachineFailure, Replica, type ReplicaEvents } from "./replica.ts";
 

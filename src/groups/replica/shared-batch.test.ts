@@ -7,8 +7,23 @@ import { clockOf, LIMITS, Rejection, type Scope } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { Durations } from "../../metrics/index.ts";
 import { ENTRY_NOOP, type Entry } from "../../raft/index.ts";
-import * as log from "../entries/index.ts";
-import { type ApplyContext, defineStateMachine, type MachineRuntime, runtimeOf } from "../machine/index.ts";
+import {
+  ENTRY_COMMANDS,
+  ENTRY_GENESIS,
+  ENTRY_SESSION,
+  ENTRY_SESSION_END,
+  ENTRY_VERSION,
+  encodeGenesis,
+  encodeRun,
+  encodeSession,
+  encodeSessionEnd,
+  encodeVersion,
+} from "../log/entries.ts";
+import { memberId } from "../log/member-id.ts";
+import { COMPARISON } from "../log/no-op-records.ts";
+import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
+import { defineStateMachine } from "../machine/state-machine.ts";
+import type { ApplyContext } from "../machine/types.ts";
 import { Applier } from "./applier.ts";
 import { FailedCommands } from "./failed-commands.ts";
 import { Replica, type ReplicaEvents } from "./replica.ts";
@@ -112,21 +127,21 @@ function logOf(steps: readonly Step[]): Entry[] {
   const next = new Map<number, number>();
   let term = 1;
   const add = (kind: number, data: Uint8Array) => entries.push({ index: entries.length + 1, term, kind, data });
-  const voters = [log.memberId(peer("ada"), store("ada"))];
-  add(log.ENTRY_GENESIS, log.encodeGenesis({ incarnation: incarnation("x"), timeMs: 1, voters }));
-  for (const key of "abc") add(log.ENTRY_SESSION, log.encodeSession(key.repeat(32), peer(key)));
+  const voters = [memberId(peer("ada"), store("ada"))];
+  add(ENTRY_GENESIS, encodeGenesis({ incarnation: incarnation("x"), timeMs: 1, voters }));
+  for (const key of "abc") add(ENTRY_SESSION, encodeSession(key.repeat(32), peer(key)));
   for (const step of steps) {
     if (step === "term") term++;
-    else if (step === "noop") add(ENTRY_NOOP, log.COMPARISON);
-    else if (step === "end") add(log.ENTRY_SESSION_END, log.encodeSessionEnd([4]));
-    else if (step === "version") add(log.ENTRY_VERSION, log.encodeVersion({ format: 2, version: 1, commands: [] }));
+    else if (step === "noop") add(ENTRY_NOOP, COMPARISON);
+    else if (step === "end") add(ENTRY_SESSION_END, encodeSessionEnd([4]));
+    else if (step === "version") add(ENTRY_VERSION, encodeVersion({ format: 2, version: 1, commands: [] }));
     else {
       const { session, calls, skip = 0 } = step;
       const number = (next.get(session) ?? 1) + skip;
       if (skip <= 0) next.set(session, number + calls.length);
       const encode = (text: string) => (text === "undecodable" ? Uint8Array.of(0xc1) : encodeCommand(runtime, text));
       const batches = calls.map((call) => batchOf(call.map(encode)));
-      add(log.ENTRY_COMMANDS, log.encodeRun({ session, number, timeMs: entries.length >> 1, batches }));
+      add(ENTRY_COMMANDS, encodeRun({ session, number, timeMs: entries.length >> 1, batches }));
     }
   }
   return entries;

@@ -1,7 +1,8 @@
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Index, LogPosition } from "../../raft/index.ts";
-import { type CommandBatch, decodeRun, ENTRY_COMMANDS } from "../entries/index.ts";
-import type { SessionIndex, SessionTable } from "../sessions/index.ts";
+import type { CommandBatch } from "../log/batches.ts";
+import { decodeRun, ENTRY_COMMANDS } from "../log/entries.ts";
+import type { SessionIndex, SessionTable } from "../log/session-table.ts";
 
 /** The commands of one call, with what their contexts need. */
 export interface PlannedCall {

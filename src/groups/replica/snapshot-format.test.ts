@@ -4,8 +4,8 @@ import { incarnation, peer } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { ChunkList } from "../machine/index.ts";
-import { SessionTable } from "../sessions/session-table.ts";
+import { SessionTable } from "../log/session-table.ts";
+import { ChunkList } from "../machine/plain/plain-chunks.ts";
 import { encodeSnapshot, type ReplicaFacts, SnapshotDecoder } from "./snapshot-format.ts";
 
 const facts: ReplicaFacts = {

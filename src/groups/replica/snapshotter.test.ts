@@ -15,9 +15,11 @@ import {
   encodeOpen,
   encodeRun,
   encodeSession,
-} from "../entries/entries.ts";
-import { memberId } from "../entries/member-id.ts";
-import { defineMachine, defineStateMachine, type MachineRuntime, runtimeOf } from "../machine/index.ts";
+} from "../log/entries.ts";
+import { memberId } from "../log/member-id.ts";
+import { defineMachine } from "../machine/define.ts";
+import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
+import { defineStateMachine } from "../machine/state-machine.ts";
 import { Applier } from "./applier.ts";
 import { Replica } from "./replica.ts";
 import { SnapshotDecoder } from "./snapshot-format.ts";

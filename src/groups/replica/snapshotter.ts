@@ -1,7 +1,7 @@
 import { type Env, LIMITS, type Logger, MosaikError, type Scope, Slices } from "../../env/index.ts";
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import { MemoryStorage, type SnapshotPlace, type SnapshotWriter, type Storage } from "../../storage/index.ts";
-import { encodeConfiguration } from "../entries/index.ts";
+import { encodeConfiguration } from "../log/entries.ts";
 import { Chunker, inChunks } from "./chunker.ts";
 import { applyPins, ENTRY_OVERHEAD_BYTES, type LogPin } from "./log-pins.ts";
 import type { Replica } from "./replica.ts";

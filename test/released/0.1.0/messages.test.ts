@@ -2,11 +2,11 @@ import { deepEqual, equal } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../../src/groups/bonds/frames.ts";
-import * as entries from "../../../src/groups/entries/entries.ts";
+import * as entries from "../../../src/groups/log/entries.ts";
+import * as sessions from "../../../src/groups/log/session-table.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
+import { decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../../src/groups/peers/frames.ts";
 import * as format from "../../../src/groups/replica/snapshot-format.ts";
-import * as sessions from "../../../src/groups/sessions/index.ts";
 import { commandsOf } from "../../groups/fixtures.ts";
 import { ENTRIES, FRAMES, HELLO, SNAPSHOT, snapshotOf } from "./samples.ts";
 

@@ -14,12 +14,12 @@ const load = (path: string): Promise<never> => import(pathToFileURL(join(build, 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 async function recordMessages(): Promise<object> {
-  const frames: typeof import("../../../src/groups/bonds/frames.ts") = await load("groups/bonds/frames.js");
-  const entries: typeof import("../../../src/groups/entries/entries.ts") = await load("groups/entries/entries.js");
+  const frames: typeof import("../../../src/groups/peers/frames.ts") = await load("groups/bonds/frames.js");
+  const entries: typeof import("../../../src/groups/log/entries.ts") = await load("groups/entries/entries.js");
   const format: typeof import("../../../src/groups/replica/snapshot-format.ts") = await load(
     "groups/replica/snapshot-format.js",
   );
-  const sessions: typeof import("../../../src/groups/sessions/index.ts") = await load("groups/sessions/index.js");
+  const sessions: typeof import("../../../src/groups/log/session-table.ts") = await load("groups/sessions/index.js");
   return {
     hello: hex(frames.encodeHello(HELLO)),
     frames: Object.fromEntries(

@@ -1,7 +1,8 @@
-import type { BondFrame, BondHello } from "../../../src/groups/bonds/frames.ts";
-import type { MemberStatus } from "../../../src/groups/bonds/status.ts";
-import type { CommandBatch, Support } from "../../../src/groups/entries/index.ts";
-import type { SessionRecord } from "../../../src/groups/sessions/index.ts";
+import type { CommandBatch } from "../../../src/groups/log/batches.ts";
+import type { SessionRecord } from "../../../src/groups/log/session-table.ts";
+import type { Support } from "../../../src/groups/log/versions.ts";
+import type { BondFrame, BondHello } from "../../../src/groups/peers/frames.ts";
+import type { MemberStatus } from "../../../src/groups/peers/status.ts";
 import { hash, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../../src/raft/index.ts";
 import type { IncarnationId, StoreId } from "../../../src/storage/index.ts";
@@ -131,7 +132,7 @@ export const FRAMES: Readonly<Record<string, BondFrame>> = {
   "snapshot-chunk": { type: "snapshot-chunk", ...bound, index: 64, chunk: 1, data: bytes(1, 2, 3) },
 };
 
-type EntryCodec = typeof import("../../../src/groups/entries/entries.ts");
+type EntryCodec = typeof import("../../../src/groups/log/entries.ts");
 
 /** How each kind of entry is written and read. */
 export const ENTRIES: Readonly<
@@ -225,7 +226,7 @@ export const SNAPSHOT = {
 export function snapshotOf(
   { facts, sessions, chunks }: typeof SNAPSHOT,
   { encodeSnapshot }: Pick<typeof import("../../../src/groups/replica/snapshot-format.ts"), "encodeSnapshot">,
-  { SessionTable }: Pick<typeof import("../../../src/groups/sessions/index.ts"), "SessionTable">,
+  { SessionTable }: Pick<typeof import("../../../src/groups/log/session-table.ts"), "SessionTable">,
 ): Uint8Array {
   const table = new SessionTable({ open: new Map(sessions.open), ended: new Map(sessions.ended) });
   return Buffer.concat([...encodeSnapshot(facts, table, chunks)]);

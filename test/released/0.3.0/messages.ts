@@ -1,10 +1,10 @@
 // One sample of each message that 0.3.0 added or extended.
 import { decodeEntry, encodeEntry } from "../../../src/discovery/catalog/entry.ts";
 import type { PeerEntry } from "../../../src/discovery/catalog/index.ts";
-import * as group from "../../../src/groups/bonds/frames.ts";
-import { GROUP_FEATURE } from "../../../src/groups/bonds/shared-links.ts";
-import { encodeIncarnation, startOf } from "../../../src/groups/entries/history-start.ts";
-import * as noOps from "../../../src/groups/entries/no-op-records.ts";
+import { encodeIncarnation, startOf } from "../../../src/groups/log/history-start.ts";
+import * as noOps from "../../../src/groups/log/no-op-records.ts";
+import * as group from "../../../src/groups/peers/frames.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
 import { hash, hashBytes, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import * as inspection from "../../../src/inspection/frames.ts";
 import { ENTRY_NOOP, type Entry } from "../../../src/raft/index.ts";

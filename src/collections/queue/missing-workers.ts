@@ -1,0 +1,50 @@
+import type { Clock, ProblemReporter } from "../../env/index.ts";
+import type { QueueCollection } from "../state/queue/index.ts";
+import { lacksWorker } from "./queue-figures.ts";
+
+/** Long enough for a deploy that replaces all workers. */
+const PATIENCE_US = 60_000_000;
+/** The most queues of one group that are reported, so that they leave room for the node's other problems. */
+const REPORTED_MAX = 16;
+
+/**
+ * Reports `no-worker` for the queues of one group. It measures how long this node has seen jobs wait without a worker. The age of the jobs would not do,
+ * because a busy queue has old jobs whenever its workers restart.
+ */
+export class MissingWorkers {
+  readonly #clock: Clock;
+  readonly #group: string;
+  readonly #problems: ProblemReporter;
+  readonly #sinceUs = new Map<string, number>();
+
+  constructor(clock: Clock, group: string, problems: ProblemReporter) {
+    this.#clock = clock;
+    this.#group = group;
+    this.#problems = problems;
+  }
+
+  /** Called once per second while the member is online. */
+  check(queues: ReadonlyMap<string, QueueCollection>): void {
+    if (queues.size === 0 && this.#sinceUs.size === 0) return;
+    for (const name of this.#sinceUs.keys()) {
+      const queue = queues.get(name);
+      if (queue !== undefined && lacksWorker(queue)) continue;
+      this.#sinceUs.delete(name);
+      this.#problems.end("no-worker", name);
+    }
+    const nowUs = this.#clock.monotonicUs();
+    for (const [name, queue] of queues)
+      if (lacksWorker(queue) && !this.#sinceUs.has(name)) this.#sinceUs.set(name, nowUs);
+    let count = 0;
+    // The oldest come first.
+    for (const [name, sinceUs] of this.#sinceUs) {
+      if (nowUs - sinceUs < PATIENCE_US || ++count > REPORTED_MAX) return;
+      const text = `jobs have been waiting for over a minute in queue \`${name}\` of group \`${this.#group}\`, which has no worker`;
+      this.#problems.begin("no-worker", name, `${text}: start a process that calls \`work\` on it, or pause the queue`);
+    }
+  }
+
+  stop(): void {
+    this.check(new Map());
+  }
+}

@@ -1,0 +1,147 @@
+import { logUnknownOptions, type Subscription, type Wait } from "../../env/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import type { Access } from "../member/access.ts";
+import { NO_OPTIONS } from "../member/writes.ts";
+import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from "../options.ts";
+import { writeMethods } from "../read-only.ts";
+import { KIND } from "../state/index.ts";
+import { Values } from "../values.ts";
+import { Entries } from "./entries.ts";
+import type { MapEntry } from "./map.ts";
+
+/** A single replicated value. */
+export interface Cell<V, In = V> {
+  get(): V | undefined;
+  entry(): MapEntry<V> | undefined;
+  /** Resolves with the value as soon as one is set. */
+  value(options?: Wait): Promise<V>;
+  set(value: In, options?: WriteOptions & Lifetime): Written;
+  delete(options?: WriteOptions): Written;
+  /** Atomically updates the value, like a map's `update`. */
+  update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
+  /**
+   * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the same cases as a map's changes. The
+   * subscription's `isAfterGap` is true if that happened just before the latest value.
+   */
+  watch(options?: Wait): Subscription<V | undefined> & { readonly isAfterGap: boolean };
+}
+
+/** A write-once value: the first write wins. */
+export interface Once<V, In = V> {
+  get(): V | undefined;
+  /** Resolves with the value as soon as one is set. */
+  value(options?: Wait): Promise<V>;
+  /** Sets the value. The result is `false` if it was already set. */
+  set(value: In, options?: LeaseOptions): Written;
+}
+
+/** Defines a single replicated value. Open it with `group.collection()`. @throws `bad-option` */
+export function defineCell<V, In = V>(
+  name: string,
+  options: ValueOptions<V, In> = {},
+): CollectionDefinition<Cell<V, In>> {
+  const values = new Values(name, options.schema, options.codec);
+  const parts = { name, kind: KIND.cell, values };
+  return defineCollection(name, {
+    kind: KIND.cell,
+    writes: CELL_WRITES,
+    hasCodec: options.codec !== undefined,
+    ignored: unknownIn(options, ["schema", "codec"]),
+    view: (access) => new CellView(access, new Entries(access, parts), values),
+  });
+}
+
+/** Defines a write-once value. Open it with `group.collection()`. @throws `bad-option` */
+export function defineOnce<V, In = V>(
+  name: string,
+  options: ValueOptions<V, In> = {},
+): CollectionDefinition<Once<V, In>> {
+  const values = new Values(name, options.schema, options.codec);
+  const parts = { name, kind: KIND.once, values };
+  return defineCollection(name, {
+    kind: KIND.once,
+    writes: ONCE_WRITES,
+    hasCodec: options.codec !== undefined,
+    ignored: unknownIn(options, ["schema", "codec"]),
+    view: (access) => new OnceView(access, new Entries(access, parts), values),
+  });
+}
+
+const CELL_WRITES = writeMethods<Cell<unknown>>({ set: true, delete: true, update: true });
+const ONCE_WRITES = writeMethods<Once<unknown>>({ set: true });
+
+/** The key of the only entry. */
+const ONLY = 0;
+
+class OnceView<V, In> implements Once<V, In> {
+  readonly #access: Access;
+  protected readonly entries: Entries<number, V, In>;
+  protected readonly values: Values<V, In>;
+
+  constructor(access: Access, entries: Entries<number, V, In>, values: Values<V, In>) {
+    this.#access = access;
+    this.entries = entries;
+    this.values = values;
+  }
+
+  get(): V | undefined {
+    const stored = this.entries.get(ONLY);
+    return stored && this.values.decode(stored.value);
+  }
+
+  async value(options: Wait = {}): Promise<V> {
+    logUnknownOptions(options, ["signal"], { method: "value", logger: this.#access.logger });
+    const stored = await this.#access.until(() => this.entries.get(ONLY), options);
+    return this.values.decode(stored.value);
+  }
+
+  set(value: In, options: LeaseOptions = NO_OPTIONS): Written {
+    return this.entries.putOnce(ONLY, value, options);
+  }
+}
+
+class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
+  readonly #leftMs: Access["leftMs"];
+
+  constructor(access: Access, entries: Entries<number, V, In>, values: Values<V, In>) {
+    super(access, entries, values);
+    this.#leftMs = (lifetime) => access.leftMs(lifetime);
+  }
+
+  entry(): MapEntry<V> | undefined {
+    const stored = this.entries.get(ONLY);
+    if (stored === undefined) return undefined;
+    const { value, position, lifetime } = stored;
+    return { value: this.values.decode(value), position, expiresInMs: this.#leftMs(lifetime) };
+  }
+
+  override set(value: In, options: WriteOptions & Lifetime = NO_OPTIONS): Written {
+    return this.entries.put(ONLY, value, options);
+  }
+
+  delete(options: WriteOptions = NO_OPTIONS): Written {
+    return this.entries.delete(ONLY, options);
+  }
+
+  update<R extends In | undefined>(
+    next: (now: V | undefined) => R,
+    options: WriteOptions & Lifetime = NO_OPTIONS,
+  ): Written<R> {
+    return this.entries.update(ONLY, next, options);
+  }
+
+  watch(options: Wait = {}): ReturnType<Cell<V>["watch"]> {
+    const isEmpty = this.entries.get(ONLY) === undefined;
+    const none = { key: ONLY, position: 0, before: undefined, after: undefined, isExpired: false };
+    let isAfterGap = false;
+    const values = this.entries.watch(
+      { ...options, initial: true },
+      ({ after }, mark) => {
+        isAfterGap = mark !== undefined;
+        return after && this.values.decode(after.value);
+      },
+      isEmpty ? none : undefined,
+    );
+    return Object.defineProperty(values, "isAfterGap", { get: () => isAfterGap }) as ReturnType<Cell<V>["watch"]>;
+  }
+}

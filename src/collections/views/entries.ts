@@ -1,0 +1,288 @@
+import { badOption, checkNotPromise, type Subscription } from "../../env/index.ts";
+import type { Schema } from "../../wire/index.ts";
+import { type Key, parseKey } from "../keys.ts";
+import type { Access, Request } from "../member/access.ts";
+import { conditionFailed } from "../member/refusals.ts";
+import { sendMany } from "../member/send-many.ts";
+import {
+  ALL_OPTIONS,
+  asBoolean,
+  asNumber,
+  CONDITIONAL,
+  checkMethodOptions,
+  failing,
+  ifPositionOf,
+  KEYED_SPELLING,
+  LEASED,
+  LIFETIME,
+  leaseNotesOf,
+  type Method,
+  OR_FALSE,
+  requestOf,
+  write,
+  writeComputed,
+} from "../member/writes.ts";
+import {
+  type LeaseOptions,
+  type Lifetime,
+  lifetimeOf,
+  type WatchOptions,
+  type WriteOptions,
+  type Written,
+} from "../options.ts";
+import {
+  type Add,
+  addToKey,
+  clearKeys,
+  deleteKey,
+  expiresAtOf,
+  type KeyedCollection,
+  KIND,
+  type Kind,
+  type LifetimeChange,
+  type Note,
+  type Put,
+  putKey,
+  type StoredEntry,
+  touchKey,
+} from "../state/index.ts";
+import type { Values } from "../values.ts";
+import { type EntryChange, EntryChanges, type GapMark } from "./entry-changes.ts";
+
+const KEYED = { takes: ALL_OPTIONS, spelling: KEYED_SPELLING };
+const METHOD = {
+  set: { ...KEYED, name: "set" },
+  add: { ...KEYED, name: "add" },
+  setOnce: { name: "set", takes: ALL_OPTIONS },
+  delete: { ...KEYED, name: "delete", takes: CONDITIONAL, tolerates: LIFETIME },
+  clear: { name: "clear", takes: LEASED, tolerates: LIFETIME },
+  touch: { ...KEYED, name: "touch" },
+  increment: { ...KEYED, name: "increment" },
+  update: { ...KEYED, name: "update" },
+  setMany: { name: "setMany", takes: [...LEASED, ...LIFETIME] },
+  addMany: { name: "addMany", takes: [...LEASED, ...LIFETIME] },
+  watch: { name: "watch", takes: ["signal", "initial", "where"], tolerates: ALL_OPTIONS },
+} satisfies Record<string, Method>;
+
+export interface EntriesParts<K, V, In> {
+  readonly name: string;
+  readonly kind: Kind;
+  readonly keys?: Schema<K> | undefined;
+  readonly values: Values<V, In>;
+}
+
+/** Reads and writes entries by key. Shared by maps, sets, cells and write-once values. */
+export class Entries<K extends Key, V, In> {
+  readonly #access: Access;
+  readonly #parts: EntriesParts<K, V, In>;
+
+  constructor(access: Access, parts: EntriesParts<K, V, In>) {
+    this.#access = access;
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    const collection = this.#read();
+    if (collection === undefined) return 0;
+    const hasDeadlines = collection.earliestExpiresAt !== Number.POSITIVE_INFINITY;
+    return hasDeadlines ? collection.sizeAt(this.#access.env.clock.wallMs()) : collection.size;
+  }
+
+  /** All entries, in order of insertion. */
+  *all(): Generator<StoredEntry, void, void> {
+    for (const entry of this.#read()?.entries.values() ?? []) if (this.#isLive(entry)) yield entry;
+  }
+
+  get(key: K): StoredEntry | undefined {
+    return this.#stored(this.#checked(key));
+  }
+
+  put(key: K, value: In, options: WriteOptions & Lifetime): Written {
+    return write(this.#access, this.#parts.kind === KIND.set ? METHOD.add : METHOD.set, options, () => ({
+      operation: this.#put(this.#checked(key), value, lifetimeOf(options)),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+      values: [value],
+    }));
+  }
+
+  /** Writes a key only if it is absent. */
+  putOnce(key: K, value: In, options: LeaseOptions & Lifetime): Written {
+    return write(this.#access, METHOD.setOnce, { ...options, ifPosition: 0 }, () => {
+      if (ifPositionOf(options ?? {})) throw badOption("ifPosition", "is not supported by a write-once value");
+      const operation = this.#put(this.#checked(key), value, lifetimeOf(options ?? {}));
+      return { operation, resultOf: asBoolean, otherwise: OR_FALSE, values: [value] };
+    });
+  }
+
+  delete(key: K, options: WriteOptions): Written {
+    return write(this.#access, METHOD.delete, options, () => ({
+      operation: deleteKey(this.#parts.kind, this.#parts.name, this.#checked(key)),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+    }));
+  }
+
+  clear(options: LeaseOptions): Written<void> {
+    return write(this.#access, METHOD.clear, options, () => ({
+      operation: clearKeys(this.#parts.kind, this.#parts.name),
+      resultOf: () => undefined,
+    }));
+  }
+
+  touch(key: K, options: WriteOptions & Lifetime): Written {
+    return write(this.#access, METHOD.touch, options, () => ({
+      operation: touchKey(this.#parts.kind, this.#parts.name, this.#checked(key), lifetimeOf(options)),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+    }));
+  }
+
+  /** @throws `bad-option` with a custom codec, because the group cannot add to numbers that it cannot decode */
+  add(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
+    const build = () => ({
+      operation: addToKey(
+        this.#parts.kind,
+        this.#parts.name,
+        this.#addend(by),
+        this.#checked(key),
+        lifetimeOf(options),
+      ),
+      resultOf: asNumber,
+      otherwise: OR_NAN,
+    });
+    if (!this.#parts.values.hasSchema) return write(this.#access, METHOD.increment, options, build);
+    let request: Request<number> | undefined;
+    return this.#access.write(() => {
+      request ??= requestOf(this.#access, METHOD.increment, options, build);
+      return { ...(this.#refusedSum(request) ?? request), readsReplica: true };
+    }, options ?? {});
+  }
+
+  /**
+   * The group adds, which keeps the order of calls, but only this process has the schema. So it validates the sum that its replica predicts.
+   *
+   * @returns a request that fails if the schema rejects that sum. The replica may be stale, so the group first confirms the entry
+   */
+  #refusedSum({ operations, notes = [] }: Request<number>): Request<number> | undefined {
+    const { collection, key, by } = operations[0] as Add;
+    const found = this.#access.peek(collection);
+    if (found !== undefined && found.kind !== this.#parts.kind) return undefined;
+    const entry = (found as KeyedCollection | undefined)?.entries.get(key);
+    const position = entry?.position ?? 0;
+    // The group decides on an `ifPosition` that this replica does not meet.
+    if (notes.some((note) => note.type === "key" && note.position !== position)) return undefined;
+    const failure = this.#parts.values.checkSum(entry && this.#isLive(entry) ? entry.value : undefined, by);
+    if (failure === undefined || this.#access.isWriting(collection, key)) return undefined;
+    const refused = failing([...notes, { type: "key", collection, key, position }], failure.error);
+    return { ...refused, isComputed: true, otherwise: OR_NAN, orderedAt: { collection, key } };
+  }
+
+  update<R extends In | undefined>(
+    key: K,
+    next: (now: V | undefined) => R,
+    options: WriteOptions & Lifetime,
+  ): Written<R> {
+    return writeComputed(this.#access, METHOD.update, options, () => {
+      const checked = this.#checked(key);
+      const lifetime = lifetimeOf(options) ?? "kept";
+      const compute = this.#computed(checked, options, (entry, notes): Request<R> => {
+        const result = checkNotPromise("next", next(entry && this.#parts.values.decode(entry.value))) as R;
+        const operation =
+          result === undefined
+            ? deleteKey(this.#parts.kind, this.#parts.name, checked)
+            : this.#put(checked, result as Exclude<R, undefined>, lifetime);
+        return { operations: [operation], notes, resultOf: () => result, values: [result] };
+      });
+      return () => compute(this.#stored(checked));
+    });
+  }
+
+  /** Adds the conditions to a write that depends on the present entry. */
+  #computed<R>(
+    key: Key,
+    options: WriteOptions,
+    build: (entry: StoredEntry | undefined, notes: readonly Note[]) => Request<R>,
+  ): (entry: StoredEntry | undefined) => Request<R> {
+    const { name: collection } = this.#parts;
+    const [ifPosition, leases] = [ifPositionOf(options), leaseNotesOf(this.#access, options)];
+    const { history } = this.#access;
+    return (entry) => {
+      const position = entry?.position ?? 0;
+      const notes: Note[] = [...leases, { type: "key", collection, key, position }];
+      const isMet = ifPosition === undefined || (ifPosition === position && (position === 0 || !history.aborted));
+      return isMet ? build(entry, notes) : failing(notes, conditionFailed(collection));
+    };
+  }
+
+  /** Sends many entries in several commands, so that other writes get through in between. */
+  putMany<T>(
+    items: Iterable<T> | AsyncIterable<T>,
+    options: LeaseOptions & Lifetime,
+    entryOf: (item: T) => readonly [K, In],
+  ): Written<void> {
+    const method = this.#parts.kind === KIND.set ? METHOD.addMany : METHOD.setMany;
+    const prepare = () => {
+      const lifetime = lifetimeOf(options);
+      return (item: T): Put => {
+        const [key, value] = entryOf(item);
+        return this.#put(this.#checked(key), value, lifetime);
+      };
+    };
+    return sendMany(this.#access, method, items, options, prepare, () => undefined);
+  }
+
+  /** @param first - an event that comes before all others */
+  watch<T>(
+    options: WatchOptions<K>,
+    eventOf: (change: EntryChange, mark: GapMark | undefined) => T,
+    first?: EntryChange,
+  ): Subscription<T> {
+    const { name, kind } = this.#parts;
+    checkMethodOptions(this.#access, METHOD.watch, options);
+    const { initial, where, signal } = options;
+    const isWanted = where === undefined ? () => true : (key: Key) => where(key as K);
+    // Also throws if this member cannot serve reads yet.
+    const now = this.#access.read(name, kind);
+    const changes = new EntryChanges(isWanted, eventOf);
+    if (first !== undefined) changes.push(first);
+    if (initial === true) changes.begin(now, (entry) => this.#isLive(entry));
+    return this.#access.watch(name, changes, { signal });
+  }
+
+  #stored(key: Key): StoredEntry | undefined {
+    const entry = this.#read(key)?.entries.get(key);
+    return entry !== undefined && this.#isLive(entry) ? entry : undefined;
+  }
+
+  #read(key?: Key): KeyedCollection | undefined {
+    return this.#access.read(this.#parts.name, this.#parts.kind, key) as KeyedCollection | undefined;
+  }
+
+  /** Reads skip an entry past its `expiresAt`, because there may be no leader to remove it, or one that has only just started. */
+  #isLive({ lifetime }: StoredEntry): boolean {
+    const expiresAt = expiresAtOf(lifetime);
+    return expiresAt === Number.POSITIVE_INFINITY || this.#access.env.clock.wallMs() < expiresAt;
+  }
+
+  #addend(by: number): number {
+    if (!this.#parts.values.arePlain)
+      throw badOption(
+        "codec",
+        "cannot be combined with `increment`, because the group cannot decode the numbers: use `update`",
+      );
+    if (!Number.isFinite(by)) throw badOption("by", `must be a finite number, got ${by}`);
+    return by;
+  }
+
+  #put(key: Key, value: In, lifetime: LifetimeChange): Put {
+    const { name: collection, kind, values } = this.#parts;
+    return putKey(kind, collection, key, values.encode(value), lifetime);
+  }
+
+  #checked(key: K): Key {
+    return parseKey(this.#parts.name, this.#parts.keys, key);
+  }
+}
+
+const OR_NAN = { result: Number.NaN };

@@ -1,0 +1,247 @@
+import { badOption, type Deadline, kindOf, type Options, type Subscription, type Wait } from "../../env/index.ts";
+import type { Reset } from "../../groups/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import type { Access } from "../member/access.ts";
+import { sendMany } from "../member/send-many.ts";
+import {
+  ALL_OPTIONS,
+  asNumber,
+  CONDITIONAL,
+  checkMethodOptions,
+  DEADLINE,
+  LEASED,
+  type Method,
+  NO_OPTIONS,
+  OR_FALSE,
+  write,
+} from "../member/writes.ts";
+import type { LeaseOptions, ValueOptions, WriteOptions, Written } from "../options.ts";
+import { writeMethods } from "../read-only.ts";
+import {
+  KIND,
+  type ListCollection,
+  type Push,
+  pushItem,
+  spliceItems,
+  takeItem,
+  type WriteAnswer,
+} from "../state/index.ts";
+import { Values } from "../values.ts";
+import { ListChanges } from "./list-changes.ts";
+
+/**
+ * An item that was inserted into a list or deleted from it. `index` is its index at that moment.
+ *
+ * Store `position` to resume later with `watch({ since: position })`. If one command inserts several items, only the last has the command's position and the
+ * others have the preceding one, so resuming never skips an item.
+ */
+export type ListChange<V> = Readonly<{ type: "insert" | "delete"; index: number; value: V; position: number }>;
+
+/** A list that is replicated to every member. Reads return copies, which you may modify. Iteration sees the list as it was when the loop started. */
+export interface ReplicatedList<V, In = V> extends Iterable<V> {
+  readonly length: number;
+  /** Returns the value at `index`. A negative index counts from the end. */
+  at(index: number): V | undefined;
+  /** The position of the last change, or 0 for an empty list. Pass it to `splice` as `ifPosition`, because concurrent writes can shift the indexes. */
+  readonly changedAt: number;
+  /** Appends a value. The result is the new length. */
+  push(value: In, options?: LeaseOptions): Written<number>;
+  /** Appends values in order and in batches, so the source may be endless. Not atomic: for that, use `splice` or a `transaction`. */
+  pushMany(values: Iterable<In> | AsyncIterable<In>, options?: LeaseOptions): Written<number>;
+  /** Removes the last value, which only this caller receives. The result is `undefined` if the list is empty. */
+  pop(options?: LeaseOptions): Written<V | undefined>;
+  /** Removes the first value, which only this caller receives. The result is `undefined` if the list is empty. */
+  shift(options?: LeaseOptions): Written<V | undefined>;
+  /**
+   * Removes and inserts values, like `Array.prototype.splice`. The result is the removed values.
+   *
+   * With `ifPosition`, it applies only if `changedAt` still has that value. If a condition fails, the result is `false` and nothing changes.
+   */
+  splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
+  splice(
+    start: number,
+    deleteCount: number,
+    values?: readonly In[],
+    options?: WriteOptions,
+  ): Written<readonly V[] | false>;
+  /**
+   * Subscribes to changes. With `since`, it first yields the remaining items that were inserted after that position, even across a restart of this process.
+   * If `since` is ahead of this member, the subscription waits.
+   *
+   * A `reset` event means that you missed something: `maxLength` evicted items that you had not seen, or you read too slowly to get every deletion. It is
+   * followed by the items inserted after its position, then by further changes. A `since` from before a restore or a recovery also yields a `reset`, and so
+   * does an in-memory group that restarts while you watch.
+   */
+  watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<V> | Reset>;
+}
+
+/**
+ * Defines a replicated list. Open it with `group.collection()`.
+ *
+ * With `maxLength`, each insert by this process evicts the oldest values beyond that length.
+ *
+ * @throws `bad-option`
+ */
+export function defineList<V, In = V>(
+  name: string,
+  options: ValueOptions<V, In> & Options<{ maxLength: number }> = {},
+): CollectionDefinition<ReplicatedList<V, In>> {
+  const { maxLength } = options;
+  if (maxLength !== undefined && !(Number.isSafeInteger(maxLength) && maxLength >= 1)) {
+    throw badOption("maxLength", `must be an integer of at least 1, got ${kindOf(maxLength)}`);
+  }
+  const values = new Values(name, options.schema, options.codec);
+  const parts = { name, values, lengthMax: maxLength ?? 0 };
+  return defineCollection(name, {
+    kind: KIND.list,
+    writes: WRITES,
+    hasCodec: options.codec !== undefined,
+    ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
+    followed: { name, lengthMax: parts.lengthMax, codec: options.codec },
+    view: (access) => new ListView(access, parts),
+  });
+}
+
+const WRITES = writeMethods<ReplicatedList<unknown>>({
+  push: true,
+  pushMany: true,
+  pop: true,
+  shift: true,
+  splice: true,
+});
+
+const METHOD = {
+  push: { name: "push", takes: LEASED, spelling: DEADLINE },
+  pushMany: { name: "pushMany", takes: LEASED },
+  pop: { name: "pop", takes: LEASED, spelling: DEADLINE },
+  shift: { name: "shift", takes: LEASED, spelling: DEADLINE },
+  splice: { name: "splice", takes: CONDITIONAL, spelling: CONDITIONAL },
+  watch: { name: "watch", takes: ["signal", "since"], spelling: ["signal", "since"], tolerates: ALL_OPTIONS },
+} satisfies Record<string, Method>;
+
+interface ListParts<V, In> {
+  readonly name: string;
+  readonly values: Values<V, In>;
+  /** 0: no limit. */
+  readonly lengthMax: number;
+}
+
+class ListView<V, In> implements ReplicatedList<V, In> {
+  readonly #access: Access;
+  readonly #parts: ListParts<V, In>;
+
+  constructor(access: Access, parts: ListParts<V, In>) {
+    this.#access = access;
+    this.#parts = parts;
+  }
+
+  get length(): number {
+    return this.#list?.size ?? 0;
+  }
+
+  get changedAt(): number {
+    return this.#list?.changedAt ?? 0;
+  }
+
+  at(index: number): V | undefined {
+    const list = this.#list;
+    const whole = Math.trunc(index) || 0;
+    const item = list?.sequence.at(whole < 0 ? list.size + whole : whole);
+    return item && this.#parts.values.decode(item.value);
+  }
+
+  *[Symbol.iterator](): Generator<V, void, void> {
+    for (const { value } of this.#list?.sequence ?? []) yield this.#parts.values.decode(value);
+  }
+
+  push(value: In, options: LeaseOptions = NO_OPTIONS): Written<number> {
+    return write(this.#access, METHOD.push, options, () => ({
+      operation: this.#push(value),
+      values: [value],
+      resultOf: asNumber,
+    }));
+  }
+
+  pushMany(values: Iterable<In> | AsyncIterable<In>, options: LeaseOptions = NO_OPTIONS): Written<number> {
+    const prepare = () => (value: In) => this.#push(value);
+    const lengthOf = (answer: WriteAnswer): number => (answer === true ? this.length : Number(answer));
+    return sendMany(this.#access, METHOD.pushMany, values, options, prepare, lengthOf);
+  }
+
+  pop(options: LeaseOptions = NO_OPTIONS): Written<V | undefined> {
+    return this.#take(false, options);
+  }
+
+  shift(options: LeaseOptions = NO_OPTIONS): Written<V | undefined> {
+    return this.#take(true, options);
+  }
+
+  splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
+  splice(
+    start: number,
+    deleteCount: number,
+    values?: readonly In[],
+    options?: WriteOptions,
+  ): Written<readonly V[] | false>;
+  splice(
+    start: number,
+    deleteCount: number,
+    values: readonly In[] = [],
+    options: WriteOptions = NO_OPTIONS,
+  ): Written<readonly V[] | false> {
+    return write(this.#access, METHOD.splice, options, () => {
+      const { name, values: codec, lengthMax } = this.#parts;
+      const operation = spliceItems(
+        name,
+        lengthMax,
+        wholeIndex("start", start),
+        Math.max(0, wholeIndex("deleteCount", deleteCount)),
+        values.map((value) => codec.encode(value)),
+      );
+      return {
+        operation,
+        isTake: operation.deleteCount > 0,
+        resultOf: (answer): readonly V[] | false => (answer as readonly string[]).map((value) => codec.decode(value)),
+        otherwise: OR_FALSE,
+      };
+    });
+  }
+
+  watch(options: Wait & Options<{ since: number }> = {}): Subscription<ListChange<V> | Reset> {
+    checkMethodOptions(this.#access, METHOD.watch, options);
+    const { since, signal } = options;
+    if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
+      throw badOption("since", `must be the \`position\` of a change, or 0, got ${kindOf(since)}`);
+    }
+    const changes = new ListChanges((value) => this.#parts.values.decode(value), this.#list, since);
+    return this.#access.watch(this.#parts.name, changes, { signal });
+  }
+
+  get #list(): ListCollection | undefined {
+    return this.#access.read(this.#parts.name, KIND.list) as ListCollection | undefined;
+  }
+
+  #push(value: In): Push {
+    const { name, lengthMax, values } = this.#parts;
+    return pushItem(name, lengthMax, values.encode(value));
+  }
+
+  #take(isFirst: boolean, options: LeaseOptions): Written<V | undefined> {
+    const operation = takeItem(this.#parts.name, isFirst);
+    const resultOf = (answer: WriteAnswer): V | undefined =>
+      answer === undefined ? undefined : this.#parts.values.decode(answer as string);
+    return write(this.#access, isFirst ? METHOD.shift : METHOD.pop, options, () => ({
+      operation,
+      resultOf,
+      isTake: true,
+    }));
+  }
+}
+
+/** Normalizes an index as arrays do: drops the fraction and treats infinities as very large numbers. @throws `bad-option` */
+function wholeIndex(option: string, index: number): number {
+  if (typeof index !== "number" || Number.isNaN(index)) {
+    throw badOption(option, `must be a number, got ${kindOf(index)}`);
+  }
+  return Math.trunc(Math.min(Math.max(index, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER));
+}

@@ -1,0 +1,152 @@
+import { allowUnhandled, badOption, type Deadline, kindOf, LIMITS, type Options, type Wait } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Schema } from "../../wire/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { type Key, parseKey } from "../keys.ts";
+import type { Lease } from "../lease.ts";
+import type { Access } from "../member/access.ts";
+import type { HeldLease, LockRequest } from "../member/claim.ts";
+import { checkMethodOptions, type Method, NO_OPTIONS, ownedBy } from "../member/writes.ts";
+import { type KeyOptions, leaseMsOf } from "../options.ts";
+import { writeMethods } from "../read-only.ts";
+import { KIND, type LockCollection } from "../state/index.ts";
+
+/**
+ * Distributed locks, one per key. A lock is created when it is acquired, and leaves no state behind after its release.
+ *
+ * Locks are granted in request order. They are not reentrant: acquiring a lock that you already hold deadlocks.
+ */
+export interface Locks<K> {
+  /** Returns the peers that hold the lock, in the order in which they acquired it. */
+  holders(key: K): readonly PeerId[];
+  /**
+   * Waits for the lock and returns its lease. Keeps waiting while the group has no leader.
+   *
+   * `leaseMs` is how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how long your work may
+   * take. Default: 15,000. Minimum: 5,000.
+   *
+   * @throws the reason of `signal` if it aborts. The request is then withdrawn, so it does not block other callers
+   */
+  acquire(key: K, options?: Wait & Options<{ leaseMs: number }>): Promise<Lease>;
+  /** Acquires the lock if it is free. Resolves with `undefined` if other callers hold it or are waiting for it. @throws the errors of `Group.execute` */
+  tryAcquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
+  /**
+   * Waits for the lock, runs `work`, and releases the lock.
+   *
+   * @throws `lease-lost` if the lock was lost before `work` finished
+   */
+  run<R>(key: K, work: (lease: Lease) => R | Promise<R>, options?: Wait & Options<{ leaseMs: number }>): Promise<R>;
+}
+
+/**
+ * Defines a set of distributed locks. Open it with `group.collection()`. `permits` is how many callers may hold one lock concurrently, as in a semaphore.
+ * Default: 1. If callers disagree, the smallest `permits` among the holders and the new caller applies.
+ *
+ * @throws `bad-option`
+ */
+export function defineLocks<K extends Key = string>(
+  name: string,
+  options: KeyOptions<K> & Options<{ permits: number }> = {},
+): CollectionDefinition<Locks<K>> {
+  const { keys, permits = 1 } = options;
+  if (!Number.isSafeInteger(permits) || permits < 1 || permits > LIMITS.lockPermitsMax) {
+    throw badOption("permits", `must be a whole number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
+  }
+  return defineCollection(name, {
+    kind: KIND.locks,
+    writes: WRITES,
+    ignored: unknownIn(options, ["keys", "permits"]),
+    view: (access) => new LocksView<K>(access, name, permits, keys),
+  });
+}
+
+const WRITES = writeMethods<Locks<Key>>({ acquire: true, tryAcquire: true, run: true });
+
+const WAIT = ["signal", "leaseMs"];
+const CALL = ["signal", "timeoutMs", "leaseMs"];
+const METHOD = {
+  acquire: { name: "acquire", takes: WAIT, spelling: WAIT },
+  tryAcquire: { name: "tryAcquire", takes: CALL, spelling: CALL },
+  run: { name: "run", takes: WAIT, spelling: WAIT },
+} satisfies Record<string, Method>;
+
+class LocksView<K extends Key> implements Locks<K> {
+  readonly #access: Access;
+  readonly #name: string;
+  readonly #permits: number;
+  readonly #keys: Schema<K> | undefined;
+
+  constructor(access: Access, name: string, permits: number, keys: Schema<K> | undefined) {
+    this.#access = access;
+    this.#name = name;
+    this.#permits = permits;
+    this.#keys = keys;
+  }
+
+  holders(key: K): readonly PeerId[] {
+    const checked = parseKey(this.#name, this.#keys, key);
+    const locks = this.#access.read(this.#name, KIND.locks, checked) as LockCollection | undefined;
+    return Array.from(locks?.holders(checked) ?? [], ({ peer }) => peer);
+  }
+
+  acquire(key: K, options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease> {
+    this.#access.assertAlone("acquire");
+    const work = async (): Promise<Lease> =>
+      ownedBy(this.#access, await this.#access.leases.acquire(this.#request(key, options, METHOD.acquire), options));
+    return allowUnhandled(work(), options?.signal);
+  }
+
+  tryAcquire(key: K, options: Deadline & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease | undefined> {
+    this.#access.assertAlone("tryAcquire");
+    const work = async (): Promise<Lease | undefined> =>
+      ownedBy(
+        this.#access,
+        await this.#access.leases.tryAcquire(this.#request(key, options, METHOD.tryAcquire), options),
+      );
+    return allowUnhandled(work(), options?.signal);
+  }
+
+  run<R>(
+    key: K,
+    work: (lease: Lease) => R | Promise<R>,
+    options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS,
+  ): Promise<R> {
+    this.#access.assertAlone("run");
+    const run = async (): Promise<R> => {
+      if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
+      const lease = await this.#access.leases.acquire(this.#request(key, options, METHOD.run), options);
+      try {
+        // Many locks may be granted in one tick, and their callbacks must not block the renewals together.
+        const { queues } = this.#access;
+        for (let turn = queues.paceLockRun(); turn !== undefined; turn = queues.paceLockRun()) await turn;
+        return await whileKept(ownedBy(this.#access, lease), work);
+      } finally {
+        await lease.release();
+      }
+    };
+    return allowUnhandled(run(), options?.signal);
+  }
+
+  /** @throws `bad-option` */
+  #request(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
+    checkMethodOptions(this.#access, method, options);
+    const leaseMs = leaseMsOf(options.leaseMs ?? LEASE_MS);
+    return { collection: this.#name, key: parseKey(this.#name, this.#keys, key), leaseMs, permits: this.#permits };
+  }
+}
+
+const LEASE_MS = 15_000;
+
+/** @throws `lease-lost`, with what `work` threw as its cause */
+async function whileKept<R>(lease: HeldLease, work: (lease: Lease) => R | Promise<R>): Promise<R> {
+  let result: R;
+  lease.checkKept();
+  try {
+    result = await work(lease);
+  } catch (error) {
+    lease.checkKept(error);
+    throw error;
+  }
+  lease.checkKept();
+  return result;
+}

@@ -1,0 +1,208 @@
+import type { Subscription } from "../../env/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import type { Key } from "../keys.ts";
+import type { Access } from "../member/access.ts";
+import { NO_OPTIONS } from "../member/writes.ts";
+import type {
+  KeyOptions,
+  LeaseOptions,
+  Lifetime,
+  ValueOptions,
+  WatchOptions,
+  WriteOptions,
+  Written,
+} from "../options.ts";
+import { writeMethods } from "../read-only.ts";
+import { KIND } from "../state/index.ts";
+import { Values } from "../values.ts";
+import { Entries } from "./entries.ts";
+
+/** An entry of a map or a cell. */
+export type MapEntry<V> = Readonly<{
+  value: V;
+  /** The position of its last write. Pass it as `ifPosition` for a compare-and-set. */ position: number;
+  /** Its remaining lifetime, measured in group time, or by the wall clock for `expiresAt`. */ expiresInMs:
+    | number
+    | undefined;
+}>;
+
+/**
+ * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so far behind that the value was dropped.
+ * `isAfterGap` marks the first event after changes were merged or dropped.
+ */
+export type MapChange<K, V> = Readonly<
+  { key: K; value: V; position: number; isAfterGap?: true } & ({ type: "set" } | { type: "delete"; isExpired: boolean })
+>;
+
+/** A map that is replicated to every member and iterates in insertion order. Reads return copies, which you may modify. */
+export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
+  entry(key: K): MapEntry<V> | undefined;
+  /** Sets a key. Calls apply in order even if you do not await them, unless one has to wait for other writers of the same key. */
+  set(key: K, value: In, options?: WriteOptions & Lifetime): Written;
+  /** Writes entries in order and in batches, so the source may be endless. Not atomic: for that, use a `transaction`. */
+  setMany(
+    entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
+    options?: LeaseOptions & Lifetime,
+  ): Written<void>;
+  delete(key: K, options?: WriteOptions): Written;
+  clear(options?: LeaseOptions): Written<void>;
+  /**
+   * Atomically reads the value, computes the next one and writes it. Retries on conflict; callers are queued, so none starves. Return `undefined` to delete
+   * the key. The entry keeps its lifetime unless `options` sets a new one.
+   *
+   * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed. Nothing is changed
+   */
+  update<R extends In | undefined>(
+    key: K,
+    next: (now: V | undefined) => R,
+    options?: WriteOptions & Lifetime,
+  ): Written<R>;
+  /**
+   * Atomically adds to a number, with no retries however many callers compete. The result is the sum, or `NaN` if a condition fails. An absent key counts as
+   * 0, and a lifetime applies only when the key is created.
+   *
+   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Increments that overlap, even in one
+   * process, can exceed a limit together: use `update` for a strict limit.
+   *
+   * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range
+   */
+  increment(this: ReplicatedMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
+  /** Changes only the lifetime: the position stays the same, and `watch` emits no event. The result is `false` if the key does not exist. */
+  touch(key: K, lifetime: WriteOptions & Lifetime): Written;
+  /**
+   * Subscribes to changes. Applying them in order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from
+   * a snapshot, may get only a key's last change, or none for a key that was added and deleted again. The next event then has `isAfterGap`.
+   */
+  watch(options?: WatchOptions<K>): Subscription<MapChange<K, V>>;
+}
+
+/**
+ * Defines a replicated map. Open it with `group.collection()`.
+ *
+ * Pass the key and value types as type arguments, or let TypeScript infer them from `keys` and `schema`.
+ *
+ * @throws `bad-option`
+ */
+export function defineMap<K extends Key = string, V = unknown, In = V>(
+  name: string,
+  options: KeyOptions<K> & ValueOptions<V, In> = {},
+): CollectionDefinition<ReplicatedMap<K, V, In>> {
+  const values = new Values(name, options.schema, options.codec);
+  const parts = { name, kind: KIND.map, keys: options.keys, values };
+  return defineCollection(name, {
+    kind: KIND.map,
+    writes: WRITES,
+    hasCodec: options.codec !== undefined,
+    ignored: unknownIn(options, ["keys", "schema", "codec"]),
+    view: (access): ReplicatedMap<K, V, In> => new MapView(access, new Entries(access, parts), values),
+  });
+}
+
+const WRITES = writeMethods<ReplicatedMap<Key, unknown>>({
+  set: true,
+  setMany: true,
+  delete: true,
+  clear: true,
+  update: true,
+  increment: true,
+  touch: true,
+});
+
+class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
+  readonly #access: Access;
+  readonly #entries: Entries<K, V, In>;
+  readonly #values: Values<V, In>;
+
+  constructor(access: Access, entries: Entries<K, V, In>, values: Values<V, In>) {
+    this.#access = access;
+    this.#entries = entries;
+    this.#values = values;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+  get [Symbol.toStringTag](): string {
+    return "ReplicatedMap";
+  }
+
+  get(key: K): V | undefined {
+    const stored = this.#entries.get(key);
+    return stored && this.#values.decode(stored.value);
+  }
+
+  has(key: K): boolean {
+    return this.#entries.get(key) !== undefined;
+  }
+
+  entry(key: K): MapEntry<V> | undefined {
+    const stored = this.#entries.get(key);
+    if (stored === undefined) return undefined;
+    const { value, position, lifetime } = stored;
+    return { value: this.#values.decode(value), position, expiresInMs: this.#access.leftMs(lifetime) };
+  }
+
+  *keys(): MapIterator<K> {
+    for (const { key } of this.#entries.all()) yield key as K;
+  }
+
+  *values(): MapIterator<V> {
+    for (const { value } of this.#entries.all()) yield this.#values.decode(value);
+  }
+
+  *entries(): MapIterator<[K, V]> {
+    for (const { key, value } of this.#entries.all()) yield [key as K, this.#values.decode(value)];
+  }
+
+  [Symbol.iterator](): MapIterator<[K, V]> {
+    return this.entries();
+  }
+
+  forEach(each: (value: V, key: K, map: ReadonlyMap<K, V>) => void, thisArg?: unknown): void {
+    for (const [key, value] of this.entries()) each.call(thisArg, value, key, this);
+  }
+
+  set(key: K, value: In, options: WriteOptions & Lifetime = NO_OPTIONS): Written {
+    return this.#entries.put(key, value, options);
+  }
+
+  setMany(
+    entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
+    options: LeaseOptions & Lifetime = NO_OPTIONS,
+  ): Written<void> {
+    return this.#entries.putMany(entries, options, (entry) => entry);
+  }
+
+  delete(key: K, options: WriteOptions = NO_OPTIONS): Written {
+    return this.#entries.delete(key, options);
+  }
+
+  clear(options: LeaseOptions = NO_OPTIONS): Written<void> {
+    return this.#entries.clear(options);
+  }
+
+  update<R extends In | undefined>(
+    key: K,
+    next: (now: V | undefined) => R,
+    options: WriteOptions & Lifetime = NO_OPTIONS,
+  ): Written<R> {
+    return this.#entries.update(key, next, options);
+  }
+
+  increment(key: K, by = 1, options: WriteOptions & Lifetime = NO_OPTIONS): Written<number> {
+    return this.#entries.add(key, by, options);
+  }
+
+  touch(key: K, lifetime: WriteOptions & Lifetime): Written {
+    return this.#entries.touch(key, lifetime);
+  }
+
+  watch(options: WatchOptions<K> = {}): Subscription<MapChange<K, V>> {
+    return this.#entries.watch(options, ({ key, position, before, after, isExpired }, mark) => {
+      const common = { key: key as K, position, ...mark };
+      if (after !== undefined) return { ...common, type: "set", value: this.#values.decode(after.value) };
+      const value = (before && this.#values.decode(before.value)) as V;
+      return { ...common, type: "delete", value, isExpired };
+    });
+  }
+}

@@ -1,0 +1,286 @@
+import { badOption, checkFields, type Deadline, kindOf, type Options, type Subscription } from "../../env/index.ts";
+import type { Reset } from "../../groups/index.ts";
+import type { Schema } from "../../wire/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { type Key, parseKey } from "../keys.ts";
+import type { Access } from "../member/access.ts";
+import {
+  asBoolean,
+  asNumber,
+  CONDITIONAL,
+  checkMethodOptions,
+  LEASED,
+  type Method,
+  NO_OPTIONS,
+  OR_FALSE,
+  write,
+} from "../member/writes.ts";
+import type { KeyOptions, LeaseOptions, ValueOptions, WatchOptions, WriteOptions, Written } from "../options.ts";
+import { writeMethods } from "../read-only.ts";
+import {
+  KIND,
+  type RankedAnswer,
+  type RankedItem,
+  type RankingCollection,
+  rankKey,
+  rerankKey,
+  takeRanked,
+  unrankKey,
+  unrankKeys,
+  type WriteAnswer,
+} from "../state/index.ts";
+import { Values } from "../values.ts";
+import { type RankingChange, RankingChanges } from "./ranking-changes.ts";
+
+/** An item of a priority queue. */
+export type Ranked<K, V> = Readonly<{ key: K; value: V; priority: number }>;
+/** An item of a priority queue that was written or removed. An eviction is a `delete` that follows the `set` that caused it. */
+export type PriorityQueueChange<K, V> = Ranked<K, V> & Readonly<{ type: "set" | "delete"; position: number }>;
+/** Priorities that are at least `from`, and less than `below`. */
+export type Range = Options<{ from: number; below: number }>;
+
+/**
+ * A replicated set of keys sorted by priority, such as a leaderboard. The lowest priority comes first, and ties go to the key that got its priority first.
+ * Iteration sees the queue as it was when the loop started.
+ */
+export interface PriorityQueue<K, V, In = V> extends Iterable<Ranked<K, V>> {
+  readonly size: number;
+  get(key: K): Ranked<K, V> | undefined;
+  /** Returns the item with the lowest priority. */
+  min(): Ranked<K, V> | undefined;
+  /** Returns the item with the highest priority. */
+  max(): Ranked<K, V> | undefined;
+  /** Returns the items in a range of priorities, lowest first unless `descending` is set. */
+  range(range?: Range & Options<{ descending: boolean }>): Iterable<Ranked<K, V>>;
+  /**
+   * Adds or replaces an item. The result is the item that was evicted to stay within `capacity` (possibly this one), or `undefined` if none was.
+   *
+   * If a condition fails, the result is `false` and nothing changes.
+   */
+  set(item: Ranked<K, In>, options?: Deadline): Written<Ranked<K, V> | undefined>;
+  set(item: Ranked<K, In>, options?: WriteOptions): Written<Ranked<K, V> | undefined | false>;
+  /** Changes a key's priority or value. The result is `false` if the key does not exist. */
+  update(key: K, change: Options<{ priority: number; value: In }>, options?: WriteOptions): Written;
+  delete(key: K, options?: WriteOptions): Written;
+  /** Deletes all items in a range of priorities. The result is how many were deleted. */
+  deleteRange(range: Range, options?: LeaseOptions): Written<number>;
+  /** Removes the item with the lowest priority, which only this caller receives. The result is `undefined` if the queue is empty. */
+  takeMin(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
+  /** Removes the item with the highest priority, which only this caller receives. The result is `undefined` if the queue is empty. */
+  takeMax(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
+  /**
+   * Subscribes to changes. Applying them in order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from
+   * a snapshot, gets a `reset`: clear your copy, because a `set` for every item follows, lowest first.
+   */
+  watch(options?: WatchOptions<K>): Subscription<PriorityQueueChange<K, V> | Reset>;
+}
+
+/**
+ * Defines a replicated priority queue. Open it with `group.collection()`.
+ *
+ * With `capacity`, each `set` by this process evicts the lowest items beyond that size, so the queue keeps the highest ones.
+ *
+ * @throws `bad-option`
+ */
+export function definePriorityQueue<K extends Key = string, V = unknown, In = V>(
+  name: string,
+  options: KeyOptions<K> & ValueOptions<V, In> & Options<{ capacity: number }> = {},
+): CollectionDefinition<PriorityQueue<K, V, In>> {
+  const { capacity, keys } = options;
+  if (capacity !== undefined && !(Number.isSafeInteger(capacity) && capacity >= 1)) {
+    throw badOption("capacity", `must be an integer of at least 1, got ${kindOf(capacity)}`);
+  }
+  const values = new Values(name, options.schema, options.codec);
+  const parts = { name, keys, values, sizeMax: capacity ?? 0 };
+  return defineCollection(name, {
+    kind: KIND.ranking,
+    writes: WRITES,
+    hasCodec: options.codec !== undefined,
+    ignored: unknownIn(options, ["keys", "schema", "codec", "capacity"]),
+    view: (access) => new PriorityQueueView(access, parts),
+  });
+}
+
+const WRITES = writeMethods<PriorityQueue<Key, unknown>>({
+  set: true,
+  update: true,
+  delete: true,
+  deleteRange: true,
+  takeMin: true,
+  takeMax: true,
+});
+
+const METHOD = {
+  set: { name: "set", takes: CONDITIONAL, spelling: CONDITIONAL },
+  update: { name: "update", takes: CONDITIONAL, spelling: CONDITIONAL },
+  delete: { name: "delete", takes: CONDITIONAL, spelling: CONDITIONAL },
+  deleteRange: { name: "deleteRange", takes: LEASED, spelling: CONDITIONAL },
+  takeMin: { name: "takeMin", takes: LEASED, spelling: CONDITIONAL },
+  takeMax: { name: "takeMax", takes: LEASED, spelling: CONDITIONAL },
+  watch: { name: "watch", takes: ["signal", "initial", "where"] },
+} satisfies Record<string, Method>;
+
+interface PriorityQueueParts<K, V, In> {
+  readonly name: string;
+  readonly keys: Schema<K> | undefined;
+  readonly values: Values<V, In>;
+  /** 0: no limit. */
+  readonly sizeMax: number;
+}
+
+class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In> {
+  readonly #access: Access;
+  readonly #parts: PriorityQueueParts<K, V, In>;
+
+  constructor(access: Access, parts: PriorityQueueParts<K, V, In>) {
+    this.#access = access;
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    return this.#read()?.size ?? 0;
+  }
+
+  get(key: K): Ranked<K, V> | undefined {
+    const checked = this.#checked(key);
+    return this.#ranked(this.#read(checked)?.get(checked));
+  }
+
+  min(): Ranked<K, V> | undefined {
+    return this.#ranked(this.#read()?.min);
+  }
+
+  max(): Ranked<K, V> | undefined {
+    return this.#ranked(this.#read()?.max);
+  }
+
+  range(range: Range & Options<{ descending: boolean }> = {}): Iterable<Ranked<K, V>> {
+    const { from, below } = boundsOf(range, ["from", "below", "descending"]);
+    // Also throws if this member cannot serve reads yet.
+    this.#read();
+    const isDescending = range.descending === true;
+    return { [Symbol.iterator]: () => this.#items(from, below, isDescending) };
+  }
+
+  [Symbol.iterator](): Iterator<Ranked<K, V>> {
+    return this.range()[Symbol.iterator]();
+  }
+
+  set(item: Ranked<K, In>, options?: Deadline): Written<Ranked<K, V> | undefined>;
+  set(item: Ranked<K, In>, options: WriteOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined | false> {
+    return write(this.#access, METHOD.set, options, () => {
+      if (typeof item !== "object" || item === null) {
+        throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, got ${kindOf(item)}`);
+      }
+      const { name, sizeMax, values } = this.#parts;
+      const key = this.#checked(item.key);
+      return {
+        operation: rankKey(name, key, values.encode(item.value), priorityOf(item.priority), sizeMax),
+        values: [item],
+        resultOf: (answer): Ranked<K, V> | undefined | false => this.#answered(answer),
+        otherwise: OR_FALSE,
+      };
+    });
+  }
+
+  update(key: K, change: Options<{ priority: number; value: In }>, options: WriteOptions = NO_OPTIONS): Written {
+    return write(this.#access, METHOD.update, options, () => {
+      const checked = this.#checked(key);
+      checkFields(change, "change", ["priority", "value"]);
+      const value = change.value === undefined ? undefined : this.#parts.values.encode(change.value as In);
+      const priority = change.priority === undefined ? undefined : priorityOf(change.priority);
+      const operation = rerankKey(this.#parts.name, checked, value, priority);
+      return { operation, resultOf: asBoolean, otherwise: OR_FALSE };
+    });
+  }
+
+  delete(key: K, options: WriteOptions = NO_OPTIONS): Written {
+    return write(this.#access, METHOD.delete, options, () => ({
+      operation: unrankKey(this.#parts.name, this.#checked(key)),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+    }));
+  }
+
+  deleteRange(range: Range, options: LeaseOptions = NO_OPTIONS): Written<number> {
+    return write(this.#access, METHOD.deleteRange, options, () => {
+      const { from, below } = boundsOf(range, ["from", "below"]);
+      return { operation: unrankKeys(this.#parts.name, from, below), resultOf: asNumber };
+    });
+  }
+
+  takeMin(options: LeaseOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined> {
+    return this.#take(true, options);
+  }
+
+  takeMax(options: LeaseOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined> {
+    return this.#take(false, options);
+  }
+
+  watch(options: WatchOptions<K> = {}): Subscription<PriorityQueueChange<K, V> | Reset> {
+    checkMethodOptions(this.#access, METHOD.watch, options);
+    const { initial, where = () => true, signal } = options;
+    if (initial !== undefined && typeof initial !== "boolean")
+      throw badOption("initial", `must be a boolean, got ${kindOf(initial)}`);
+    if (typeof where !== "function") throw badOption("where", `must be a function, got ${kindOf(where)}`);
+    // Also throws if this member cannot serve reads yet.
+    const now = this.#read();
+    const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#ranked(item), position });
+    const changes = new RankingChanges((key) => where(key as K), eventOf);
+    if (initial === true) changes.begin(now);
+    return this.#access.watch(this.#parts.name, changes, { signal });
+  }
+
+  #take(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {
+    return write(this.#access, isLowest ? METHOD.takeMin : METHOD.takeMax, options, () => ({
+      operation: takeRanked(this.#parts.name, isLowest),
+      resultOf: (answer) => this.#answered(answer),
+      isTake: true,
+    }));
+  }
+
+  /** @param key - the only key that the caller reads */
+  #read(key?: Key): RankingCollection | undefined {
+    return this.#access.read(this.#parts.name, KIND.ranking, key) as RankingCollection | undefined;
+  }
+
+  *#items(from: number, below: number, isDescending: boolean): Generator<Ranked<K, V>, void, void> {
+    const ranking = this.#read();
+    const items = isDescending ? ranking?.descending(from, below) : ranking?.range(from, below);
+    for (const item of items ?? []) yield this.#ranked(item);
+  }
+
+  #ranked(item: RankedItem): Ranked<K, V>;
+  #ranked(item: RankedItem | undefined): Ranked<K, V> | undefined;
+  #ranked(item: RankedItem | undefined): Ranked<K, V> | undefined {
+    return item && this.#answered([item.key, item.value, item.priority]);
+  }
+
+  #answered(answer: WriteAnswer): Ranked<K, V> | undefined {
+    if (answer === undefined) return undefined;
+    const [key, value, priority] = answer as RankedAnswer;
+    return { key: key as K, value: this.#parts.values.decode(value), priority };
+  }
+
+  #checked(key: K): Key {
+    return parseKey(this.#parts.name, this.#parts.keys, key);
+  }
+}
+
+/** `-0` is 0, as among keys. @throws `bad-option` */
+function priorityOf(priority: unknown): number {
+  if (Number.isFinite(priority)) return priority === 0 ? 0 : (priority as number);
+  throw badOption("priority", `must be a finite number, got ${kindOf(priority)}`);
+}
+
+/** @param known - the fields that the call reads. A misspelled one would silently mean no bound @throws `bad-option` */
+function boundsOf(range: Range, known: readonly string[]): { readonly from: number; readonly below: number } {
+  checkFields(range, "range", known);
+  const { from = Number.NEGATIVE_INFINITY, below = Number.POSITIVE_INFINITY } = range;
+  for (const [option, bound] of Object.entries({ from, below })) {
+    if (typeof bound !== "number" || Number.isNaN(bound)) {
+      throw badOption(option, `must be a number, got ${kindOf(bound)}`);
+    }
+  }
+  return { from, below };
+}

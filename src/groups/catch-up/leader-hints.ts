@@ -1,0 +1,58 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { Term } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { Bond } from "../peers/bond.ts";
+
+export interface LeaderHintsOptions {
+  readonly incarnation: IncarnationId;
+  readonly bonds: () => readonly Bond[];
+  /** An observer is usually not connected to the leader. */
+  readonly isObserver: boolean;
+  /** This member's distance from a voter. */
+  readonly distance: () => number;
+}
+
+interface Word {
+  readonly leader: PeerId;
+  readonly term: Term;
+}
+
+/** Determines the leader for a non-voter from the status of other members. */
+export class LeaderHints {
+  readonly #o: LeaderHintsOptions;
+
+  constructor(options: LeaderHintsOptions) {
+    this.#o = options;
+  }
+
+  /** The leader, according to its own status. An observer trusts the members that it follows instead. */
+  get hearsay(): Word | undefined {
+    return this.#o.isObserver ? this.#fromNearer() : this.#fromLeader();
+  }
+
+  /** True if this member may fetch entries from others. A learner waits until it sees a leader, which may send the entries itself. */
+  get mayFetch(): boolean {
+    return this.#o.isObserver || this.#fromLeader() !== undefined;
+  }
+
+  #fromLeader(): Word | undefined {
+    return this.#latest((bond) => bond.status.leader === bond.peer);
+  }
+
+  /** Only members closer to the voters count, because the others may have learned the leader from this member. */
+  #fromNearer(): Word | undefined {
+    const own = this.#o.distance();
+    return this.#latest(({ status }) => status.distance < own);
+  }
+
+  /** The report with the highest term. */
+  #latest(counts: (bond: Bond) => boolean): Word | undefined {
+    let best: Word | undefined;
+    for (const bond of this.#o.bonds()) {
+      const { incarnation, leader, term } = bond.status;
+      if (incarnation !== this.#o.incarnation || leader === undefined || !counts(bond)) continue;
+      if (best === undefined || term > best.term) best = { leader, term };
+    }
+    return best;
+  }
+}

@@ -1,0 +1,267 @@
+import type { Env, Scope, Timer } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Entry, Index, LogPosition } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import { DecodeError } from "../../wire/index.ts";
+import { awaitAnswer } from "../peers/await-answer.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import { DISTANCE_MAX } from "../peers/status.ts";
+
+/** A source is dropped if it sends nothing for this long while others report more entries. It may be partitioned without knowing it. */
+const SILENT_MS = 1_000;
+/** A healthy source delivers an entry within this time after another member reported it. */
+const SLOW_US = 3_000_000;
+/** A source that was dropped or rejected the request is avoided for this long, if there is another. */
+const AVOIDED_US = 5_000_000;
+/** Maximum remembered peers that sent invalid entries. The list is cleared when it is full. */
+const LIARS_MAX = 64;
+
+/** Lower ranks are asked first. */
+const RANK = { voter: 0, reader: 1, leader: 2 } as const;
+type Rank = (typeof RANK)[keyof typeof RANK];
+
+export interface LogFetcherOptions {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly incarnation: IncarnationId;
+  readonly bonds: () => readonly Bond[];
+  readonly leader: () => PeerId | undefined;
+  /** The end of the local log. */
+  readonly last: () => LogPosition;
+  /** The last entry that is known to be committed. */
+  readonly committed: () => LogPosition;
+  readonly termAt: (index: Index) => number | undefined;
+  /** The source no longer has the next entry, but a snapshot up to `index`. */
+  readonly onSnapshotNeeded: (index: Index) => void;
+  readonly onLearnt: (prev: LogPosition, entries: readonly Entry[], commit: Index) => void;
+}
+
+/**
+ * Fetches committed entries from one member at a time, for members that get none from the leader. It sends no acknowledgements, so it adds no leader load.
+ * It prefers voters, then non-voters that are no further from the voters than this member, then the leader. Ties are broken randomly to spread the load. A
+ * source is kept until it dies, rejects a request, sends invalid data, or is unresponsive or slow while others have more entries.
+ * A request starts at the end of the local log, which may contain entries that were never committed. In that case no source answers, and the next request
+ * starts at the commit index.
+ */
+export class LogFetcher {
+  readonly #o: LogFetcherOptions;
+  readonly #avoided = new Map<Bond, number>();
+  readonly #liars = new Set<PeerId>();
+  /** Shown by `inspect()`. */
+  readonly counts = { refused: 0, left: 0, liars: 0 };
+  #isActive = false;
+  #source: Bond | undefined;
+  /** The pending request: entries after `after`, once more than `commit` is committed. */
+  #asked: { readonly after: LogPosition; readonly commit: Index } | undefined;
+  #fromCommit = false;
+  #hasNews = false;
+  /** The next entry is in a snapshot up to this index. */
+  #missing: Index | undefined;
+  #remoteCommit: Index = 0;
+  /** The highest commit index that others reported, and when. */
+  #goal: { readonly index: Index; readonly sinceUs: number } | undefined;
+  #timer: Timer | undefined;
+  /** No source is available. A timer ends the wait. */
+  #isWaiting = false;
+
+  constructor(options: LogFetcherOptions) {
+    this.#o = options;
+  }
+
+  get source(): PeerId | undefined {
+    return this.#source?.peer;
+  }
+
+  /** The number of members between this one and a voter, plus one. */
+  get distance(): number {
+    return Math.min((this.#source?.status.distance ?? DISTANCE_MAX) + 1, DISTANCE_MAX);
+  }
+
+  /** True once this member has everything that its source is known to have committed. A source with nothing new does not answer. */
+  get isCaughtUp(): boolean {
+    if (this.#source === undefined) return false;
+    const told = Math.max(this.#remoteCommit, this.#source.status.index);
+    return told > 0 && this.#o.committed().index >= told;
+  }
+
+  /** Called after each commit, each change of a connection, and each tick. */
+  update(isWanted: boolean): void {
+    if (!isWanted) return this.stop();
+    this.#isActive = true;
+    if (this.#source === undefined || this.#rankOf(this.#source) === undefined) this.#askAnother();
+    else if (this.#hasNews || this.#hasSnapshot) this.#askOn(this.#source);
+  }
+
+  /** @throws DecodeError if the answer contains uncommitted entries or does not match the request */
+  onEntries(bond: Bond, frame: BondFrame & { type: "entries" }): void {
+    if (!this.#isActive || bond !== this.#source || frame.incarnation !== this.#o.incarnation) return;
+    const asked = this.#asked;
+    if (frame.prev.index !== asked?.after.index || frame.prev.term !== asked.after.term) return;
+    this.#asked = undefined;
+    if (frame.commit <= asked.commit || !this.#isCredible(frame)) {
+      this.#note(bond.peer);
+      throw new DecodeError("fetched entries are inconsistent with the committed log");
+    }
+    this.#hasNews = true;
+    this.#fromCommit = false;
+    this.#remoteCommit = frame.commit;
+    this.#o.onLearnt(frame.prev, frame.entries, frame.commit);
+  }
+
+  /** The source no longer has these entries. Another one may, and is tried later. */
+  onLogBegins(bond: Bond, frame: BondFrame & { type: "log-begins" }): void {
+    if (!this.#isActive || bond !== this.#source || frame.incarnation !== this.#o.incarnation) return;
+    if (frame.index <= this.#o.committed().index) return;
+    this.#missing = frame.index;
+    this.#o.onSnapshotNeeded(frame.index);
+  }
+
+  /** The source has no slot for another follower. */
+  onRefused(bond: Bond, { incarnation }: BondFrame & { type: "fetch-refused" }): void {
+    if (!this.#isActive || bond !== this.#source || incarnation !== this.#o.incarnation) return;
+    this.counts.refused++;
+    this.#avoid(bond);
+    this.#askAnother();
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#avoided.delete(bond);
+  }
+
+  stop(): void {
+    this.#isActive = false;
+    this.#source = undefined;
+    this.#missing = undefined;
+    this.#goal = undefined;
+    this.#isWaiting = false;
+    this.#timer?.cancel();
+  }
+
+  /** The missing snapshot is installed, so the next request can be sent immediately. */
+  get #hasSnapshot(): boolean {
+    return this.#missing !== undefined && this.#o.committed().index >= this.#missing;
+  }
+
+  /**
+   * True if the answer ends at or before its own commit index, and matches the entries known to be committed here. An empty answer indicates how much of the
+   * local log is committed, for example after all members restart.
+   */
+  #isCredible({ prev, entries, commit }: BondFrame & { type: "entries" }): boolean {
+    const known = this.#o.committed().index;
+    const last = entries[entries.length - 1]?.index;
+    if (last === undefined ? commit > prev.index : last > commit) return false;
+    return entries.every(({ index, term }) => index > known || (this.#o.termAt(index) ?? term) === term);
+  }
+
+  #note(liar: PeerId): void {
+    this.counts.liars++;
+    if (this.#liars.size >= LIARS_MAX) this.#liars.clear();
+    this.#liars.add(liar);
+    this.#source = undefined;
+  }
+
+  /** Undefined if this member must not be asked. Members that fetch from this one, directly or not, are farther from the voters than it is. */
+  #rankOf({ isOpen, peer, status }: Bond): Rank | undefined {
+    if (!isOpen || status.incarnation !== this.#o.incarnation || !status.isOpen || this.#liars.has(peer))
+      return undefined;
+    if (peer === this.#o.leader()) return RANK.leader;
+    if (status.role === "voter") return RANK.voter;
+    return status.distance < DISTANCE_MAX && status.distance <= this.distance ? RANK.reader : undefined;
+  }
+
+  /** Chooses one of the best sources. @param all - include avoided sources, longest avoided first */
+  #choose(all: boolean): Bond | undefined {
+    const nowUs = this.#nowUs();
+    let best: Bond[] = [];
+    let least: readonly [number, number] = [Number.POSITIVE_INFINITY, 0];
+    for (const bond of this.#o.bonds()) {
+      const rank = this.#rankOf(bond);
+      const avoidedUs = this.#avoided.get(bond) ?? 0;
+      const until = avoidedUs > nowUs ? avoidedUs : 0;
+      if (rank === undefined || (until > 0 && !all)) continue;
+      const difference = until - least[0] || rank - least[1];
+      if (difference > 0) continue;
+      if (difference < 0) best = [];
+      least = [until, rank];
+      best.push(bond);
+    }
+    return best.length > 0 ? best[this.#o.env.random.below(best.length)] : undefined;
+  }
+
+  #askAnother(all = false): void {
+    const source = this.#choose(all);
+    // A repeated call must not restart the wait.
+    if (source === undefined && this.#isWaiting) return;
+    this.#timer?.cancel();
+    this.#goal = undefined;
+    this.#source = source;
+    this.#isWaiting = source === undefined;
+    if (source !== undefined) return this.#ask(source);
+    this.#timer = this.#o.scope.after(SILENT_MS, () => {
+      this.#isWaiting = false;
+      if (this.#isActive) this.#askAnother(true);
+    });
+  }
+
+  /** Asks the same source again, unless it is slow, or has become the leader and another source is available. */
+  #askOn(source: Bond): void {
+    if (this.#isSlow()) return this.#leave(source);
+    const isLeader = this.#rankOf(source) === RANK.leader;
+    const other = isLeader ? this.#choose(false) : undefined;
+    this.#source = other !== undefined && this.#rankOf(other) !== RANK.leader ? other : source;
+    this.#ask(this.#source);
+  }
+
+  #ask(bond: Bond): void {
+    this.#hasNews = false;
+    const committed = this.#o.committed();
+    if (this.#hasSnapshot) this.#missing = undefined;
+    const after = this.#fromCommit ? committed : this.#o.last();
+    this.#asked = { after, commit: committed.index };
+    this.#timer?.cancel();
+    const onSilence = (): void => this.#onSilence(bond);
+    this.#timer = awaitAnswer(bond, { scope: this.#o.scope, silentMs: SILENT_MS, onSilence });
+    bond.send({ type: "fetch", incarnation: this.#o.incarnation, after, commit: committed.index });
+  }
+
+  /** If no member has more entries, a new request keeps the slot at the source. Otherwise the source is dropped. */
+  #onSilence(source: Bond): void {
+    if (!this.#isActive || this.#source !== source) return;
+    if (this.#told() <= this.#o.committed().index) return this.#ask(source);
+    this.#fromCommit = !this.#fromCommit;
+    this.#leave(source);
+  }
+
+  #leave(source: Bond): void {
+    this.counts.left++;
+    this.#avoid(source);
+    this.#askAnother(true);
+  }
+
+  #avoid(source: Bond): void {
+    this.#avoided.set(source, this.#nowUs() + AVOIDED_US);
+  }
+
+  #isSlow(): boolean {
+    const nowUs = this.#nowUs();
+    const goal = this.#goal;
+    if (goal !== undefined && this.#o.committed().index < goal.index) return nowUs - goal.sinceUs > SLOW_US;
+    this.#goal = { index: this.#told(), sinceUs: nowUs };
+    return false;
+  }
+
+  /** The highest commit index of all connected members. */
+  #told(): Index {
+    let most = 0;
+    for (const { status, peer } of this.#o.bonds()) {
+      const isOurs = status.incarnation === this.#o.incarnation && !this.#liars.has(peer);
+      if (isOurs && status.index > most) most = status.index;
+    }
+    return most;
+  }
+
+  #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+}

@@ -1,0 +1,129 @@
+import { LIMITS } from "../../env/index.ts";
+import type { Entry, Index, Raft } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+
+/** A follower that has not asked for this long has switched to another source. */
+const GONE_AFTER_US = 3_000_000;
+
+/** The committed part of a member's log, for its followers. */
+export interface CommittedLog {
+  readonly commit: Index;
+  /** The log starts after this index. */
+  readonly begin: Index;
+  /** The last index that the snapshot covers. */
+  readonly snapshot: Index;
+  /** The term of entry `index`. Undefined beyond the end. */
+  termAt(index: Index): number | undefined;
+  /** Committed entries after `after`, about `bytesMax` of them. */
+  read(after: Index, bytesMax: number): readonly Entry[];
+}
+
+/** The committed part of a Raft log. */
+export function committedLogOf(raft: Raft): CommittedLog {
+  return {
+    get commit() {
+      return raft.commit;
+    },
+    get begin() {
+      return raft.base.index;
+    },
+    get snapshot() {
+      return raft.snapshot?.index ?? 0;
+    },
+    termAt: (index) => raft.termAt(index),
+    read: (after, bytesMax) => {
+      const upTo = Math.min(raft.commit, after + LIMITS.appendEntriesMax);
+      return raft.entriesFrom(after + 1, upTo, bytesMax);
+    },
+  };
+}
+
+export interface LogServerOptions {
+  readonly incarnation: IncarnationId;
+  readonly log: CommittedLog;
+  readonly nowUs: () => number;
+  /** Called before this peer learns that entries after `after`, up to `upTo`, are committed. */
+  readonly onServing: (bond: Bond, after: Index, upTo: Index) => void;
+  /** The number of followers that this member serves, voters not counted. A leader serves fewer. */
+  readonly fetchersMax: () => number;
+}
+
+/** Sends committed entries to followers as soon as they are available. Each follower has one pending request. */
+export class LogServer {
+  readonly #o: LogServerOptions;
+  readonly #waiting = new Map<Bond, BondFrame & { type: "fetch" }>();
+  /** The followers of this member, and when each last asked. */
+  readonly #fetchers = new Map<Bond, number>();
+
+  constructor(options: LogServerOptions) {
+    this.#o = options;
+  }
+
+  /** The number of followers, voters not counted. */
+  get fetchers(): number {
+    return this.#fetchers.size;
+  }
+
+  onFetch(bond: Bond, question: BondFrame & { type: "fetch" }): void {
+    const { incarnation } = this.#o;
+    if (question.incarnation !== incarnation || bond.status.incarnation !== incarnation) return;
+    if (bond.status.role !== "voter" && !this.#hasPlace(bond)) {
+      this.#waiting.delete(bond);
+      bond.send({ type: "fetch-refused", incarnation });
+      return;
+    }
+    this.#waiting.set(bond, question);
+    this.#answer(bond, question);
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#waiting.delete(bond);
+    this.#fetchers.delete(bond);
+  }
+
+  /** A slow follower is reading again. */
+  onDrain(bond: Bond): void {
+    const question = this.#waiting.get(bond);
+    if (question !== undefined) this.#answer(bond, question);
+  }
+
+  /** The commit index advanced. */
+  onCommit(): void {
+    for (const [bond, question] of [...this.#waiting]) this.#answer(bond, question);
+  }
+
+  /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
+  #hasPlace(bond: Bond): boolean {
+    const nowUs = this.#o.nowUs();
+    const max = this.#o.fetchersMax();
+    this.#fetchers.delete(bond);
+    if (this.#fetchers.size >= max) {
+      for (const [other, askedUs] of this.#fetchers) if (nowUs - askedUs > GONE_AFTER_US) this.#fetchers.delete(other);
+    }
+    if (this.#fetchers.size >= max) return false;
+    this.#fetchers.set(bond, nowUs);
+    return true;
+  }
+
+  #answer(bond: Bond, { after, commit }: BondFrame & { type: "fetch" }): void {
+    const { log, incarnation } = this.#o;
+    // A follower that does not read gets nothing more until it does.
+    if (log.commit <= commit || bond.isSlow) return;
+    // After a restart of all members, both logs may end in entries that are not committed yet. A 0.1.0 member treats an empty answer as invalid,
+    // so it gets none until they are committed.
+    if (log.commit < after.index) return;
+    if (after.index < log.begin) {
+      this.#waiting.delete(bond);
+      bond.send({ type: "log-begins", incarnation, index: log.snapshot });
+      return;
+    }
+    // The position is not in this log. Either this member lags, or the position was never committed. Without an answer the follower asks another member.
+    if (log.termAt(after.index) !== after.term) return;
+    this.#waiting.delete(bond);
+    const entries = log.read(after.index, LIMITS.appendBytesMax);
+    this.#o.onServing(bond, after.index, entries.at(-1)?.index ?? after.index);
+    bond.send({ type: "entries", incarnation, prev: after, entries, commit: log.commit });
+  }
+}

@@ -1,0 +1,506 @@
+import { type Env, MosaikError, type Scope, Slices, type Timer, whenAborted } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Index, SnapshotMark } from "../../raft/index.ts";
+import type { IncarnationId, Storage } from "../../storage/index.ts";
+import { DecodeError } from "../../wire/index.ts";
+import { decodeConfiguration } from "../log/entries.ts";
+import type { MachineRuntime } from "../machine/runtime.ts";
+import { awaitAnswer } from "../peers/await-answer.ts";
+import type { Bond } from "../peers/bond.ts";
+import { chunksOf, type SnapshotOffer } from "../peers/frame-codecs.ts";
+import type { SnapshotFrame } from "../peers/frames.ts";
+import { type ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
+import { type FetchedSnapshot, isValidChunk, type SnapshotTransfer, snapshotKeyOf } from "./snapshot-transfer.ts";
+import type { StateSyncer } from "./state-syncer.ts";
+
+/** Maximum members asked for a snapshot concurrently. */
+const ASKED_MAX = 8;
+/** Offers are compared after this time. If there are none yet, the first one to arrive is used. */
+const OFFERS_WITHIN_MS = 100;
+/** A member hashes its snapshot before it offers it. A custom sync waits for a provider's offer for this long, depending on the snapshot's size. */
+const PROVIDER_WAIT = { minMs: 400, bytesPerMs: 10_000, maxMs: 5_000 };
+const ASK_AGAIN_AFTER_MS = 1_000;
+/** A source that is unresponsive for this long is replaced. */
+const CHUNK_SILENT_MS = 1_500;
+/** Maximum chunks requested from one source concurrently. */
+const ASKED_OF_SOURCE_MAX = 2;
+/** Maximum chunks in memory or in flight. This bounds a transfer's memory use. */
+const WINDOW_CHUNKS = 8;
+/** Maximum rejected snapshots remembered. */
+const REFUSED_MAX = 64;
+
+export interface SnapshotFetcherOptions {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly storage: Pick<Storage, "createSnapshot">;
+  readonly incarnation: IncarnationId;
+  /** This member's state machine, which may not understand a snapshot from a later version. */
+  readonly runtime: Pick<MachineRuntime, "version" | "intake">;
+  /** Tried before any chunk is downloaded. */
+  readonly syncer?: Pick<StateSyncer, "run" | "canUse" | "hasTried"> | undefined;
+  readonly bonds: () => readonly Bond[];
+  readonly leader: () => PeerId | undefined;
+  /** The commit index of this member. A snapshot that does not go further is not needed. */
+  readonly commit: () => Index;
+  readonly onFetched: (snapshot: FetchedSnapshot) => void;
+  readonly onFailure: (cause: unknown) => void;
+}
+
+/**
+ * Fetches a snapshot from several members concurrently. It uses the leader only if no other member has the snapshot.
+ * Members that took a snapshot at the same index have the same bytes, so each chunk may come from any of them. The expected chunk hashes are those that most
+ * members offer. Each chunk is verified, decoded and written as it arrives. A source that is unresponsive, disconnects or sends bad data is replaced. When none
+ * is left, the fetcher asks again, and the transfer resumes where it stopped. Chunks from a custom sync take the same path as downloaded ones.
+ */
+export class SnapshotFetcher {
+  readonly #o: SnapshotFetcherOptions;
+  #wanted: Index = 0;
+  #asked = new Set<Bond>();
+  #offers = new Map<Bond, SnapshotOffer>();
+  #timer: Timer | undefined;
+  #takesFirst = false;
+  #askedUs = 0;
+  #transfer: SnapshotTransfer | undefined;
+  /** Peers that sent a chunk with a wrong hash. */
+  readonly #dishonestPeers = new Set<PeerId>();
+  /** The keys of snapshots that could not be decoded or used. */
+  readonly #refused = new Set<string>();
+  readonly counts = { fetched: 0, fetchedBytes: 0, replaced: 0, refused: 0 };
+
+  constructor(options: SnapshotFetcherOptions) {
+    this.#o = options;
+  }
+
+  get isBusy(): boolean {
+    return this.#timer !== undefined || this.#transfer !== undefined;
+  }
+
+  /** A transfer is in progress. */
+  get isFetching(): boolean {
+    return this.#transfer !== undefined;
+  }
+
+  /** The index of the snapshot that is being transferred, unless it has lost all its sources. */
+  get arriving(): Index | undefined {
+    const transfer = this.#transfer;
+    return transfer !== undefined && (transfer.sources.size > 0 || transfer.sync !== undefined)
+      ? transfer.offer.index
+      : undefined;
+  }
+
+  /** Changes whenever a chunk is downloaded or decoded. */
+  get progress(): number {
+    return this.counts.fetchedBytes + (this.#transfer?.next ?? 0);
+  }
+
+  /** True if a transfer is in progress, and only this member offers it. */
+  dependsOn(bond: Bond): boolean {
+    return this.#transfer?.sources.size === 1 && this.#transfer.sources.has(bond);
+  }
+
+  /**
+   * Called, often repeatedly, when a snapshot of this index or a later one is needed. The last call wins, because an earlier index may have come from a
+   * dishonest peer.
+   */
+  want(index: Index): void {
+    this.#wanted = index;
+    if (!this.isBusy && this.#isNeeded) this.#ask();
+  }
+
+  onOffer(bond: Bond, { incarnation, snapshot }: SnapshotFrame & { type: "snapshot-offer" }): void {
+    if (incarnation !== this.#o.incarnation || this.#dishonestPeers.has(bond.peer)) return;
+    const transfer = this.#transfer;
+    if (transfer !== undefined && snapshotKeyOf(snapshot) === transfer.key) {
+      transfer.sources.add(bond);
+      return this.#pump(transfer);
+    }
+    if (this.#timer === undefined || !this.#asked.has(bond)) return;
+    this.#offers.set(bond, snapshot);
+    if (this.#takesFirst || this.#offers.size === this.#asked.size) this.#choose();
+  }
+
+  onChunk(bond: Bond, frame: SnapshotFrame & { type: "snapshot-chunk" }): void {
+    const transfer = this.#transfer;
+    if (transfer === undefined || frame.index !== transfer.offer.index) return;
+    const asked = transfer.asked.get(frame.chunk);
+    if (asked?.bond !== bond) return;
+    asked.timer.cancel();
+    transfer.asked.delete(frame.chunk);
+    if (frame.data.length === 0) return this.#dropSource(transfer, bond, frame.chunk);
+    if (!isValidChunk(transfer, frame.chunk, frame.data)) {
+      this.#dishonestPeers.add(bond.peer);
+      return this.#dropSource(transfer, bond, frame.chunk);
+    }
+    this.counts.fetchedBytes += frame.data.length;
+    // This view keeps the whole frame in memory, which wastes little because a frame is barely larger than its chunk.
+    transfer.arrived.set(frame.chunk, frame.data);
+    this.#advance(transfer);
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#offers.delete(bond);
+    this.#asked.delete(bond);
+    const transfer = this.#transfer;
+    if (transfer?.sources.has(bond) === true) this.#dropSource(transfer, bond);
+  }
+
+  /** Called every tick. Ends a custom sync if this member has caught up from a log meanwhile. */
+  tick(): void {
+    const transfer = this.#transfer;
+    if (transfer?.sync !== undefined && transfer.offer.index <= this.#o.commit()) this.#drop();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#drop();
+  }
+
+  get #isNeeded(): boolean {
+    return this.#wanted > this.#o.commit();
+  }
+
+  /** Asks up to `ASKED_MAX` members, voters first. The leader is among them. */
+  #ask(): void {
+    this.#offers = new Map();
+    this.#takesFirst = false;
+    this.#askedUs = this.#o.env.clock.monotonicUs();
+    this.#asked = new Set(this.#candidates());
+    const index = this.#transfer?.offer.index ?? this.#wanted;
+    for (const bond of this.#asked) {
+      bond.send({ type: "snapshot-ask", incarnation: this.#o.incarnation, index });
+    }
+    this.#timer?.cancel();
+    this.#timer = this.#o.scope.after(OFFERS_WITHIN_MS, () => {
+      if (this.#offers.size > 0) return this.#choose();
+      this.#takesFirst = true;
+      this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
+    });
+  }
+
+  #askAgain(): void {
+    this.#timer = undefined;
+    if (this.#isNeeded) this.#ask();
+    else this.#drop();
+  }
+
+  #candidates(): Bond[] {
+    const leader = this.#o.leader();
+    const { random } = this.#o.env;
+    const ranked = this.#o
+      .bonds()
+      .filter(({ isOpen, status, peer }) => {
+        return isOpen && status.incarnation === this.#o.incarnation && !this.#dishonestPeers.has(peer);
+      })
+      .map((bond) => ({
+        bond,
+        isLeader: bond.peer === leader,
+        isReader: bond.status.role !== "voter",
+        draw: random.uint32(),
+      }))
+      .sort((a, b) => {
+        return Number(a.isLeader) - Number(b.isLeader) || Number(a.isReader) - Number(b.isReader) || a.draw - b.draw;
+      })
+      .map(({ bond }) => bond);
+    const last = ranked[ranked.length - 1];
+    const first = ranked.slice(0, ASKED_MAX - 1);
+    return last === undefined || first.includes(last) ? first : [...first, last];
+  }
+
+  /**
+   * The snapshot that most members offer. Ties go to the leader's snapshot, then to the latest. A provider whose custom sync has just failed does not count,
+   * so that another gets its turn.
+   */
+  #best(): { key: string; offer: SnapshotOffer; bonds: Bond[] } | undefined {
+    const groups = new Map<
+      string,
+      { key: string; offer: SnapshotOffer; bonds: Bond[]; votes: number; hasLeader: boolean }
+    >();
+    const leader = this.#o.leader();
+    for (const [bond, offer] of this.#offers) {
+      const key = snapshotKeyOf(offer);
+      if (offer.index <= this.#o.commit() || this.#refused.has(key)) continue;
+      const group = groups.get(key) ?? { key, offer, bonds: [], votes: 0, hasLeader: false };
+      group.bonds.push(bond);
+      if (this.#o.syncer?.hasTried(bond) !== true) group.votes++;
+      group.hasLeader ||= bond.peer === leader;
+      groups.set(key, group);
+    }
+    return [...groups.values()].sort((a, b) => {
+      return b.votes - a.votes || Number(b.hasLeader) - Number(a.hasLeader) || b.offer.index - a.offer.index;
+    })[0];
+  }
+
+  /** How much longer to wait for an offer from a member that would be a better provider for a custom sync than these. */
+  #providerWaitMs(offer: SnapshotOffer, bonds: readonly Bond[]): number {
+    const { syncer, leader, env } = this.#o;
+    const rankOf = (bond: Bond): number => (syncer?.canUse(bond) !== true ? 0 : bond.peer === leader() ? 1 : 2);
+    const rank = Math.max(...bonds.map(rankOf));
+    if (![...this.#asked].some((bond) => !this.#offers.has(bond) && rankOf(bond) > rank)) return 0;
+    const { minMs, bytesPerMs, maxMs } = PROVIDER_WAIT;
+    const waitedMs = (env.clock.monotonicUs() - this.#askedUs) / 1_000;
+    return Math.floor(Math.min(maxMs, minMs + offer.bytes / bytesPerMs) - waitedMs);
+  }
+
+  #choose(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const best = this.#best();
+    if (best === undefined) {
+      this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
+      return;
+    }
+    const { key, offer, bonds } = best;
+    const isNew = this.#transfer?.key !== key;
+    const waitMs = isNew ? this.#providerWaitMs(offer, bonds) : 0;
+    if (waitMs > 0) {
+      this.#takesFirst = true;
+      this.#timer = this.#o.scope.after(waitMs, () => this.#choose());
+      return;
+    }
+    if (isNew) {
+      this.#drop();
+      this.#begin(key, offer);
+    }
+    const transfer = this.#transfer;
+    if (transfer === undefined) return;
+    for (const bond of bonds) transfer.sources.add(bond);
+    if (isNew && this.#o.syncer !== undefined) this.#sync(transfer, this.#o.syncer);
+    else this.#pump(transfer);
+  }
+
+  /** Lets the custom sync produce the chunks, and then downloads any that are still missing. */
+  #sync(transfer: SnapshotTransfer, syncer: Pick<StateSyncer, "run">): void {
+    const { offer, sources, missing } = transfer;
+    const sync: SnapshotTransfer["sync"] = { controller: new AbortController() };
+    transfer.sync = sync;
+    const { signal } = sync.controller;
+    const accept = async (data: Uint8Array): Promise<boolean> => {
+      signal.throwIfAborted();
+      if (!isValidChunk(transfer, missing[0] as number, data)) return false;
+      transfer.arrived.set(missing.shift() as number, data);
+      this.#advance(transfer);
+      while (!isInWindow(transfer, missing[0] ?? 0) && !signal.aborted) {
+        await new Promise<void>((resolve) => {
+          sync.onProgress = resolve;
+        });
+      }
+      return true;
+    };
+    const stopListening = whenAborted(this.#o.scope.signal, () => endSync(transfer));
+    this.#o.scope.spawn(async () => {
+      const keepsOffer = await syncer.run({ offer, sources, signal, accept }).finally(stopListening);
+      transfer.sync = undefined;
+      if (this.#transfer !== transfer || signal.aborted) return;
+      if (keepsOffer) return this.#pump(transfer);
+      this.#drop();
+      this.#askLater();
+    });
+  }
+
+  #begin(key: string, offer: SnapshotOffer): void {
+    let voters: SnapshotMark["voters"];
+    try {
+      voters = decodeConfiguration(offer.configuration);
+    } catch {
+      this.#refuse(key);
+      return this.#askLater();
+    }
+    const { index, term, configuration } = offer;
+    const count = chunksOf(offer.bytes);
+    const writer = this.#o.storage.createSnapshot({ index, term, configuration });
+    writer.catch(() => undefined);
+    this.#transfer = {
+      key,
+      offer,
+      voters,
+      count,
+      sources: new Set(),
+      decoder: new SnapshotDecoder(this.#o.runtime.intake()),
+      writer,
+      missing: Array.from({ length: count }, (_, chunk) => chunk),
+      asked: new Map(),
+      arrived: new Map(),
+      next: 0,
+      slices: new Slices(this.#o.env.clock),
+      decoding: undefined,
+      isPausing: false,
+      written: Promise.resolve(),
+      writing: 0,
+      sync: undefined,
+    };
+  }
+
+  /** Asks for missing chunks, as far as the window and the sources allow. */
+  #pump(transfer: SnapshotTransfer): void {
+    if (transfer.sync !== undefined) return transfer.sync.onProgress?.();
+    while (transfer.missing.length > 0) {
+      const chunk = transfer.missing[0] as number;
+      if (!isInWindow(transfer, chunk)) return;
+      const bond = this.#sourceFor(transfer);
+      if (bond === undefined) break;
+      transfer.missing.shift();
+      const { incarnation, scope } = this.#o;
+      const onSilence = (): void => {
+        transfer.asked.delete(chunk);
+        this.#dropSource(transfer, bond, chunk);
+      };
+      const timer = awaitAnswer(bond, { scope, silentMs: CHUNK_SILENT_MS, onSilence });
+      transfer.asked.set(chunk, { bond, timer });
+      bond.send({ type: "snapshot-fetch", incarnation, index: transfer.offer.index, chunk });
+    }
+    if (transfer.sources.size === 0 && this.#timer === undefined) this.#ask();
+  }
+
+  /** The source with the fewest pending requests. The leader is the last choice, because it has other work. */
+  #sourceFor({ sources, asked }: SnapshotTransfer): Bond | undefined {
+    const leader = this.#o.leader();
+    const load = new Map<Bond, number>();
+    for (const { bond } of asked.values()) load.set(bond, (load.get(bond) ?? 0) + 1);
+    const others = [...sources].filter(({ peer }) => peer !== leader);
+    let best: Bond | undefined;
+    for (const bond of others.length > 0 ? others : sources) {
+      const its = load.get(bond) ?? 0;
+      if (its < ASKED_OF_SOURCE_MAX && (best === undefined || its < (load.get(best) ?? 0))) best = bond;
+    }
+    return best;
+  }
+
+  /** Drops a source. Others are asked for its chunks. */
+  #dropSource(transfer: SnapshotTransfer, bond: Bond, chunk?: number): void {
+    if (this.#transfer !== transfer) return;
+    transfer.sources.delete(bond);
+    this.counts.replaced++;
+    if (chunk !== undefined) transfer.missing.push(chunk);
+    for (const [asked, { bond: of, timer }] of transfer.asked) {
+      if (of !== bond) continue;
+      timer.cancel();
+      transfer.asked.delete(asked);
+      transfer.missing.push(asked);
+    }
+    transfer.missing.sort((a, b) => a - b);
+    this.#pump(transfer);
+  }
+
+  /** Decodes and writes the chunks that have arrived in order. It works in slices, yielding to the event loop between them. */
+  #advance(transfer: SnapshotTransfer): void {
+    if (transfer.isPausing) return this.#pump(transfer);
+    try {
+      transfer.isPausing = !transfer.slices.run(() => this.#decodeNext(transfer));
+    } catch (cause) {
+      if (!(cause instanceof DecodeError)) throw cause;
+      return this.#onInvalidSnapshot(transfer);
+    }
+    if (transfer.next === transfer.count) return this.#finish(transfer);
+    if (transfer.isPausing) {
+      this.#o.scope.after(0, () => {
+        transfer.isPausing = false;
+        if (this.#transfer === transfer) this.#advance(transfer);
+      });
+    }
+    this.#pump(transfer);
+  }
+
+  /** Decodes one part. @returns true if the next chunk is needed, and has not arrived @throws DecodeError */
+  #decodeNext(transfer: SnapshotTransfer): boolean {
+    if (transfer.decoding !== undefined) {
+      if (transfer.decoder.decodeNext()) return false;
+      this.#write(transfer, transfer.decoding);
+      transfer.next++;
+    }
+    transfer.decoding = transfer.arrived.get(transfer.next);
+    if (transfer.decoding === undefined) return true;
+    transfer.arrived.delete(transfer.next);
+    transfer.decoder.feed(transfer.decoding);
+    return false;
+  }
+
+  #write(transfer: SnapshotTransfer, data: Uint8Array): void {
+    const { written } = transfer;
+    transfer.writing++;
+    transfer.written = written.then(async () => (await transfer.writer).write(data));
+    transfer.written.then(
+      () => {
+        transfer.writing--;
+        if (this.#transfer === transfer) this.#pump(transfer);
+      },
+      (cause: unknown) => this.#onWriteFailed(transfer, cause),
+    );
+  }
+
+  /** A full disk may have space later, so the fetcher tries again. Any other error stops the member. */
+  #onWriteFailed(transfer: SnapshotTransfer, cause: unknown): void {
+    if (this.#transfer !== transfer || this.#o.scope.isClosed) return;
+    this.#drop();
+    if (MosaikError.is(cause, "storage-full")) this.#askLater();
+    else this.#o.onFailure(cause);
+  }
+
+  #finish(transfer: SnapshotTransfer): void {
+    const { index, term } = transfer.offer;
+    let state: ReplicaState;
+    try {
+      state = transfer.decoder.end();
+      if (state.incarnation !== this.#o.incarnation || state.establishedIndex > index) {
+        throw new DecodeError("snapshot belongs to a different history of the group");
+      }
+      if (state.machine.version > this.#o.runtime.version)
+        throw new DecodeError("snapshot is from a newer version of the state machine");
+    } catch (cause) {
+      if (!(cause instanceof DecodeError)) throw cause;
+      return this.#onInvalidSnapshot(transfer);
+    }
+    this.#o.scope.spawn(async () => {
+      // The snapshot must be completely on disk before it replaces the log.
+      const sealed = transfer.written.then(() => transfer.writer).then((writer) => writer.seal());
+      const isSealed = await sealed.then(
+        () => true,
+        (cause: unknown) => void this.#onWriteFailed(transfer, cause),
+      );
+      if (isSealed !== true || this.#transfer !== transfer) return;
+      const writer = await transfer.writer;
+      this.#transfer = undefined;
+      this.#timer?.cancel();
+      this.#timer = undefined;
+      // If a later snapshot is needed, `want` is called again.
+      this.#wanted = 0;
+      this.counts.fetched++;
+      this.#o.onFetched({ mark: { index, term, voters: transfer.voters }, state, writer });
+    });
+  }
+
+  #onInvalidSnapshot(transfer: SnapshotTransfer): void {
+    this.#refuse(transfer.key);
+    this.#drop();
+    this.#askLater();
+  }
+
+  #refuse(key: string): void {
+    if (this.#refused.size >= REFUSED_MAX) this.#refused.clear();
+    this.#refused.add(key);
+    this.counts.refused++;
+  }
+
+  #askLater(): void {
+    this.#timer ??= this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
+  }
+
+  #drop(): void {
+    const transfer = this.#transfer;
+    this.#transfer = undefined;
+    if (transfer === undefined) return;
+    endSync(transfer);
+    for (const { timer } of transfer.asked.values()) timer.cancel();
+    const { writer, written } = transfer;
+    void written.then(async () => (await writer).discard()).catch(() => undefined);
+  }
+}
+
+function isInWindow({ next, writing }: SnapshotTransfer, chunk: number): boolean {
+  return chunk < next + WINDOW_CHUNKS - writing;
+}
+
+function endSync({ sync }: SnapshotTransfer): void {
+  sync?.controller.abort();
+  sync?.onProgress?.();
+}

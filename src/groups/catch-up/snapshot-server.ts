@@ -1,0 +1,209 @@
+import { createHash } from "node:crypto";
+import { type Env, LIMITS, MosaikError } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Index } from "../../raft/index.ts";
+import type { IncarnationId, SnapshotReader, Storage } from "../../storage/index.ts";
+import type { Bond } from "../peers/bond.ts";
+import { chunksOf, HASH_BYTES } from "../peers/frame-codecs.ts";
+import type { SnapshotFrame } from "../peers/frames.ts";
+import type { LogPin } from "../replica/log-pins.ts";
+import { Pause } from "../replica/slices.ts";
+import { readChunk, readChunks } from "./read-chunks.ts";
+
+/** A snapshot is closed when no member has asked for it for this long. */
+const IDLE_US = 10_000_000;
+/** A snapshot that was used this recently counts as being in use. */
+const IN_USE_US = 5_000_000;
+/** No snapshot has this chunk. A request for it gets no reply, and means: keep the log after this index for `IDLE_US`. */
+export const KEEP_LOG_CHUNK: number = LIMITS.snapshotChunksMax;
+/** Maximum snapshots open for other members. Beyond that, the least recently used is closed. */
+const OPEN_SNAPSHOTS_MAX = 2;
+/** Maximum concurrent chunk reads per peer. Further requests are ignored, and the peer must repeat them. */
+const READS_PER_PEER_MAX = 4;
+
+/** An open snapshot that other members fetch. */
+interface OpenSnapshot {
+  readonly reader: SnapshotReader;
+  readonly hashes: Uint8Array;
+  lastUsedUs: number;
+}
+
+export interface SnapshotServerOptions {
+  readonly env: Env;
+  readonly storage: Storage;
+  readonly incarnation: IncarnationId;
+  readonly onFailure: (cause: unknown) => void;
+}
+
+/**
+ * Sends snapshots to other members: first a description, then the chunks that they ask for. A snapshot that is being fetched stays readable after
+ * there is a newer one. The log after it is kept too (`pins`).
+ */
+export class SnapshotServer {
+  readonly #o: SnapshotServerOptions;
+  readonly #openSnapshots = new Map<Index, OpenSnapshot>();
+  readonly #reads = new Map<Bond, number>();
+  /** Members that fetch a snapshot from others, and will need the log after it from this one. */
+  readonly #logPins = new Map<PeerId, { readonly index: Index; readonly sinceUs: number }>();
+  /** Members that wait for the snapshot that is being opened. */
+  #waiting: Bond[] | undefined;
+  #isStopped = false;
+
+  constructor(options: SnapshotServerOptions) {
+    this.#o = options;
+  }
+
+  /** The snapshots that are being fetched. The members will need the log after them. */
+  get pins(): LogPin[] {
+    const own = Array.from(this.#openSnapshots.keys(), (index) => ({ index }));
+    return [...Array.from(this.#logPins, ([peer, { index }]) => ({ index, peer })), ...own];
+  }
+
+  /** The snapshot of this index, if it was offered and is still open. */
+  readerOf(index: Index): SnapshotReader | undefined {
+    return this.#openSnapshots.get(index)?.reader;
+  }
+
+  /** Counts as a use of this snapshot. */
+  keepOpen(index: Index): void {
+    const open = this.#openSnapshots.get(index);
+    if (open !== undefined) open.lastUsedUs = this.#nowUs();
+  }
+
+  onAsk(bond: Bond, { incarnation, index }: SnapshotFrame & { type: "snapshot-ask" }): void {
+    const place = this.#o.storage.snapshot?.index ?? 0;
+    if (incarnation !== this.#o.incarnation || place < index || place === 0 || this.#isStopped) return;
+    const shelved = this.#openSnapshots.get(place) ?? this.#sharedWith(bond);
+    if (shelved !== undefined) this.#offer(bond, shelved);
+    else if (this.#waiting === undefined) {
+      this.#waiting = [bond];
+      this.#spawn(() => this.#open());
+    } else if (!this.#waiting.includes(bond)) this.#waiting.push(bond);
+  }
+
+  onFetch(bond: Bond, frame: SnapshotFrame & { type: "snapshot-fetch" }): void {
+    const { incarnation, index, chunk } = frame;
+    if (incarnation !== this.#o.incarnation) return;
+    if (chunk === KEEP_LOG_CHUNK) return void this.#logPins.set(bond.peer, { index, sinceUs: this.#nowUs() });
+    const shelved = this.#openSnapshots.get(index);
+    if (shelved === undefined || chunk >= chunksOf(shelved.reader.head.bytes)) {
+      bond.send({ type: "snapshot-chunk", incarnation, index, chunk, data: new Uint8Array(0) });
+      return;
+    }
+    const reads = this.#reads.get(bond) ?? 0;
+    if (reads >= READS_PER_PEER_MAX || bond.isSlow) return;
+    shelved.lastUsedUs = this.#nowUs();
+    this.#reads.set(bond, reads + 1);
+    this.#spawn(async () => {
+      try {
+        const data = await readChunk(shelved.reader, chunk);
+        if (bond.isOpen) bond.send({ type: "snapshot-chunk", incarnation, index, chunk, data });
+      } finally {
+        this.#done(bond);
+      }
+    });
+  }
+
+  /** Called every tick. Closes snapshots that no member fetches any more. */
+  tick(): void {
+    for (const [peer, { sinceUs }] of this.#logPins) if (this.#nowUs() - sinceUs > IDLE_US) this.#logPins.delete(peer);
+    for (const [index, shelved] of this.#openSnapshots) {
+      if (this.#nowUs() - shelved.lastUsedUs > IDLE_US) this.#closeSnapshot(index, shelved);
+    }
+  }
+
+  /** A snapshot or a part of the log is kept for another member, until `tick` finds it unused. */
+  get isInUse(): boolean {
+    return this.#openSnapshots.size + this.#logPins.size > 0;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const [index, shelved] of this.#openSnapshots) this.#closeSnapshot(index, shelved);
+  }
+
+  /**
+   * The latest open snapshot, if opening another would close one that is in use. This member still has the log after it. A voter cannot use it,
+   * because it needs the leader to have that log.
+   */
+  #sharedWith({ status }: Bond): OpenSnapshot | undefined {
+    const inUse = [...this.#openSnapshots.values()].filter(({ lastUsedUs }) => this.#nowUs() - lastUsedUs < IN_USE_US);
+    if (inUse.length < OPEN_SNAPSHOTS_MAX || status.role === "voter") return undefined;
+    const latest = Math.max(...this.#openSnapshots.keys());
+    return latest > status.index ? this.#openSnapshots.get(latest) : undefined;
+  }
+
+  async #open(): Promise<void> {
+    const reader = await this.#o.storage.openSnapshot();
+    if (reader === undefined) {
+      this.#waiting = undefined;
+      return;
+    }
+    const hashes = await this.#hash(reader).catch(async (cause: unknown) => {
+      await reader.close();
+      throw cause;
+    });
+    const asking = this.#waiting ?? [];
+    this.#waiting = undefined;
+    if (hashes === undefined || this.#isStopped) return reader.close();
+    const shelved: OpenSnapshot = { reader, hashes, lastUsedUs: this.#nowUs() };
+    const known = this.#openSnapshots.get(reader.head.index);
+    if (known !== undefined) this.#closeSnapshot(reader.head.index, known);
+    const [leastUsed] = [...this.#openSnapshots].sort(([, a], [, b]) => a.lastUsedUs - b.lastUsedUs);
+    if (leastUsed !== undefined && this.#openSnapshots.size >= OPEN_SNAPSHOTS_MAX) this.#closeSnapshot(...leastUsed);
+    this.#openSnapshots.set(reader.head.index, shelved);
+    for (const bond of asking) if (bond.isOpen) this.#offer(bond, shelved);
+  }
+
+  /** Hashes all chunks, in slices. Undefined if the snapshot has too many chunks, or if the server was stopped. */
+  async #hash(reader: SnapshotReader): Promise<Uint8Array | undefined> {
+    const count = chunksOf(reader.head.bytes);
+    if (count > LIMITS.snapshotChunksMax) return undefined;
+    const hashes = new Uint8Array(count * HASH_BYTES);
+    const pause = new Pause(this.#o.env);
+    let at = 0;
+    for await (const chunk of readChunks(reader)) {
+      hashes.set(hashOf(chunk), HASH_BYTES * at++);
+      if (pause.isDue) await pause.take();
+      if (this.#isStopped) return undefined;
+    }
+    return hashes;
+  }
+
+  #offer(bond: Bond, shelved: OpenSnapshot): void {
+    shelved.lastUsedUs = this.#nowUs();
+    const { hashes, reader } = shelved;
+    bond.send({
+      type: "snapshot-offer",
+      incarnation: this.#o.incarnation,
+      snapshot: { ...reader.head, hashes },
+    });
+  }
+
+  #done(bond: Bond): void {
+    const reads = (this.#reads.get(bond) ?? 1) - 1;
+    if (reads === 0) this.#reads.delete(bond);
+    else this.#reads.set(bond, reads);
+  }
+
+  #closeSnapshot(index: Index, { reader }: OpenSnapshot): void {
+    this.#openSnapshots.delete(index);
+    this.#spawn(() => reader.close());
+  }
+
+  #spawn(work: () => Promise<void>): void {
+    work().catch((cause: unknown) => {
+      this.#waiting = undefined;
+      // The disk could not be read now. The member gets no answer, and asks others.
+      if (!this.#isStopped && !MosaikError.is(cause, "storage-full")) this.#o.onFailure(cause);
+    });
+  }
+
+  #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+}
+
+export function hashOf(chunk: Uint8Array): Uint8Array {
+  return createHash("sha256").update(chunk).digest();
+}

@@ -1,0 +1,207 @@
+import { type Env, kindOf, LIMITS, type Logger, type Scope } from "../../env/index.ts";
+import type { IncarnationId, SnapshotReader } from "../../storage/index.ts";
+import type { MachineRuntime } from "../machine/runtime.ts";
+import type { SyncHandlers } from "../machine/state-sync.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { SyncFrame, SyncRefusal } from "../peers/frames.ts";
+import { nextTurn } from "../replica/slices.ts";
+import { headPartLength, PART_PREFIX_BYTES } from "../replica/snapshot-format.ts";
+import { readSnapshot } from "./load-store.ts";
+import type { SnapshotServer } from "./snapshot-server.ts";
+import { bytesOf, decodeSyncMessage, encodeSyncMessage, sessionBytesMax } from "./sync-messages.ts";
+
+/** A restored state is released when it has had no session for this long. */
+const IDLE_US = 10_000_000;
+/** The member that is behind enforces the limits, and reports them. The provider allows this multiple, in case that member does not. */
+const LIMIT_FACTOR = 2;
+
+type Request = SyncFrame & { type: "sync-head" | "sync-request" };
+
+interface Session {
+  readonly id: number;
+  readonly bond: Bond;
+  readonly reader: SnapshotReader;
+  readonly endUs: number;
+  /** Unanswered requests. The first is being handled. */
+  readonly requests: Request[];
+  /** The bytes of the snapshot's head that were sent. */
+  headBytes: number;
+  bytes: number;
+}
+
+/** The application's provider for one snapshot. */
+interface RestoredState {
+  readonly handlers: Promise<SyncHandlers>;
+  readonly controller: AbortController;
+  lastUsedUs: number;
+}
+
+export interface SyncProviderOptions {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly logger: Logger;
+  /** The name of the group. */
+  readonly name: string;
+  readonly incarnation: IncarnationId;
+  readonly runtime: MachineRuntime;
+  readonly server: Pick<SnapshotServer, "readerOf" | "keepOpen">;
+}
+
+/**
+ * Answers the custom sync sessions of other members, from the snapshots that the server has offered. A snapshot is restored at the first request, so a
+ * session that declines costs little. Its sessions share that state, and the server's limit on open snapshots also bounds the number of states.
+ */
+export class SyncProvider {
+  readonly #o: SyncProviderOptions;
+  readonly #sessions = new Map<Bond, Session>();
+  readonly #states = new Map<SnapshotReader, RestoredState>();
+
+  constructor(options: SyncProviderOptions) {
+    this.#o = options;
+  }
+
+  /** Shown by `inspect()`. */
+  get counts(): { readonly syncSessions: number; readonly syncStates: number } {
+    return { syncSessions: this.#sessions.size, syncStates: this.#states.size };
+  }
+
+  onFrame(bond: Bond, frame: Exclude<SyncFrame, { type: "sync-reply" | "sync-refused" }>): void {
+    if (frame.type === "sync-open") {
+      const reason = this.#open(bond, frame);
+      if (reason !== undefined) bond.send({ type: "sync-refused", session: frame.session, reason });
+      return;
+    }
+    const session = this.#sessions.get(bond);
+    if (session?.id !== frame.session) return;
+    if (frame.type === "sync-close") return void this.#sessions.delete(bond);
+    const waiting = session.requests.push(frame);
+    if (waiting > LIMITS.syncRequestsInFlightMax) this.#fail(session, new RangeError("too many requests in flight"));
+    // Closing does not wait for this task, because the application's handler may never return.
+    else if (waiting === 1) this.#serve(session).catch((cause: unknown) => this.#fail(session, cause));
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#sessions.delete(bond);
+  }
+
+  /** Called every tick. Keeps the snapshots of sessions open, and releases what is no longer used. */
+  tick(): void {
+    if (this.#sessions.size === 0 && this.#states.size === 0) return;
+    const nowUs = this.#nowUs();
+    for (const session of this.#sessions.values()) {
+      const { reader } = session;
+      if (!this.#isOpen(reader) || nowUs > session.endUs) this.#end(session, "gone");
+      else this.#o.server.keepOpen(reader.head.index);
+      const state = this.#states.get(reader);
+      if (state !== undefined) state.lastUsedUs = nowUs;
+    }
+    for (const [reader, { lastUsedUs }] of this.#states) {
+      if (!this.#isOpen(reader) || nowUs - lastUsedUs > IDLE_US) this.#release(reader);
+    }
+  }
+
+  stop(): void {
+    for (const session of this.#sessions.values()) this.#end(session, "gone");
+    for (const reader of this.#states.keys()) this.#release(reader);
+  }
+
+  #open(bond: Bond, frame: SyncFrame & { type: "sync-open" }): SyncRefusal | undefined {
+    const { runtime, incarnation, server } = this.#o;
+    this.#sessions.delete(bond);
+    if (runtime.sync === undefined || bond.machine?.version !== runtime.version) return "unsupported";
+    const reader = frame.incarnation === incarnation ? server.readerOf(frame.index) : undefined;
+    if (reader === undefined) return "gone";
+    if (this.#sessions.size >= LIMITS.syncSessionsMax) return "busy";
+    const endUs = this.#nowUs() + LIMIT_FACTOR * LIMITS.syncSessionMsMax * 1_000;
+    this.#sessions.set(bond, { id: frame.session, bond, reader, endUs, requests: [], headBytes: 0, bytes: 0 });
+    return undefined;
+  }
+
+  /** Answers requests in order, one per event-loop tick. */
+  async #serve(session: Session): Promise<void> {
+    const { id, bond, reader, requests } = session;
+    while (requests.length > 0) {
+      if (!(await nextTurn(this.#o.scope)) || !this.#isActive(session)) return;
+      const request = requests[0] as Request;
+      const data = await (request.type === "sync-head" ? nextHeadPart(session) : this.#answer(session, request.data));
+      if (!this.#isActive(session)) return;
+      const reply = { type: "sync-reply", session: id, data } as const;
+      session.bytes += bytesOf(request) + bytesOf(reply);
+      if (session.bytes > LIMIT_FACTOR * sessionBytesMax(reader.head.bytes))
+        throw new RangeError("the session transferred too many bytes");
+      requests.shift();
+      bond.send(reply);
+    }
+  }
+
+  async #answer({ reader }: Session, data: Uint8Array): Promise<Uint8Array> {
+    const request = decodeSyncMessage(data);
+    const [name, input] = Array.isArray(request) ? (request as unknown[]) : [];
+    const handlers = await this.#stateOf(reader).handlers;
+    const handler = typeof name === "string" && Object.hasOwn(handlers, name) ? handlers[name] : undefined;
+    if (typeof handler !== "function") {
+      const hint = String(name) in handlers ? ": inherited methods are not handlers, so return an object literal" : "";
+      throw new TypeError(`the provider has no handler named \`${String(name).slice(0, 80)}\`${hint}`);
+    }
+    return encodeSyncMessage(await handler.call(handlers, input), "reply");
+  }
+
+  #stateOf(reader: SnapshotReader): RestoredState {
+    let state = this.#states.get(reader);
+    if (state === undefined) {
+      const controller = new AbortController();
+      state = { handlers: this.#restore(reader, controller.signal), controller, lastUsedUs: this.#nowUs() };
+      this.#states.set(reader, state);
+    }
+    return state;
+  }
+
+  async #restore(reader: SnapshotReader, signal: AbortSignal): Promise<SyncHandlers> {
+    const { runtime } = this.#o;
+    const { chunks, position, machine } = await readSnapshot(reader, this.#o, signal);
+    const { version } = machine;
+    const instance = runtime.create();
+    instance.restore?.(chunks, version);
+    const handlers = await runtime.sync?.provider(instance.machine, { position, version, signal });
+    if (typeof handlers === "object" && handlers !== null) return handlers;
+    throw new TypeError(`\`sync.provider\` must return an object of functions, got ${kindOf(handlers)}`);
+  }
+
+  #fail(session: Session, cause: unknown): void {
+    if (!this.#isActive(session)) return;
+    if (!this.#isOpen(session.reader)) return this.#end(session, "gone");
+    const { logger, name } = this.#o;
+    logger.warn({ group: name, peer: session.bond.peer, cause }, "cannot answer a member's custom state sync");
+    this.#end(session, "failed");
+  }
+
+  #end({ id, bond }: Session, reason: SyncRefusal): void {
+    this.#sessions.delete(bond);
+    if (bond.isOpen) bond.send({ type: "sync-refused", session: id, reason });
+  }
+
+  #release(reader: SnapshotReader): void {
+    this.#states.get(reader)?.controller.abort();
+    this.#states.delete(reader);
+  }
+
+  #isActive(session: Session): boolean {
+    return this.#sessions.get(session.bond) === session;
+  }
+
+  #isOpen(reader: SnapshotReader): boolean {
+    return this.#o.server.readerOf(reader.head.index) === reader;
+  }
+
+  #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+}
+
+/** Reads the next of the library's own parts of the snapshot. Empty after the last one. */
+async function nextHeadPart(session: Session): Promise<Uint8Array> {
+  const { reader, headBytes } = session;
+  const length = headPartLength(await reader.read(headBytes, PART_PREFIX_BYTES));
+  session.headBytes += length;
+  return length === 0 ? new Uint8Array(0) : reader.read(headBytes, length);
+}

@@ -1,2 +1,0 @@
-/** Detects replicas whose states have diverged. */
-export { ReplicaComparison } from "./replica-comparison.ts";

@@ -1,0 +1,117 @@
+import type { ListNode } from "../../env/index.ts";
+import type { ByteWriter } from "../../wire/index.ts";
+import type { NumberedBatch } from "../log/batches.ts";
+import type { Positioned } from "../machine/types.ts";
+import type { AppliedBatch } from "../replica/replica.ts";
+import type { MemberFigures } from "./member-figures.ts";
+import { resultOf } from "./pending-call.ts";
+import type { Proposed, Submission } from "./proposer.ts";
+
+/** The callers of a pack, each identified by its offset. Each gets one outcome, while the replica is applying commands or the proposer is busy. */
+export interface PackedCallers {
+  /** Appends the command of the call that is being added. */
+  writeNext(writer: ByteWriter): void;
+  /** The command of a call, for its error. */
+  commandAt(at: number): unknown;
+  onApplied(at: number, result: Positioned<unknown>): void;
+  onFailed(at: number, error: unknown): void;
+}
+
+/**
+ * Consecutive calls of one tick, with one command each. They share a buffer, a deadline and a place in the proposer's queue, so a call needs no objects
+ * while it is in flight.
+ *
+ * A pack exists only in this process. Each call is still a batch with its own number, so the leader, the log and receipts cannot tell it from any other.
+ * Unless its calls are simply applied in order, the proposer splits it into ordinary submissions.
+ */
+export class CallPack {
+  readonly callers: PackedCallers;
+  /** The batch number of the first call that is not applied yet. 0 until the pack is sent. */
+  number = 0;
+  /** Its place in the queue of unsent batches. */
+  place: ListNode<Proposed> | undefined;
+  /** Set by `close`. */
+  deadlineUs = Number.POSITIVE_INFINITY;
+  readonly #timeoutMs: number;
+  readonly #beginUs: number;
+  readonly #figures: MemberFigures;
+  #bytes: Uint8Array;
+  /** The offset at which each call's bytes start, and then the end of the last. The first byte of each is its count of commands: see `writeBatches`. */
+  readonly #offsets: number[];
+  #appliedCount = 0;
+
+  /** @param from - where its first call starts */
+  constructor(
+    callers: PackedCallers,
+    from: { readonly bytes: Uint8Array; readonly start: number },
+    timing: { readonly beginUs: number; readonly timeoutMs: number; readonly figures: MemberFigures },
+  ) {
+    this.callers = callers;
+    this.#bytes = from.bytes;
+    this.#offsets = [from.start];
+    this.#beginUs = timing.beginUs;
+    this.#timeoutMs = timing.timeoutMs;
+    this.#figures = timing.figures;
+  }
+
+  /** The number of calls that are not applied yet. */
+  get size(): number {
+    return this.#offsets.length - 1 - this.#appliedCount;
+  }
+
+  /** @param bytes - holds all its calls, at the same offsets as before */
+  add(bytes: Uint8Array, end: number): void {
+    this.#bytes = bytes;
+    this.#offsets.push(end);
+  }
+
+  /** The timeout starts here, because the application may have blocked for any time between the first call and the last. */
+  close(nowUs: number): void {
+    this.deadlineUs = nowUs + this.#timeoutMs * 1_000;
+  }
+
+  /** The batch of a call, by its offset among those that are not applied yet. @param first - the number of the first of those */
+  batchOf(first: number, offset: number): NumberedBatch {
+    const at = this.#appliedCount + offset;
+    const start = (this.#offsets[at] as number) + 1;
+    return { number: first + offset, count: 1, bytes: this.#bytes, start, end: this.#offsets[at + 1] as number };
+  }
+
+  /** Called when the first remaining call was applied. @returns its bytes */
+  onApplied(position: number, result: unknown): number {
+    const at = this.#appliedCount++;
+    this.number++;
+    this.#figures.onApplied(this.#beginUs);
+    this.callers.onApplied(at, { position, result });
+    return (this.#offsets[at + 1] as number) - (this.#offsets[at] as number) - 1;
+  }
+
+  /** The calls that are not applied yet, as ordinary submissions. The pack is not used afterwards. */
+  split(): Submission[] {
+    return Array.from({ length: this.size }, (_, offset) => {
+      const at = this.#appliedCount + offset;
+      const values = [this.callers.commandAt(at)];
+      return {
+        batch: this.batchOf(this.number, offset),
+        values,
+        deadlineUs: this.deadlineUs,
+        onApplied: (applied) => this.#report(at, applied, values),
+        onFailed: (error) => this.#fail(at, error),
+      };
+    });
+  }
+
+  #report(at: number, batch: AppliedBatch, values: readonly unknown[]): void {
+    this.#figures.onApplied(this.#beginUs);
+    try {
+      this.callers.onApplied(at, { position: batch.position, result: resultOf(batch, values) });
+    } catch (error) {
+      this.#fail(at, error);
+    }
+  }
+
+  #fail(at: number, error: unknown): void {
+    this.#figures.onFailed(error);
+    this.callers.onFailed(at, error);
+  }
+}

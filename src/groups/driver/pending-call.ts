@@ -1,0 +1,158 @@
+import { type MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
+import type { CommandTrace, Span } from "../../tracing/index.ts";
+import type { CommandBatch } from "../log/batches.ts";
+import type { Positioned } from "../machine/types.ts";
+import type { AppliedBatch, CommandEffect } from "../replica/replica.ts";
+import type { MemberFigures } from "./member-figures.ts";
+import type { Submission } from "./proposer.ts";
+
+/**
+ * Builds the result of a call from what its commands returned.
+ *
+ * @param values - the caller's values, for the errors
+ * @throws `command-rejected`, `command-failed`
+ */
+export type ResultOf<R> = (batch: AppliedBatch, values: readonly unknown[]) => R;
+
+/** True for an error that the call did not cause, so the application need not handle it. See `mayStayUnhandledIn`. */
+export type MayStayUnhandled = (error: unknown, signal: AbortSignal | undefined) => boolean;
+
+/** A call in flight, which settles the caller's promise once. It allocates only that one promise, because this is on the hot path. */
+export class PendingCall<R> implements Submission {
+  readonly promise: Promise<Positioned<R>>;
+  readonly batch: CommandBatch;
+  readonly values: readonly unknown[];
+  readonly deadlineUs: number;
+  readonly support: Submission["support"];
+  readonly ignoresResults: boolean;
+  readonly #beginUs: number;
+  readonly #figures: MemberFigures;
+  readonly #span: Span<CommandTrace> | undefined;
+  readonly #resultOf: ResultOf<R>;
+  readonly #mayStayUnhandled: MayStayUnhandled;
+  readonly #signal: AbortSignal | undefined;
+  #resolve: (value: Positioned<R>) => void = ignore;
+  #reject: (cause: unknown) => void = ignore;
+  #endListening: () => void = ignore;
+
+  constructor(
+    {
+      batch,
+      values,
+      beginUs,
+      deadlineUs,
+      support,
+      figures,
+      span,
+    }: Pick<Submission, "batch" | "values" | "deadlineUs" | "support"> & {
+      /** When the application made the call. */
+      readonly beginUs: number;
+      readonly figures: MemberFigures;
+      readonly span?: Span<CommandTrace> | undefined;
+    },
+    resultOf: ResultOf<R>,
+    mayStayUnhandled: MayStayUnhandled,
+    signal: AbortSignal | undefined,
+  ) {
+    this.batch = batch;
+    this.values = values;
+    this.deadlineUs = deadlineUs;
+    this.support = support;
+    this.#beginUs = beginUs;
+    this.#figures = figures;
+    this.#span = span;
+    this.ignoresResults = (resultOf as unknown) === noResult;
+    this.#resultOf = resultOf;
+    this.#mayStayUnhandled = mayStayUnhandled;
+    this.#signal = signal;
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+  }
+
+  /** Listens to the caller's signal. @param giveUp - ends the caller's wait early */
+  listen(giveUp: (cause: unknown) => void): void {
+    if (this.#signal !== undefined) this.#endListening = whenAborted(this.#signal, giveUp);
+  }
+
+  onApplied(batch: AppliedBatch): void {
+    this.#endListening();
+    this.#figures.onApplied(this.#beginUs);
+    if (this.#span !== undefined) this.#span.message.position = batch.position;
+    try {
+      const result = this.#resultOf(batch, this.values);
+      this.#span?.succeed();
+      this.#resolve({ position: batch.position, result });
+    } catch (cause) {
+      this.#fail(cause);
+    }
+  }
+
+  onFailed(error: MosaikError): void {
+    this.#endListening();
+    // An aborted call rejects with the abort reason if the command was not sent, and otherwise with the `outcome-unknown` error.
+    const isOwn = this.#signal?.aborted === true && error.outcome === "not-applied";
+    this.#fail(isOwn ? this.#signal?.reason : error);
+  }
+
+  #fail(cause: unknown): void {
+    this.#figures.onFailed(cause);
+    this.#span?.fail(cause);
+    // The application may not await the call, and an unhandled rejection would terminate the process.
+    if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
+    this.#reject(cause);
+  }
+}
+
+function ignore(): void {}
+
+/** The result of `feed`, whose caller does not ask for the results of its commands. */
+export function noResult(): undefined {
+  return undefined;
+}
+
+/** The result of a batch with one command. @throws `command-rejected`, `command-failed` */
+export function resultOf(batch: AppliedBatch, values: readonly unknown[]): unknown {
+  const [first] = batch.outcomes;
+  return first?.type === "applied" ? first.result : resultsOf(batch, values)[0];
+}
+
+/** The results of all commands. @throws `command-rejected` or `command-failed`, for the first command that was rejected or failed */
+export function resultsOf({ outcomes, position }: AppliedBatch, values: readonly unknown[]): unknown[] {
+  // The other commands of an `executeMany` were applied. Only a call with one command had no effect at all.
+  const outcome = outcomes.length === 1 ? "not-applied" : "applied";
+  return outcomes.map((one, at) => {
+    if (one.type === "applied") return one.result;
+    throw errorOf(one, { position, outcome, rejected: values.slice(at, at + 1) });
+  });
+}
+
+function errorOf(
+  one: Exclude<CommandEffect, { readonly type: "applied" }>,
+  {
+    position,
+    outcome,
+    rejected,
+  }: { position: number; outcome: "not-applied" | "applied"; rejected: readonly unknown[] },
+): MosaikError {
+  if (one.type === "rejected") {
+    const { reason, data } = one.rejection;
+    return mosaikError(
+      "command-rejected",
+      `the state machine rejected the command at position ${position}: ${reason}`,
+      {
+        outcome,
+        details: { reason },
+        hidden: { data },
+      },
+    );
+  }
+  const { command, thrown } = one.failed;
+  return mosaikError("command-failed", `\`${command}\` threw at position ${one.failed.position} and had no effect`, {
+    outcome,
+    details: { command },
+    hidden: { rejected },
+    cause: thrown?.cause,
+  });
+}

@@ -1,0 +1,599 @@
+import { LIMITS, LinkedList, type ListNode, type MosaikError, type Receipt } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Index } from "../../raft/index.ts";
+import { bytesOf, type CommandBatch, type NumberedBatch } from "../log/batches.ts";
+import { encodeReceipt } from "../log/receipts.ts";
+import type { SessionIndex, SessionTable } from "../log/session-table.ts";
+import type { CommandSupport } from "../log/versions.ts";
+import { FRAME_COMMANDS_MAX } from "../peers/frame-codecs.ts";
+import { type AppliedBatch, type AppliedRepeats, repeatAt } from "../replica/replica.ts";
+import { CallPack } from "./call-pack.ts";
+import {
+  closedBeforeSending,
+  DEFAULT_NO_LEADER_REASON,
+  type NoLeaderReason,
+  noLeaderBeforeDeadline,
+  outcomeForgotten,
+  outcomeUnknown,
+  overloaded,
+  rejectedWithoutReason,
+  resultUnavailable,
+  storageFull,
+  unsupported,
+  writeRefused,
+} from "./proposer-errors.ts";
+import { SentBatches } from "./sent-batches.ts";
+
+/** The route to the current leader, which is this node or a connected one. */
+export interface LeaderConnection {
+  /** The link's send queue is backed up. More would only pile up there and be resent later. */
+  readonly isFull: boolean;
+  /** Undefined while the leader can append. If disks are full, the path of this node's store, or an empty string if its disk is not one of them. */
+  readonly noRoomAt: string | undefined;
+  openSession(key: string): void;
+  closeSession(key: string): void;
+  /** Sends batches. @returns false on backpressure; `pump` is called again when it clears */
+  send(session: Index, batches: readonly NumberedBatch[]): boolean;
+}
+
+/** The commands of one call to `execute` or one of its variants. */
+export interface Submission {
+  readonly batch: CommandBatch;
+  /** The caller's values, handed back when the call fails. */
+  readonly values: readonly unknown[];
+  readonly deadlineUs: number;
+  /**
+   * Checks whether its commands may be sent, and returns an error if they never may. Undefined if no check is needed.
+   *
+   * @param isLate - the deadline has passed
+   */
+  readonly support?: ((isLate: boolean) => CommandSupport | MosaikError) | undefined;
+  /** The caller does not ask for the results. */
+  readonly ignoresResults?: boolean;
+  onApplied(batch: AppliedBatch): void;
+  onFailed(error: MosaikError): void;
+}
+
+/** A submission that the proposer has accepted. */
+export interface ProposedBatch {
+  readonly call: Submission;
+  readonly bytes: number;
+  /** The number of the batch in its session. 0 until it is sent. */
+  number: number;
+  /** Its place in the queue of unsent batches. */
+  place: ListNode<Proposed> | undefined;
+  /** The call has already settled. The batch is still resent, because a session's numbers must have no gaps. */
+  isAbandoned: boolean;
+  /** The members that cannot apply it, according to the leader. The call fails once the session has ended without this batch. */
+  unsupportedBy: readonly PeerId[] | undefined;
+  /** Why the leader denies this node's writes. The call fails once the session has ended without this batch. */
+  refusedFor: string | undefined;
+}
+
+export type Proposed = ProposedBatch | CallPack;
+
+const FRAME_BYTES_MAX = 1024 * 1024;
+const NO_VALUES: readonly unknown[] = [];
+const RESEND_AFTER_US = 1_000_000;
+/** A leader with a full disk transfers leadership to a voter that has space. If that takes longer than this, no voter has any. */
+const NO_ROOM_AFTER_US = 2_000_000;
+
+/**
+ * Sends this node's commands to the leader. Batches are numbered when first sent, go out in order, and are resent to
+ * each new leader until the local replica has applied them.
+ *
+ * The group may expire the session of a node that was away for a long time. Once the local replica has applied the expiry, it is certain which batches were applied,
+ * and that the rest never will be. Those whose callers are still waiting are renumbered and sent in a new session.
+ *
+ * Invariants:
+ * - The numbers of a session have no gaps.
+ * - The outcome of a sent command is `unknown` until this node's replica has applied it, or the end of its session. That of a command that was not
+ * sent is `not-applied`.
+ * - A command is in one session at a time. It enters the next one only after the end of the last was applied here.
+ * - Waiting and sent commands together stay within `LIMITS.windowEntriesMax` and `windowBytesMax`, plus the reserve.
+ */
+export class Proposer {
+  readonly #mayUseReserve: (command: unknown) => boolean;
+  readonly #newKey: () => string;
+  readonly #offline: () => NoLeaderReason;
+  readonly #nowUs: () => number;
+  #key: string;
+  #session: Index | undefined;
+  #route: LeaderConnection | undefined;
+  #isOpening = false;
+  /** The last number sent over the current route. */
+  #sentUpTo = 0;
+  /** When a command of this node was last applied, as of the last sweep. */
+  #progressUs = 0;
+  #hasProgress = false;
+  /** When the leader ran out of disk space. */
+  #noRoomSinceUs: number | undefined;
+  #bytes = 0;
+  /** Why no call is accepted any more. */
+  #end: MosaikError | undefined;
+  /** A session is wanted, even if there is nothing to send. */
+  #wantsSession = false;
+  /** A pack is here once for each of its calls. */
+  #sent = new SentBatches<Proposed>();
+  readonly #waiting = new LinkedList<Proposed>();
+  /** The calls of the waiting packs, without the first of each. */
+  #packedCount = 0;
+  #openPack: CallPack | undefined;
+  /** The outcomes of commands whose callers gave up waiting, by receipt. */
+  readonly #outcomes = new Map<string, AppliedBatch>();
+
+  /**
+   * @param drawKey - makes 32 random hex digits for each session
+   * @param offline - explains why there is no leader
+   * @param mayUseReserve - true for commands that may use the reserve when the window is full
+   */
+  constructor(
+    drawKey: () => string,
+    nowUs: () => number,
+    offline: () => NoLeaderReason = () => DEFAULT_NO_LEADER_REASON,
+    mayUseReserve: (command: unknown) => boolean = () => false,
+  ) {
+    this.#mayUseReserve = mayUseReserve;
+    this.#newKey = drawKey;
+    this.#offline = offline;
+    this.#key = drawKey();
+    this.#nowUs = nowUs;
+  }
+
+  get pending(): number {
+    return this.#sent.size + this.#waiting.size + this.#packedCount;
+  }
+  /** There is something for a leader to do. */
+  get isBusy(): boolean {
+    return this.pending > 0 || this.#wantsSession;
+  }
+  /** The last waiting item, if it is a pack that more calls may join. */
+  get openPack(): CallPack | undefined {
+    return this.#openPack;
+  }
+  get session(): SessionIndex | undefined {
+    return this.#session;
+  }
+
+  /** True if a call with these commands, of this size when encoded, would be accepted now. */
+  hasRoomFor(values: readonly unknown[], bytes: number): boolean {
+    const entriesOver = this.pending + 1 - LIMITS.windowEntriesMax;
+    const bytesOver = this.#bytes + bytes - LIMITS.windowBytesMax;
+    if (entriesOver <= 0 && bytesOver <= 0) return true;
+    const fits = entriesOver <= LIMITS.reservedEntriesMax && bytesOver <= LIMITS.reservedBytesMax;
+    return fits && values.length > 0 && values.every(this.#mayUseReserve);
+  }
+
+  /** The outcome of a command whose caller gave up waiting. Undefined if it is not known, or no longer. */
+  outcomeOf(receipt: string): AppliedBatch | undefined {
+    return this.#outcomes.get(receipt);
+  }
+
+  /** Opens a session even if there is nothing to send. The group then ends the sessions of this peer's previous processes. */
+  wantSession(): void {
+    if (this.#session !== undefined || this.#end !== undefined) return;
+    this.#wantsSession = true;
+    this.pump();
+  }
+
+  /** Accepts a call. @returns the argument for `abandon` @throws `overloaded`; after `fail` or `close`, their error */
+  enqueue(submission: Submission): ProposedBatch {
+    if (this.#end !== undefined) throw this.#end;
+    const bytes = bytesOf(submission.batch);
+    if (!this.hasRoomFor(submission.values, bytes)) throw overloaded(submission.values);
+    this.closePack();
+    const operation = proposedBatch(submission, bytes, 0);
+    this.#bytes += bytes;
+    operation.place = this.#waiting.push(operation);
+    return operation;
+  }
+
+  /** True if a packed call of this size would be accepted now. It never uses the reserve. */
+  acceptsPacked(bytes: number): boolean {
+    return this.#end === undefined && this.hasRoomFor(NO_VALUES, bytes);
+  }
+
+  /** Accepts the call that was just added to this pack, which is new or still open. Check `acceptsPacked` first. */
+  enqueuePacked(pack: CallPack, bytes: number): void {
+    this.#bytes += bytes;
+    if (pack === this.#openPack) {
+      this.#packedCount++;
+      return;
+    }
+    this.closePack();
+    this.#openPack = pack;
+    pack.place = this.#waiting.push(pack);
+  }
+
+  /** Lets no more calls join the open pack. That happens before anything else is queued or sent. */
+  closePack(): void {
+    this.#openPack?.close(this.#nowUs());
+    this.#openPack = undefined;
+  }
+
+  /** Ends the caller's wait early. */
+  abandon(operation: ProposedBatch, cause: unknown): void {
+    this.#giveUp(operation, "group-offline", cause);
+  }
+
+  /** Called when the leader or the connection to it has changed. All commands that are not applied are sent again. */
+  setRoute(route: LeaderConnection | undefined): void {
+    this.#route = route;
+    this.#rewind(0);
+    this.#isOpening = false;
+    this.pump();
+  }
+
+  /** Sends what can be sent. */
+  pump(): void {
+    this.closePack();
+    if (this.#route === undefined || (this.pending === 0 && !this.#wantsSession)) return;
+    if (this.#route.noRoomAt !== undefined) return;
+    if (this.#session === undefined) {
+      if (!this.#isOpening) {
+        this.#isOpening = true;
+        this.#progressUs = this.#nowUs();
+        this.#route.openSession(this.#key);
+      }
+      return;
+    }
+    while (!this.#route.isFull) {
+      const batches = this.#nextFrame();
+      if (batches.length === 0) return;
+      if (!this.#route.send(this.#session, batches)) return;
+    }
+  }
+
+  /** Called when this node's replica has applied the opening of a session. */
+  onSession(key: string, session: Index): void {
+    if (key !== this.#key || this.#session !== undefined) return;
+    this.#session = session;
+    this.#wantsSession = false;
+    this.pump();
+  }
+
+  /** Called when this node's replica has applied the end of a session, whose last batch was `last`. */
+  onSessionEnd(session: SessionIndex, last: number): void {
+    if (session !== this.#session) return;
+    this.#failWithoutResult(last, (operation) => outcomeForgotten(this.#receipt(operation), operation.call.values, 0));
+    this.#beginNextSession();
+  }
+
+  /**
+   * Called when the local replica has loaded a snapshot, which records which batches were applied but not their results.
+   *
+   * @param position - the position of that state
+   */
+  onRestored(table: SessionTable, position: number): void {
+    if (this.#session === undefined) {
+      const opened = table.indexOf(this.#key);
+      if (opened !== undefined) this.onSession(this.#key, opened);
+      return;
+    }
+    const session = this.#session;
+    const record = table.open.get(session) ?? table.ended.get(session);
+    if (record?.key !== this.#key) return this.onSessionLost();
+    this.#failWithoutResult(record.last, (operation) => {
+      const { number, call } = operation;
+      const fate = table.outcomeOf(session, this.#key, number);
+      if (fate.type !== "applied" || fate.position === undefined)
+        return outcomeForgotten(this.#receipt(operation), call.values, position);
+      return fate.isRejected
+        ? rejectedWithoutReason(fate.position, call.batch.count)
+        : resultUnavailable(fate.position);
+    });
+    if (!table.open.has(session)) this.#beginNextSession();
+    else this.pump();
+  }
+
+  /** Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands can no longer be determined. */
+  onSessionLost(): void {
+    for (const operation of this.#sentBatches()) {
+      this.#giveUp(operation, "group-offline", undefined);
+      this.#bytes -= operation.bytes;
+    }
+    this.#sent.clear();
+    this.#beginNextSession();
+  }
+
+  /** True if a caller on this node waits for the results of this batch. */
+  isAwaited(session: SessionIndex, number: number): boolean {
+    if (session !== this.#session) return false;
+    const operation = this.#sent.get(number);
+    return operation !== undefined && (operation instanceof CallPack || operation.call.ignoresResults !== true);
+  }
+
+  /** Called when this node's replica has applied a batch of any session. */
+  onBatch(batch: AppliedBatch): void {
+    if (batch.session !== this.#session) return;
+    const operation = this.#sent.get(batch.number);
+    if (operation === undefined) return;
+    if (operation instanceof CallPack) return this.#onPackedBatch(operation, batch);
+    this.#sent.delete(batch.number);
+    this.#hasProgress = true;
+    this.#bytes -= operation.bytes;
+    if (!operation.isAbandoned) return operation.call.onApplied(batch);
+    this.#outcomes.set(this.#receipt(operation), batch);
+    if (this.#outcomes.size > LIMITS.outcomesMax) this.#outcomes.delete(this.#outcomes.keys().next().value as string);
+  }
+
+  /** Like `onBatch` for each. */
+  onRepeats(repeats: AppliedRepeats): void {
+    const { session, number, position, results } = repeats;
+    if (session !== this.#session) return;
+    for (let at = 0; at < results.length; at++) {
+      const pack = this.#sent.get(number + at);
+      if (pack instanceof CallPack && pack.number === number + at)
+        this.#onPackedResult(pack, position + at, results[at]);
+      else this.onBatch(repeatAt(repeats, at));
+    }
+  }
+
+  /**
+   * Called when the leader is missing an earlier batch. `GroupMember.#resume` resends it on the next tick, because
+   * resending immediately to an overloaded leader would loop forever.
+   */
+  onRefused(session: Index, expected: number): void {
+    if (session !== this.#session || expected === 0) return;
+    this.#rewind(expected - 1);
+  }
+
+  /** Called when some members cannot apply a batch. The leader ends the session. Only then is it certain that no member will apply the batch. */
+  onUnsupported(session: SessionIndex, number: number, members: readonly PeerId[]): void {
+    const operation = session === this.#session ? this.#sentBatches().find((one) => one.number === number) : undefined;
+    if (operation !== undefined) operation.unsupportedBy ??= members;
+  }
+
+  /**
+   * Called when the leader denies this node's writes. Unsent calls fail immediately. A previous leader may have
+   * appended the others, so they wait for the end of the session, which the leader appends.
+   */
+  onWriteRefused(reason: string): void {
+    for (const operation of this.#sentBatches()) operation.refusedFor = reason;
+    for (const operation of this.#waitingBatches())
+      this.#refuse(operation, writeRefused(operation.call.values, reason));
+    this.#wantsSession = false;
+    this.#isOpening = false;
+  }
+
+  /** Called every tick. Ends calls that are past their deadline, and sends commands again that a leader seems to have dropped. */
+  sweep(): void {
+    const now = this.#nowUs();
+    // While commands cannot leave this node, missing progress does not mean that the leader dropped them.
+    const hasNoRoom = this.#route?.noRoomAt !== undefined;
+    if (this.#hasProgress || hasNoRoom || this.#route?.isFull === true) this.#progressUs = now;
+    this.#hasProgress = false;
+    this.#noRoomSinceUs = hasNoRoom ? (this.#noRoomSinceUs ?? now) : undefined;
+    const isHopeless = now - (this.#noRoomSinceUs ?? now) >= NO_ROOM_AFTER_US;
+    const isOver = (one: Proposed): boolean => {
+      if (!(one instanceof CallPack) && one.isAbandoned) return false;
+      return now >= (one instanceof CallPack ? one : one.call).deadlineUs || (isHopeless && one.number === 0);
+    };
+    if (this.#sent.toArray().some(isOver) || this.#waiting.some(isOver)) {
+      for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
+        if (isOver(operation)) this.#giveUp(operation, "group-offline", undefined);
+    }
+    if ((this.pending > 0 || this.#wantsSession) && now - this.#progressUs > RESEND_AFTER_US) {
+      this.#progressUs = now;
+      this.#isOpening = false;
+      this.#rewind(0);
+      this.pump();
+    }
+  }
+
+  /**
+   * Called when this node's state machine has halted and can no longer report the outcome of any command.
+   *
+   * @param sent - the error for commands that were sent
+   * @param unsent - the error for the others, and for later calls
+   */
+  fail(sent: MosaikError, unsent: MosaikError): void {
+    this.#end ??= unsent;
+    const ends = this.#sentBatches().map((operation) => ({ operation, error: sent }));
+    for (const operation of this.#waitingBatches()) ends.push({ operation, error: unsent });
+    this.#sent.clear();
+    this.#waiting.clear();
+    this.#bytes = 0;
+    for (const { operation, error } of ends) {
+      if (operation.isAbandoned) continue;
+      operation.isAbandoned = true;
+      operation.call.onFailed(error);
+    }
+  }
+
+  /**
+   * Fails all calls: sent commands have an unknown outcome, and the others were not applied. Also closes the session,
+   * so that the outcomes become final soon.
+   */
+  close(cause: unknown): void {
+    this.#end ??= closedBeforeSending(cause);
+    if (this.#session !== undefined) this.#route?.closeSession(this.#key);
+    for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
+      this.#giveUp(operation, "closed", cause);
+    this.#waiting.clear();
+    this.#sent.clear();
+  }
+
+  /** Ends the calls up to batch `last`. They were applied, but their results never reach this node. */
+  #failWithoutResult(last: number, errorOf: (operation: ProposedBatch) => MosaikError): void {
+    for (const operation of this.#sentBatches()) {
+      if (operation.number > last) break;
+      this.#sent.delete(operation.number);
+      this.#bytes -= operation.bytes;
+      if (operation.isAbandoned) continue;
+      operation.isAbandoned = true;
+      operation.call.onFailed(errorOf(operation));
+    }
+  }
+
+  /**
+   * Starts a new session after the previous one ended. The remaining batches were not applied, and are resent if their
+   * callers are still waiting. A caller with a receipt can use it to learn that its command was not applied.
+   */
+  #beginNextSession(): void {
+    const later = this.#waitingBatches();
+    this.#waiting.clear();
+    for (const operation of this.#sentBatches()) {
+      operation.number = 0;
+      this.#bytes -= operation.bytes;
+      if (operation.isAbandoned) continue;
+      if (operation.unsupportedBy !== undefined) {
+        operation.isAbandoned = true;
+        operation.call.onFailed(unsupported(operation.call.values, operation.unsupportedBy));
+      } else if (operation.refusedFor !== undefined) {
+        operation.isAbandoned = true;
+        operation.call.onFailed(writeRefused(operation.call.values, operation.refusedFor));
+      } else {
+        this.#bytes += operation.bytes;
+        operation.place = this.#waiting.push(operation);
+      }
+    }
+    for (const operation of later) operation.place = this.#waiting.push(operation);
+    this.#sent = new SentBatches();
+    this.#key = this.#newKey();
+    this.#session = undefined;
+    this.#isOpening = false;
+    this.#sentUpTo = 0;
+    this.pump();
+  }
+
+  #onPackedBatch(pack: CallPack, batch: AppliedBatch): void {
+    const outcome = batch.outcomes[0];
+    if (outcome?.type === "applied" && pack.number === batch.number)
+      return this.#onPackedResult(pack, batch.position, outcome.result);
+    this.#split(pack);
+    this.onBatch(batch);
+  }
+
+  #onPackedResult(pack: CallPack, position: number, result: unknown): void {
+    this.#sent.delete(pack.number);
+    this.#hasProgress = true;
+    this.#bytes -= pack.onApplied(position, result);
+  }
+
+  #split(pack: CallPack): void {
+    for (const one of split(pack)) this.#sent.replace(one.number, one);
+  }
+
+  /** The sent batches. Packs are split first, because the caller decides about each call. */
+  #sentBatches(): ProposedBatch[] {
+    for (let number = this.#sent.first; number < this.#sent.next; number++) {
+      const pack = this.#sent.get(number);
+      if (pack instanceof CallPack) this.#split(pack);
+    }
+    return this.#sent.toArray() as ProposedBatch[];
+  }
+
+  /** Like `#sentBatches`, for those that are not sent yet. */
+  #waitingBatches(): ProposedBatch[] {
+    this.closePack();
+    const batches = this.#waiting.toArray().flatMap((one) => (one instanceof CallPack ? split(one) : one));
+    this.#waiting.clear();
+    this.#packedCount = 0;
+    for (const operation of batches) operation.place = this.#waiting.push(operation);
+    return batches;
+  }
+
+  #rewind(to: number): void {
+    this.#sentUpTo = Math.min(this.#sentUpTo, to);
+  }
+
+  #nextFrame(): NumberedBatch[] {
+    const batches: NumberedBatch[] = [];
+    let bytes = 0;
+    let commands = 0;
+    for (let operation = this.#nextUnsent(); operation !== undefined; operation = this.#nextUnsent()) {
+      const batch = this.#batchOf(operation);
+      commands += batch.count;
+      const isFull = bytes + bytesOf(batch) > FRAME_BYTES_MAX || commands > FRAME_COMMANDS_MAX;
+      if (batches.length > 0 && isFull) break;
+      if (operation.number === 0) {
+        if (!(operation instanceof CallPack)) {
+          const support = operation.call.support?.(false) ?? "agreed";
+          if (support === "waiting") break;
+          if (support !== "agreed") {
+            this.#refuse(operation, support);
+            continue;
+          }
+        }
+        this.#assignNumber(operation);
+      }
+      batches.push(batch);
+      bytes += bytesOf(batch) + 8;
+      this.#sentUpTo = batch.number;
+      if (batches.length >= LIMITS.appendEntriesMax) break;
+    }
+    return batches;
+  }
+
+  /** The next batch to send of this call or pack, with the number that it has or is about to get. */
+  #batchOf(operation: Proposed): NumberedBatch {
+    const first = operation.number === 0 ? this.#sent.next : operation.number;
+    if (operation instanceof CallPack) return operation.batchOf(first, Math.max(0, this.#sentUpTo + 1 - first));
+    const { count, bytes, start, end } = operation.call.batch;
+    return { number: first, count, bytes, start, end };
+  }
+
+  /** The first batch that the current route has not carried. */
+  #nextUnsent(): Proposed | undefined {
+    const sent = this.#sent;
+    for (let number = Math.max(sent.first, this.#sentUpTo + 1); number < sent.next; number++) {
+      const operation = sent.get(number);
+      if (operation !== undefined) return operation;
+    }
+    return this.#waiting.first;
+  }
+
+  /** @returns false if the batch was not waiting */
+  #stopWaiting({ place }: Proposed): boolean {
+    return place !== undefined && this.#waiting.remove(place);
+  }
+
+  #assignNumber(operation: Proposed): void {
+    if (this.#sent.size === 0) this.#progressUs = this.#nowUs();
+    this.#stopWaiting(operation);
+    operation.number = this.#sent.add(operation);
+    if (!(operation instanceof CallPack)) return;
+    this.#packedCount -= operation.size - 1;
+    for (let count = operation.size; count > 1; count--) this.#sent.add(operation);
+  }
+
+  /** Fails an unsent call, because some members cannot apply it or this node may not write. */
+  #refuse(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
+    this.#stopWaiting(operation);
+    this.#bytes -= operation.bytes;
+    operation.isAbandoned = true;
+    operation.call.onFailed(reason instanceof Error ? reason : unsupported(operation.call.values, reason));
+  }
+
+  #giveUp(operation: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
+    if (operation.isAbandoned) return;
+    const support = code === "group-offline" && cause === undefined ? operation.call.support?.(true) : undefined;
+    if (operation.number === 0 && typeof support === "object") return this.#refuse(operation, support);
+    operation.isAbandoned = true;
+    if (this.#stopWaiting(operation)) {
+      this.#bytes -= operation.bytes;
+      const { values } = operation.call;
+      const path = cause === undefined ? this.#route?.noRoomAt : undefined;
+      if (code === "closed") operation.call.onFailed(closedBeforeSending(cause));
+      else if (path !== undefined) operation.call.onFailed(storageFull(values, path));
+      else operation.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
+    } else if (this.#sent.get(operation.number) !== undefined) {
+      const offline = code === "group-offline" ? this.#offline() : undefined;
+      operation.call.onFailed(outcomeUnknown(this.#receipt(operation), operation.call.values, cause, offline));
+    }
+  }
+
+  #receipt({ number, call }: ProposedBatch): Receipt {
+    return encodeReceipt({ key: this.#key, session: this.#session ?? 0, number, count: call.batch.count });
+  }
+}
+
+function proposedBatch(call: Submission, bytes: number, number: number): ProposedBatch {
+  return { call, bytes, number, place: undefined, isAbandoned: false, unsupportedBy: undefined, refusedFor: undefined };
+}
+
+function split(pack: CallPack): ProposedBatch[] {
+  const { number } = pack;
+  return pack.split().map((call, at) => proposedBatch(call, bytesOf(call.batch), number === 0 ? 0 : number + at));
+}

@@ -1,0 +1,104 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { describe, it } from "node:test";
+import { peer } from "../../../test/groups/kit.ts";
+import { encodeBatch, type NumberedBatch } from "../log/batches.ts";
+import { type CommandSupport, type Support, valueFormOf } from "../log/versions.ts";
+import { defineMachine } from "../machine/define.ts";
+import { runtimeOf } from "../machine/runtime.ts";
+import type { Bond } from "../peers/bond.ts";
+import { CommandCheck } from "./command-check.ts";
+
+const runtime = runtimeOf(
+  defineMachine("sum", {
+    state: () => ({ value: 0 }),
+    commands: {
+      add: (state, by: number) => (state.value += by),
+      scale: (state, by: number) => (state.value *= by),
+    },
+  }),
+);
+const own: Support = { format: 1, version: 2, commands: ["add", "scale"] };
+const dropped: Support = { format: 1, version: 2, commands: ["add"] };
+const SESSION = 9;
+
+const batch = (number: number, ...commands: unknown[]): NumberedBatch => {
+  const encoded = encodeBatch(commands, runtime.writeCommand);
+  if (encoded === undefined) throw new Error("too large");
+  return { ...encoded, number };
+};
+
+/** A leader at whose group `agreed` is in force; it takes what comes. */
+function setUp(agreed: Support, expected?: number, support: CommandSupport = [peer("bob")]) {
+  const taken: number[] = [];
+  const ended: number[] = [];
+  const wanted: string[] = [];
+  const duties = {
+    isServing: true,
+    takeBatches: (_session: number, _owner: unknown, batches: readonly NumberedBatch[]) => {
+      if (expected === undefined) taken.push(...batches.map(({ number }) => number));
+      return expected;
+    },
+    endSession: (session: number) => void ended.push(session),
+  };
+  const compatibility = {
+    own,
+    agreedNames: new Set(agreed.commands),
+    logForm: valueFormOf(agreed),
+    areOwnAgreed: own.commands.every((name) => agreed.commands.includes(name)),
+    want: (name: string) => void wanted.push(name),
+    supportOf: (names: readonly string[], isLate: boolean) => {
+      deepEqual([names, isLate], [["scale"], false], "of the command that is refused alone, and silence is no refusal");
+      return support;
+    },
+    behind: () => [peer("cyd")],
+  };
+  return { check: new CommandCheck({ runtime, selfId: peer("ada"), compatibility }, duties), taken, ended, wanted };
+}
+
+const bondWith = (machine: Support | undefined): Bond => ({ peer: peer("bob"), machine }) as Bond;
+
+describe("commands on their way into a leader's log", () => {
+  for (const from of ["its own node", "a member"] as const) {
+    const give = ({ check }: ReturnType<typeof setUp>, batches: readonly NumberedBatch[]) =>
+      from === "a member" ? check.fromPeer(bondWith(own), SESSION, batches) : check.fromSelf(SESSION, batches);
+    it(`of ${from} are taken as far as all members can apply them; there the session ends`, () => {
+      const at = setUp(dropped);
+      const answer = give(at, [batch(1, { add: 1 }), batch(2, { add: 2 }, { scale: 3 }), batch(3, { add: 4 })]);
+      deepEqual(answer, { type: "commands-unsupported", session: SESSION, number: 2, members: [peer("bob")] });
+      deepEqual([at.taken, at.ended], [[1], [SESSION]]);
+    });
+
+    it(`of ${from} are taken if all can be applied`, () => {
+      const at = setUp(own);
+      equal(give(at, [batch(1, { scale: 3 })]), undefined);
+      deepEqual([at.taken, at.ended], [[1], []]);
+    });
+
+    for (const support of ["waiting", "agreed"] as const) {
+      it(`of ${from} that no member lacks (${support}) are agreed on, and sent again with all after them`, () => {
+        const at = setUp(dropped, undefined, support);
+        const answer = give(at, [batch(1, { add: 1 }), batch(2, { scale: 3 }), batch(3, { add: 4 })]);
+        deepEqual(answer, { type: "commands-refused", session: SESSION, expected: 2 });
+        deepEqual([at.taken, at.ended, at.wanted], [[1], [], ["scale"]]);
+      });
+    }
+
+    it(`of ${from} that come out of order end no session`, () => {
+      const at = setUp(dropped, 1);
+      const answer = give(at, [batch(2, { scale: 3 })]);
+      deepEqual(answer, { type: "commands-refused", session: SESSION, expected: 1 });
+      deepEqual(at.ended, []);
+    });
+  }
+
+  it("that cannot be decoded end the session, and name members only if an upgrade would help", () => {
+    const garbage: NumberedBatch = { number: 1, count: 1, bytes: Uint8Array.of(1, 0xc1), start: 0, end: 2 };
+    const same = setUp(own);
+    const refusal = same.check.fromPeer(bondWith(own), SESSION, [garbage]);
+    deepEqual(refusal, { type: "commands-unsupported", session: SESSION, number: 1, members: [] });
+    deepEqual([same.taken, same.ended], [[], [SESSION]]);
+    const newer = bondWith({ ...own, version: 3 });
+    const answer = setUp(own).check.fromPeer(newer, SESSION, [garbage]);
+    deepEqual(answer, { type: "commands-unsupported", session: SESSION, number: 1, members: [peer("cyd")] });
+  });
+});

@@ -1,0 +1,116 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { Index } from "../../raft/index.ts";
+import { ByteReader, type ValueForm } from "../../wire/index.ts";
+import type { Compatibility } from "../driver/compatibility.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { NumberedBatch } from "../log/batches.ts";
+import { isSameSupport } from "../log/versions.ts";
+import type { MachineRuntime } from "../machine/runtime.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import type { LeaderDuties } from "./leader-duties.ts";
+
+/** Explains to a sender why the leader did not accept all of its commands. */
+export type CommandsAnswer = Extract<BondFrame, { type: "commands-refused" | "commands-unsupported" }>;
+
+type Context = Pick<MemberContext, "runtime" | "selfId"> & {
+  readonly compatibility: Pick<
+    Compatibility,
+    "own" | "agreedNames" | "logForm" | "areOwnAgreed" | "supportOf" | "want" | "behind"
+  >;
+};
+type Duties = Pick<LeaderDuties, "isServing" | "takeBatches" | "endSession">;
+
+/** Validates commands before they enter the leader's log, so that it contains only commands that all members can apply. */
+export class CommandCheck {
+  readonly #c: Context;
+  readonly #duties: Duties;
+
+  constructor(context: Context, duties: Duties) {
+    this.#c = context;
+    this.#duties = duties;
+  }
+
+  /** @throws DecodeError if the session belongs to another peer */
+  fromPeer(bond: Bond, session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
+    const { runtime, compatibility } = this.#c;
+    const unknown = checkBatches(runtime, batches, compatibility);
+    return this.#take(session, bond.peer, batches, unknown, () => {
+      const isOtherBuild = bond.machine !== undefined && !isSameSupport(bond.machine, compatibility.own);
+      return isOtherBuild ? compatibility.behind(bond) : [];
+    });
+  }
+
+  /** The agreement on commands may have changed since the call started, or since another leader accepted the command. */
+  fromSelf(session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
+    const { runtime, compatibility, selfId } = this.#c;
+    const unknown = compatibility.areOwnAgreed ? undefined : checkBatches(runtime, batches, compatibility);
+    return this.#take(session, selfId, batches, unknown, () => []);
+  }
+
+  /**
+   * Passes the leader the batches before the first unknown command.
+   * If all members know that command, the group agrees on it now, and its owner resends the batch. Otherwise the session ends, because it cannot skip a number,
+   * and its owner continues in a new session without this batch.
+   *
+   * @param unread - the members that lack a command that this one cannot decode. Empty if the sender runs the same build, because no upgrade would help
+   */
+  #take(
+    session: Index,
+    owner: PeerId,
+    batches: readonly NumberedBatch[],
+    unknown: UnknownCommand | undefined,
+    unread: () => readonly PeerId[],
+  ): CommandsAnswer | undefined {
+    const known = unknown === undefined ? batches : batches.slice(0, unknown.at);
+    const expected = this.#duties.takeBatches(session, owner, known);
+    if (expected !== undefined) return { type: "commands-refused", session, expected };
+    if (unknown === undefined || !this.#duties.isServing) return undefined;
+    const { name, number } = unknown;
+    // A member that has just connected is about to report what it supports. Until then, a command that all members have must not fail.
+    const support = name === undefined ? unread() : this.#c.compatibility.supportOf([name], false);
+    if (support === "waiting" || support === "agreed") {
+      if (name !== undefined) this.#c.compatibility.want(name);
+      return { type: "commands-refused", session, expected: number };
+    }
+    this.#duties.endSession(session);
+    return { type: "commands-unsupported", session, number, members: support };
+  }
+}
+
+/** A command that some member cannot apply. `number` is its batch number, and `at` is the batch's offset in the message. */
+interface UnknownCommand {
+  readonly at: number;
+  readonly number: number;
+  /** Undefined if this member's state machine cannot decode the command. */
+  readonly name: string | undefined;
+}
+
+/**
+ * Decodes commands before they enter the log, so that it contains none that a replica cannot read.
+ *
+ * @returns the first batch with a command that cannot be decoded, or that the group has not agreed on
+ */
+function checkBatches(
+  runtime: MachineRuntime,
+  batches: readonly NumberedBatch[],
+  { agreedNames, logForm }: { readonly agreedNames: ReadonlySet<string>; readonly logForm: ValueForm },
+): UnknownCommand | undefined {
+  const isNamed = runtime.commandNames.length > 0;
+  let reader: ByteReader | undefined;
+  for (let at = 0; at < batches.length; at++) {
+    const { number, count, bytes, start } = batches[at] as NumberedBatch;
+    if (reader?.source !== bytes) reader = new ByteReader(bytes);
+    reader.seek(start).valueForm = logForm;
+    try {
+      for (let i = 0; i < count; i++) {
+        const { name } = runtime.readCommand(reader, reader.varint());
+        if (isNamed && !agreedNames.has(name)) return { at, number, name };
+      }
+    } catch {
+      // Closing the link would not help, because the sender would reconnect and send the same bytes again.
+      return { at, number, name: undefined };
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,59 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import { TICK_MS } from "../driver/ticks.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+
+/** A voter that has just started, or whose leader was replaced, follows a leader within this time. */
+const PATIENCE_TICKS = 3_000 / TICK_MS;
+/** Voters stagger their offers by this much, so that two of them do not take leadership from each other. */
+const APART_TICKS = 2_000 / TICK_MS;
+/** If a voter still has no leader after a leadership transfer, the links are not the cause, so each offer waits this many times longer than the last. */
+const PATIENCE_FACTOR = 4;
+
+export interface LeadOfferOptions {
+  readonly self: MemberId;
+  readonly bondOf: (peer: PeerId) => Bond | undefined;
+}
+
+/**
+ * Decides when a voter should take over leadership because another voter cannot reach the leader.
+ * The link between two hosts can be down while both reach a third. If one of the two is the leader, the other receives no entries and its calls fail. A voter
+ * that reaches all others then offers to lead.
+ */
+export class LeadOffer {
+  readonly #o: LeadOfferOptions;
+  /** Ticks for which a connected voter has had no leader, although there is one. */
+  #lonelyTicks = 0;
+  #offerAtTicks = 0;
+
+  constructor(options: LeadOfferOptions) {
+    this.#o = options;
+  }
+
+  /** Counts ticks of a voter that could lead. @param leader - its leader @returns true if that leader should transfer leadership to this member */
+  wantsToLead(count: number, leader: PeerId | undefined, voters: readonly MemberId[]): boolean {
+    const isServed = leader !== undefined && this.#o.bondOf(leader)?.status.isServing === true;
+    const others = voters.filter((voter) => voter !== this.#o.self);
+    if (!isServed || !others.some((voter) => this.#followsNobody(voter))) {
+      this.#lonelyTicks = 0;
+      this.#offerAtTicks = PATIENCE_TICKS + APART_TICKS * [...voters].sort().indexOf(this.#o.self);
+      return false;
+    }
+    const seesAll = others.every((voter) => this.#statusOf(voter) !== undefined);
+    this.#lonelyTicks += count;
+    if (this.#lonelyTicks < this.#offerAtTicks || !seesAll) return false;
+    this.#offerAtTicks = this.#lonelyTicks * PATIENCE_FACTOR;
+    return true;
+  }
+
+  #followsNobody(voter: MemberId): boolean {
+    const status = this.#statusOf(voter);
+    return status !== undefined && status.leader === undefined;
+  }
+
+  #statusOf(voter: MemberId): Bond["status"] | undefined {
+    const bond = this.#o.bondOf(peerOf(voter));
+    return bond?.member === voter ? bond.status : undefined;
+  }
+}

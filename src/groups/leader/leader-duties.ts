@@ -1,0 +1,528 @@
+import { LIMITS } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { UniqueId } from "../../identity/index.ts";
+import type { Index, MemberId, Term } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
+import { ReadServer } from "../driver/read-requests.ts";
+import { ticks } from "../driver/ticks.ts";
+import type { NumberedBatch } from "../log/batches.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Support } from "../log/versions.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import type { Replica } from "../replica/replica.ts";
+import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
+import type { GroupClock } from "./group-clock.ts";
+import { LeaderAppender } from "./leader-appender.ts";
+import type { MembershipChange } from "./membership.ts";
+import { RestoreGate } from "./restore-gate.ts";
+import { RollCall } from "./roll-call.ts";
+import { SessionExpiry, type SessionView } from "./session-expiry.ts";
+import type { GroupView } from "./voter-manager.ts";
+import { VoterManager } from "./voter-manager.ts";
+
+/** A leader checks this often which sessions have lost their owners. */
+const SESSIONS_LOOK_MS = 500;
+
+/** Lower is better: leadership is transferred to the least reluctant member. */
+const Reluctance = { none: 0, reluctant: 1, unfit: 2, full: 3 } as const;
+
+export interface LeaderDutiesOptions {
+  readonly context: MemberContext;
+  readonly driver: RaftDriver;
+  readonly replica: Replica;
+  readonly clock: GroupClock;
+  readonly incarnation: IncarnationId;
+  readonly self: MemberId;
+  /** The replica can answer queries. */
+  readonly isSound: () => boolean;
+  /** This member was elected. `last` is the end of its log. */
+  readonly onElected: (term: Term, last: Index) => void;
+}
+
+/**
+ * The leader's duties: appending commands, confirming reads, replacing dead voters, releasing members that leave, and transferring leadership when another
+ * member should lead. Does nothing unless this member is the leader.
+ */
+export class LeaderDuties {
+  readonly restoreGate: RestoreGate;
+  readonly chosen: ChosenLeader;
+  readonly #o: LeaderDutiesOptions;
+  readonly #reads = new ReadServer();
+  readonly #removals = new Map<PeerId, number>();
+  /** Members without a disk, newest last. Includes those that connected before this member became the leader. */
+  readonly #volatile = new Set<MemberId>();
+  /** The vacancy status last sent to each member in this term, and the store that it had then. A new store forgets it. */
+  #toldVacant = new WeakMap<Bond, { readonly member: MemberId; readonly isVacant: boolean }>();
+  #appender: LeaderAppender | undefined;
+  #voterManager: VoterManager | undefined;
+  readonly #rollCall: RollCall;
+  #sessionExpiry: SessionExpiry;
+  /** Ticks until the next attempt to transfer leadership to a better leader. */
+  #patienceTicks = 0;
+  /** The last term in which a repeated request started a transfer. */
+  #retriedIn: Term | undefined;
+  #isPaused = false;
+  #hasAnswered = false;
+
+  constructor(options: LeaderDutiesOptions) {
+    this.#o = options;
+    this.restoreGate = new RestoreGate({
+      expect: options.context.expect,
+      raft: options.driver.raft,
+      replica: options.replica,
+    });
+    this.chosen = new ChosenLeader(() => options.context.env.clock.monotonicUs());
+    this.#rollCall = new RollCall(options.self, (member) => this.#bondOf(member));
+    this.#sessionExpiry = this.#newSessionExpiry();
+  }
+
+  /** True while this leader accepts commands and strong reads. A member with an outdated state machine may lead, but cannot validate commands. */
+  get isServing(): boolean {
+    if (this.#o.context.timing.neverLeads === true || this.restoreGate.votersNeeded !== undefined) return false;
+    // Before its first agreement, a restored group would apply commands at version 1.
+    if (this.agreed === undefined && this.#o.replica.restoredVersion !== undefined) return false;
+    return this.#appender?.isServing === true && !this.#o.replica.isOutdated && !this.#isPaused;
+  }
+
+  /** This leader does not serve yet, or has entries that it could not append. */
+  get isWaiting(): boolean {
+    return this.#appender !== undefined && (!this.#appender.isServing || this.#appender.wantsToAppend);
+  }
+
+  /** The group's time. Undefined while this member does not lead. */
+  get timeMs(): number | undefined {
+    return this.#appender?.timeMs;
+  }
+
+  /** New entries can be committed, because this disk and those of a majority of the voters have space, and this write queue is not full. */
+  get hasRoom(): boolean {
+    const { driver } = this.#o;
+    if (driver.refusal !== undefined || driver.isOverfull) return false;
+    const { voters } = driver.raft;
+    let full = 0;
+    for (const voter of voters) if (this.#bondOf(voter)?.status.isFull === true) full++;
+    return full * 2 < voters.length;
+  }
+
+  /** This process may have confirmed a strong read as the leader. */
+  get hasAnswered(): boolean {
+    return this.#hasAnswered;
+  }
+
+  /** Counts a strong read that another member confirmed for this leader. */
+  noteAnswered(): void {
+    this.#hasAnswered = true;
+  }
+
+  /** Stops appending and answering until `resume`. Duties outside of the log continue. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#o.driver.wake();
+  }
+
+  /** Called after each step. Starts or stops the duties when leadership changes, and starts serving. */
+  update(): void {
+    const { driver } = this.#o;
+    const { raft } = driver;
+    if (this.#appender !== undefined && (!driver.isLeader || this.#appender.term !== raft.term)) {
+      this.#appender = undefined;
+      this.#voterManager = undefined;
+      this.#reads.refuseAll();
+    }
+    if (!driver.isLeader) {
+      if (raft.leader !== undefined) this.chosen.onOtherLeader(raft.term);
+      return;
+    }
+    this.#appender ??= this.#begin();
+    if (!this.#appender.isServing) this.#updateServing(this.#appender);
+    this.#appender.onCommit(raft.commit);
+    if (this.#appender.agreed === undefined) this.#agree(this.#appender);
+    // A step that changes nothing must not cause another one.
+    if (this.#appender.wantsToAppend && this.#mayAppend) driver.wake();
+  }
+
+  /** Advances time and runs the work that is due. */
+  tick(count: number): void {
+    if (this.#o.driver.isLeader) this.#yieldForDisk();
+    if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
+    this.#endSessions(count, this.#appender);
+    this.#agree(this.#appender);
+    const { raft } = this.#o.driver;
+    const { configurationIndex, commit } = raft.status();
+    const isSettled = configurationIndex <= commit && raft.termAt(commit) === raft.term;
+    const change = this.#voterManager.tick(count, this.#groupView());
+    this.#tellVacancies(raft.term, this.#voterManager);
+    if (isSettled) this.#release(raft.voters);
+    if (change !== undefined && isSettled && this.#mayAppend)
+      this.#changeVoters(count, change, this.#appender, this.#voterManager);
+    this.#patienceTicks -= count;
+    if (this.#patienceTicks < 0) this.#yieldIfReluctant();
+  }
+
+  /** Removes a voter at an operator's request, once it counts as lost. @returns undefined if this member is not the leader, or `voter` is not a voter */
+  writeOff(voter: MemberId): ReturnType<VoterManager["writeOff"]> {
+    return this.#voterManager?.writeOff(voter, this.#groupView());
+  }
+
+  /** Remembers a member without a disk, because the leader needs to know that after its process is gone. */
+  noteStatus({ member, status }: Bond): void {
+    if (!status.isVolatile || this.#volatile.has(member)) return;
+    this.#volatile.add(member);
+    if (this.#volatile.size > LIMITS.bondsMax) this.#volatile.delete(this.#volatile.keys().next().value as MemberId);
+  }
+
+  /** A member answered a liveness request. */
+  onAnswer(bond: Bond, request: number): void {
+    this.#rollCall.onAnswer(bond, request);
+  }
+
+  /** The entries to append now. The driver calls this at the end of each step, and `driver.wake()` asks for one. */
+  takeDrafts(firstIndex: Index): readonly Draft[] {
+    const appender = this.#appender;
+    return appender?.wantsToAppend === true && this.hasRoom && !this.#isPaused
+      ? appender.takeDrafts(firstIndex)
+      : NO_DRAFTS;
+  }
+
+  /** The commands that the log may hold from now on. A leader knows an agreement before it is applied. */
+  get agreed(): Support | undefined {
+    return this.#appender?.agreed ?? this.#o.replica.agreed;
+  }
+
+  raiseTermBase(base: number): void {
+    this.#appender?.raiseTermBase(base);
+    this.#o.driver.wake();
+  }
+
+  openSession(key: string, owner: PeerId): void {
+    this.#appender?.openSession(key, owner, (isEnding) => this.#sessionExpiry.oldest(this.#sessionView(), isEnding));
+    this.#o.driver.wake();
+  }
+
+  hasSession(key: string): boolean {
+    return this.#appender?.hasSession(key) === true;
+  }
+
+  closeSession(key: string, owner: PeerId): void {
+    this.#appender?.closeSession(key, owner);
+    this.#o.driver.wake();
+  }
+
+  endSession(session: Index): void {
+    this.#appender?.endSessions([session]);
+    this.#o.driver.wake();
+  }
+
+  endSessionsOf(owner: PeerId): void {
+    this.#appender?.endSessionsOf(owner);
+    if (this.#appender?.wantsToAppend === true) this.#o.driver.wake();
+  }
+
+  /** Accepts a session's batches. @returns the expected number if not all were accepted @throws DecodeError if the session belongs to another peer */
+  takeBatches(session: Index, owner: PeerId, batches: readonly NumberedBatch[]): number | undefined {
+    if (!this.isServing) return undefined;
+    const expected = this.#appender?.takeBatches(session, owner, batches);
+    this.#o.driver.wake();
+    return expected;
+  }
+
+  /**
+   * Confirms a strong read. The reply gets the index to wait for, or undefined if this member could not confirm it.
+   *
+   * @param asker - undefined for this member's own reads
+   */
+  read(reply: (index: Index | undefined) => void, asker?: Bond): void {
+    const id = this.isServing ? this.#reads.register(reply) : undefined;
+    if (id === undefined) reply(undefined);
+    else this.#o.driver.enqueue({ type: "read", id, from: asker && this.#followerOf(asker) });
+  }
+
+  /** The member, if it followed this leader when it sent its last frame. A member reports a new term in the step that starts it, ahead of later frames. */
+  #followerOf({ member, status }: Bond): MemberId | undefined {
+    const { context, driver, incarnation } = this.#o;
+    const isInTerm = status.incarnation === incarnation && status.term === driver.raft.term;
+    return isInTerm && status.role === "voter" && status.leader === context.selfId ? member : undefined;
+  }
+
+  onReads(confirmed: readonly { readonly id: number; readonly index: Index }[], refused: readonly number[]): void {
+    this.#hasAnswered ||= confirmed.length > 0 && !this.#isPaused;
+    for (const { id, index } of confirmed) this.#reads.answer(id, this.#isPaused ? undefined : index);
+    for (const id of refused) this.#reads.answer(id, undefined);
+  }
+
+  wantOpen(): void {
+    if (this.#appender === undefined || this.#appender.hasOpenEntry) return;
+    this.#appender.wantOpen();
+    this.#o.driver.wake();
+  }
+
+  /** Transfers leadership to the best member that is not leaving. @returns false if there is none */
+  handOver(): boolean {
+    const target = this.#successor();
+    if (target === undefined) return false;
+    this.#o.driver.enqueue({ type: "transfer", to: target });
+    return true;
+  }
+
+  /**
+   * Handles a request to make `to`, or the best other voter, the leader. A failed attempt blocks writes for an election timeout or deposes this leader, so a
+   * repeated request is dropped unless its target has caught up and can win.
+   *
+   * @param from - undefined if this member made the request
+   */
+  onTransferRequest({ to, step }: BondFrame & { type: "transfer" }, from?: Bond): void {
+    const { driver, context } = this.#o;
+    const { raft } = driver;
+    if (to === context.selfId) {
+      this.chosen.onRequested(raft.term);
+      if (driver.isLeader && !raft.isHandingOver && from !== undefined && supportsSpreading(from))
+        from.send({ type: "transfer", to, step: "staying" });
+      return;
+    }
+    const target = this.#successor(to);
+    const bond = target === undefined ? undefined : this.#bondOf(target);
+    if (bond === undefined) return;
+    if (step === "repeat") {
+      if (this.#retriedIn === raft.term || !this.#canTakeOver(bond)) return;
+      this.#retriedIn = raft.term;
+    }
+    // A member that names itself knows whether it was chosen, or only offers to lead during a partial partition.
+    if (bond !== from) bond.send({ type: "transfer", to: bond.peer });
+    driver.enqueue({ type: "transfer", to: bond.member });
+  }
+
+  /** Transfers leadership only if all voters respond, and the target may lead and can take over within a round trip. @returns false if it cannot */
+  handOverIfSmooth(to: Bond): boolean {
+    const { driver, context } = this.#o;
+    const { configurationIndex, commit, progress } = driver.raft.status();
+    if (configurationIndex > commit || !this.#canTakeOver(to)) return false;
+    // The connection to a frozen voter stays open for several seconds.
+    if (progress.some(({ silentTicks }) => silentTicks > 2 * ticks(context.timing.heartbeatIntervalMs))) return false;
+    if (this.#successor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
+    if (context.compatibility.canApplyLog(to) !== true) return false;
+    driver.enqueue({ type: "transfer", to: to.member });
+    return true;
+  }
+
+  stop(): void {
+    this.#reads.refuseAll();
+  }
+
+  #groupView(): GroupView {
+    const { context, driver, self, incarnation } = this.#o;
+    const { progress, commit } = driver.raft.status();
+    return {
+      self,
+      voters: driver.raft.voters,
+      progress,
+      others: context.bonds.all,
+      incarnation,
+      commit,
+      isLeaving: context.isLeaving(),
+      maxVoters: context.maxVoters,
+      expect: context.expect,
+      votersNeeded: this.restoreGate.votersNeeded,
+      canVote: (peer) => this.#canVote(peer),
+      roles: context.roles.bits === 0 ? undefined : context.roles,
+      isVolatile: (member) => this.#volatile.has(member),
+      isDiscovered: (peer) => context.directory.get(peer) !== undefined,
+    };
+  }
+
+  /** True if a member can apply the log, and may vote. Undefined while either is not known. */
+  #canVote(peer: PeerId): boolean | undefined {
+    const { roles, compatibility, bonds } = this.#o.context;
+    const bond = bonds.get(peer);
+    const { type } = roles.standingOf("vote", peer);
+    if (type === "refused") return false;
+    // A member whose own rule is undecided reports itself as unfit, but may become eligible in a moment.
+    return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.canApplyLog(bond);
+  }
+
+  #changeVoters(count: number, change: MembershipChange, appender: LeaderAppender, voterManager: VoterManager): void {
+    const answer = this.#rollCall.ask(count, change);
+    if (answer === "silent" && change.newcomer !== undefined) voterManager.onSilent(change.newcomer);
+    if (answer !== "there") return;
+    const { logger, groupId } = this.#o.context;
+    const fields = {
+      group: UniqueId.short(groupId),
+      peer: UniqueId.short(peerOf(change.member)),
+      voters: change.voters.length,
+    };
+    logger.info(fields, change.type === "add" ? "adding a voter" : "removing a voter");
+    if (change.type === "remove") voterManager.onRemoved(change.member);
+    appender.changeVoters(change.voters);
+    this.#o.driver.wake();
+  }
+
+  /** Notifies each eligible member whether a voter slot is open for it. A member is `ready` only after that. */
+  #tellVacancies(term: Term, voterManager: VoterManager): void {
+    for (const bond of this.#o.context.bonds.all) {
+      const { isEligible, incarnation } = bond.status;
+      const isVacant = voterManager.isVacantFor(bond.peer);
+      const told = this.#toldVacant.get(bond);
+      const isTold = told?.member === bond.member && told.isVacant === isVacant;
+      if (isVacant === undefined || !isEligible || incarnation !== this.#o.incarnation || isTold) continue;
+      this.#toldVacant.set(bond, { member: bond.member, isVacant });
+      bond.send({ type: "vacancy", term, isVacant });
+    }
+  }
+
+  #begin(): LeaderAppender {
+    const { driver, replica, clock, context } = this.#o;
+    const { raft } = driver;
+    const { heartbeatIntervalMs, electionTimeoutMs, promoteAfterMs, removeDeadAfterMs } = context.timing;
+    const tail = raft.entriesFrom(replica.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
+    this.#voterManager = new VoterManager(
+      {
+        heartbeatTicks: ticks(heartbeatIntervalMs),
+        promoteAfterTicks: ticks(promoteAfterMs),
+        removeDeadAfterTicks: ticks(removeDeadAfterMs),
+      },
+      this.#removals,
+    );
+    this.#sessionExpiry = this.#newSessionExpiry();
+    this.#toldVacant = new WeakMap();
+    this.#patienceTicks = ticks(electionTimeoutMs);
+    this.#o.onElected(raft.term, raft.last.index);
+    return new LeaderAppender(raft.term, replica, tail, clock);
+  }
+
+  #agree(appender: LeaderAppender): void {
+    // The only voter of a restored group would agree on its own version, and lock out older members that the group waits for.
+    if (this.#o.replica.isOutdated || this.restoreGate.votersNeeded !== undefined) return;
+    const next = this.#o.context.compatibility.next(appender.agreed);
+    if (next === undefined) return;
+    appender.agreeOn(next);
+    if (appender.wantsToAppend && this.#mayAppend) this.#o.driver.wake();
+  }
+
+  get #mayAppend(): boolean {
+    return !this.#o.driver.raft.isHandingOver && this.hasRoom && !this.#isPaused;
+  }
+
+  #newSessionExpiry(): SessionExpiry {
+    return new SessionExpiry({
+      ttlTicks: ticks(this.#o.context.timing.sessionTtlMs),
+      lookTicks: ticks(SESSIONS_LOOK_MS),
+    });
+  }
+
+  #endSessions(count: number, appender: LeaderAppender): void {
+    const ended = this.#sessionExpiry.tick(count, this.#sessionView());
+    if (ended.length === 0) return;
+    appender.endSessions(ended);
+    this.#o.driver.wake();
+  }
+
+  #sessionView(): SessionView {
+    const { context, replica } = this.#o;
+    const isInSight = (peer: PeerId): boolean => peer === context.selfId || context.bonds.get(peer) !== undefined;
+    return { open: replica.sessions.open, isInSight };
+  }
+
+  #updateServing(appender: LeaderAppender): void {
+    const { raft } = this.#o.driver;
+    const { progress, durable } = raft.status();
+    appender.updateServing({
+      commit: raft.commit,
+      voters: raft.voters.length,
+      holders: (index) => progress.filter(({ match }) => match >= index).length + (durable >= index ? 1 : 0),
+      isLone: raft.voters.length === 1,
+    });
+  }
+
+  /** Notifies members that asked to leave that they are no longer voters. Repeated each tick until the connection closes. */
+  #release(voters: readonly MemberId[]): void {
+    const { incarnation, context } = this.#o;
+    for (const bond of context.bonds.all) {
+      const isGone = bond.status.isLeaving && bond.status.incarnation === incarnation && !voters.includes(bond.member);
+      if (isGone) bond.send({ type: "released", incarnation });
+    }
+  }
+
+  /** Transfers leadership if this disk is full or behind, to a member with free disk space. Repeated each tick. */
+  #yieldForDisk(): void {
+    const { driver } = this.#o;
+    if (driver.raft.isHandingOver) return;
+    if (driver.refusal === undefined && !(driver.isDiskBehind && this.#canElectWithoutSelf())) return;
+    const target = this.#successor();
+    if (target !== undefined && this.#reluctance(target) < Reluctance.full) {
+      driver.enqueue({ type: "transfer", to: target });
+    }
+  }
+
+  /** True if a majority without this member responds and has written more than it. A stuck disk cannot store a vote, so the election needs them all. */
+  #canElectWithoutSelf(): boolean {
+    const { driver, context } = this.#o;
+    const { progress, durable, commit } = driver.raft.status();
+    const silentTicksMax = 2 * ticks(context.timing.heartbeatIntervalMs);
+    const able = progress.filter(({ match, silentTicks }) => match > durable && silentTicks <= silentTicksMax);
+    return commit > durable && able.length * 2 > driver.raft.voters.length;
+  }
+
+  /** This member is as good a leader as any. */
+  get mayLead(): boolean {
+    const { context, driver, isSound } = this.#o;
+    const { electionFactor, neverLeads } = context.timing;
+    if (electionFactor > 1 || neverLeads === true || context.roles.refuses("vote", context.selfId)) return false;
+    return driver.refusal === undefined && !driver.isDiskBehind && !context.isLeaving() && isSound();
+  }
+
+  #yieldIfReluctant(): void {
+    const { context } = this.#o;
+    this.#patienceTicks = ticks(context.timing.electionTimeoutMs);
+    const { electionFactor, neverLeads } = context.timing;
+    const isReluctant = electionFactor > 1 || neverLeads === true || !this.#o.isSound();
+    const isUnfit = context.roles.refuses("vote", context.selfId);
+    if (!(isReluctant || isUnfit) || this.#appender?.isServing !== true) return;
+    const target = this.#successor();
+    if (target !== undefined && this.#reluctance(target) < (isUnfit ? Reluctance.unfit : Reluctance.reluctant)) {
+      this.#o.driver.enqueue({ type: "transfer", to: target });
+    }
+  }
+
+  #successor(to?: PeerId): MemberId | undefined {
+    const heartbeatTicks = ticks(this.#o.context.timing.heartbeatIntervalMs);
+    const candidates = this.#o.driver.raft
+      .progress()
+      .filter(({ member, silentTicks }) => silentTicks <= 2 * heartbeatTicks && this.#bondOf(member) !== undefined)
+      .filter(({ member }) => this.#bondOf(member)?.status.neverLeads === false)
+      .filter(({ member }) =>
+        to === undefined ? this.#bondOf(member)?.status.isLeaving === false : peerOf(member) === to,
+      )
+      .filter(({ member }) => to === undefined || !this.#o.context.roles.refuses("vote", peerOf(member)))
+      .sort((a, b) => this.#reluctance(a.member) - this.#reluctance(b.member) || b.match - a.match);
+    return candidates[0]?.member;
+  }
+
+  /** True if no transfer is in flight, and the voter has the committed log and the connections to win an election. */
+  #canTakeOver({ member, status, isSlow }: Bond): boolean {
+    const { raft } = this.#o.driver;
+    if (raft.isHandingOver || isSlow) return false;
+    // While a voter is down, no member reaches all voters, so the flag says nothing about this one.
+    if (!status.reachesVoters && raft.progress().every((one) => this.#bondOf(one.member) !== undefined)) return false;
+    return raft.progress().some((follower) => follower.member === member && follower.match >= raft.commit);
+  }
+
+  #reluctance(member: MemberId): number {
+    const status = this.#bondOf(member)?.status;
+    if (status?.isFull === true) return Reluctance.full;
+    if (status?.isUnfit === true || !this.#o.context.roles.admits("vote", peerOf(member))) return Reluctance.unfit;
+    return status?.isReluctant === true ? Reluctance.reluctant : Reluctance.none;
+  }
+
+  #bondOf(member: MemberId): Bond | undefined {
+    const bond = this.#o.context.bonds.get(peerOf(member));
+    return bond?.member === member ? bond : undefined;
+  }
+}
+
+const NO_DRAFTS: readonly Draft[] = Object.freeze([]);

@@ -1,0 +1,35 @@
+import { deepEqual } from "node:assert/strict";
+import { test } from "node:test";
+import { peer, store } from "../../../test/groups/kit.ts";
+import type { MemberId } from "../../raft/index.ts";
+import { memberId } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { MembershipChange } from "./membership.ts";
+import { RollCall } from "./roll-call.ts";
+
+const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId(peer(name), store(name))) as [
+  MemberId,
+  MemberId,
+  MemberId,
+  MemberId,
+];
+
+/** Ada asks for this change, and these answer. */
+function answerTo(change: MembershipChange, there: readonly MemberId[]): string {
+  let request = 0;
+  const bondOf = (member: MemberId) => ({ member, send: (frame: { request: number }) => (request = frame.request) });
+  const call = new RollCall(ADA, (member) => bondOf(member) as unknown as Bond);
+  call.ask(1, change);
+  for (const member of there) call.onAnswer({ member } as Bond, request);
+  return call.ask(1, change);
+}
+
+test("a fourth voter comes only while all are there: one that died a moment ago would leave no other to lose", () => {
+  const change = { type: "add", member: DAN, newcomer: DAN, voters: [ADA, BOB, CYD, DAN] } as const;
+  deepEqual([answerTo(change, [CYD, DAN]), answerTo(change, [BOB, CYD, DAN])], ["asked", "there"]);
+});
+
+test("a third voter comes if a majority with it is there", () => {
+  const change = { type: "add", member: CYD, newcomer: CYD, voters: [ADA, BOB, CYD] } as const;
+  deepEqual([answerTo(change, [BOB]), answerTo(change, [CYD])], ["asked", "there"]);
+});

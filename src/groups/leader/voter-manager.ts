@@ -1,0 +1,368 @@
+import { LIMITS } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Index, MemberId, ProgressStatus } from "../../raft/index.ts";
+import { TICK_MS } from "../driver/ticks.ts";
+import { memberId, peerOf } from "../log/member-id.ts";
+import type { RemovalAnswer } from "../peers/frame-codecs.ts";
+import type { GroupRoles } from "../peers/group-roles.ts";
+import { type MemberStatus, NO_STORE } from "../peers/status.ts";
+import { decideMembership, type MembershipChange, votersTarget } from "./membership.ts";
+
+/** A learner that lacks at most this many entries counts as caught up. */
+const CAUGHT_UP_ENTRIES = 1_000;
+/** Members report their progress once per second. Older reports do not count. */
+const TOLD_TICKS_MAX = 2_500 / TICK_MS;
+/** A voter whose last answer is at most this old counts as responsive. */
+const HEARD_HEARTBEATS = 2;
+/** A voter is missing after this many unanswered heartbeats. */
+const MISSED_HEARTBEATS = 4;
+/** A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as a new member. */
+const GONE_TICKS = 1_000 / TICK_MS;
+
+/** An operator's node repeats its request more often than this. */
+const REQUEST_TICKS = 2_000 / TICK_MS;
+
+export interface VoterManagerTiming {
+  readonly heartbeatTicks: number;
+  /** How long a learner must be connected before it is promoted. Each removal of a peer doubles its waiting time. */
+  readonly promoteAfterTicks: number;
+  /** How long a voter must be unresponsive before it counts as dead. */
+  readonly removeDeadAfterTicks: number;
+}
+
+/** The state of the group, at each tick of a leader that has a quorum. */
+export interface GroupView {
+  readonly self: MemberId;
+  readonly voters: readonly MemberId[];
+  /** The progress of the other voters. */
+  readonly progress: readonly ProgressStatus[];
+  /** All connected members, of any incarnation. */
+  readonly others: readonly { readonly peer: PeerId; readonly status: MemberStatus }[];
+  readonly incarnation: string;
+  readonly commit: Index;
+  /** True if the member keeps nothing on disk. */
+  isVolatile(member: MemberId): boolean;
+  /** The leader itself wants to leave. */
+  readonly isLeaving: boolean;
+  readonly maxVoters: number;
+  /** This leader's `expect` option, which is probably the number of initial members. */
+  readonly expect?: number | undefined;
+  /** The number of voters that a restored group needs before it serves. */
+  readonly votersNeeded?: number | undefined;
+  /** True if the peer may vote, and its state machine can apply everything that the group agreed on. Undefined until both are known. */
+  canVote(peer: PeerId): boolean | undefined;
+  /** Undefined in a group without `require`. */
+  readonly roles?: Pick<GroupRoles, "refuses"> | undefined;
+  /** True while discovery lists the peer. Discovery drops a killed process after about 10 s. */
+  isDiscovered(peer: PeerId): boolean;
+}
+
+/** The last report of a member, the commit index at that moment, and the ticks since then. */
+interface Telling {
+  readonly status: MemberStatus;
+  readonly commit: Index;
+  ticks: number;
+}
+
+/**
+ * Decides which members vote: promotes learners and replaces dead voters. Time is counted in ticks of a leader with a quorum, so that a leader that was
+ * partitioned or suspended does not mistake others for dead.
+ */
+export class VoterManager {
+  readonly #timing: VoterManagerTiming;
+  readonly #inSightTicks = new Map<MemberId, number>();
+  readonly #tellings = new Map<PeerId, Telling>();
+  readonly #removals: Map<PeerId, number>;
+  readonly #writtenOff = new WrittenOff();
+  /** Ticks since each voter without a disk lost its connection. */
+  readonly #goneTicks = new Map<MemberId, number>();
+  #ticks = 0;
+  /** Learners that could be promoted now. */
+  #vacancies: ReadonlySet<PeerId> = new Set();
+  /** Members that have not reported their state machine yet. */
+  #unknown: ReadonlySet<PeerId> = new Set();
+  /** Members that may not vote, so no voter slot is open for them. */
+  #barred: ReadonlySet<PeerId> = new Set();
+  #isGrowing = false;
+  /** The last odd number of voters in this term. */
+  #oddCount: number | undefined;
+  /** Members that asked to leave. Their removal does not delay their peer's next promotion. */
+  #leaving: ReadonlySet<MemberId> = new Set();
+  /** Learners that had caught up when a voter left. They skip the waiting time, because a group of three survives no failure until one is promoted. */
+  #successors = new Set<MemberId>();
+  /** Learners that missed a roll call. They never skip the waiting time, or they would delay those that answer. */
+  readonly #silent = new Set<MemberId>();
+
+  /** @param removals - how often each peer was removed. It outlives this term of leadership */
+  constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
+    this.#timing = timing;
+    this.#removals = removals;
+  }
+
+  /** Counts ticks. @returns the change of the voters that is due */
+  tick(count: number, view: GroupView): MembershipChange | undefined {
+    this.#ticks += count;
+    this.#listen(count, view);
+    this.#countGone(count, view);
+    this.#leaving = this.#leavingOf(view);
+    const readers = this.#readersOf(view);
+    this.#count(count, readers);
+    const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
+    this.#findVacancies(view, readers, unfit.size > 0);
+    if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
+    const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
+    const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
+    const dead = new Set(this.#deadOf(view));
+    // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
+    const living = [view.self, ...heard, ...readers].filter((member) => !dead.has(member));
+    return decideMembership({
+      self: view.self,
+      voters: view.voters,
+      spares: this.#sparesOf(view, readers),
+      votersNeeded: view.votersNeeded,
+      dead,
+      leaving: this.#leaving,
+      writtenOff: new Set(
+        this.#writtenOff.tick(count).filter((voter) => this.#removalOf(voter, view).answer === "due"),
+      ),
+      heard: new Set(living),
+      maxVoters: view.maxVoters,
+      // A leader that inherits an even number assumes that its predecessor started a succession, unless the group was formed with that many.
+      succession: view.roles && {
+        unfit,
+        votersBefore: this.#oddCount ?? (view.voters.length === view.expect ? view.expect : view.voters.length - 1),
+        isOwn: this.#oddCount !== undefined,
+      },
+    });
+  }
+
+  /**
+   * True if this member could be promoted, or if the number of voters is about to grow. Undefined until the member has reported its state machine, because a
+   * wrong "no" would let a deploy continue too soon.
+   */
+  isVacantFor(peer: PeerId): boolean | undefined {
+    if (this.#barred.has(peer)) return false;
+    if (this.#unknown.has(peer)) return undefined;
+    return this.#isGrowing || this.#vacancies.has(peer);
+  }
+
+  /**
+   * Handles an operator's request to remove this voter. It is removed if it counts as lost. Otherwise the request is dropped, because the operator's node may
+   * report to its caller that the voter stays. That node repeats the request if the caller is still waiting.
+   *
+   * @returns undefined if the member is not a voter
+   */
+  writeOff(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } | undefined {
+    if (!view.voters.includes(voter)) return undefined;
+    const removal = this.#removalOf(voter, view);
+    if (removal.answer === "due") this.#writtenOff.note(voter);
+    else this.#writtenOff.forget(voter);
+    return removal;
+  }
+
+  /** A learner did not answer, so its waiting time restarts, as for a new member. */
+  onSilent(member: MemberId): void {
+    this.#inSightTicks.set(member, 0);
+    this.#successors.delete(member);
+    this.#silent.add(member);
+  }
+
+  onRemoved(member: MemberId): void {
+    if (this.#leaving.has(member)) {
+      this.#successors = new Set([...this.#inSightTicks.keys()].filter((one) => !this.#silent.has(one)));
+      return;
+    }
+    const peer = peerOf(member);
+    this.#removals.set(peer, (this.#removals.get(peer) ?? 0) + 1);
+    if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
+  }
+
+  /**
+   * Learners that have caught up, most useful first. This includes a peer whose previous store is still a voter: that store counts as dead and is removed
+   * first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
+   */
+  #readersOf({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
+    return candidatesOf({ others, incarnation, canVote })
+      .filter(({ status }) => status.role === "reader")
+      .filter(({ status }) => votersNeeded === undefined || status.index > 0)
+      .filter(({ peer }) => this.#isCaughtUp(peer, commit))
+      .filter((seen) => !voters.includes(memberOf(seen)))
+      .sort(byUse)
+      .map(memberOf);
+  }
+
+  /**
+   * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this learner would allow more voters. A slot
+   * that needs yet another learner does not count, because one node's startup must not depend on another's.
+   */
+  #findVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
+    const { voters, maxVoters, roles } = view;
+    const isMissing = isAnyUnfit || this.#isAnyMissing(view);
+    const spares = readers.filter((member) => this.#isReady(member));
+    const hasRoomFor = (more: number): boolean => voters.length < votersTarget(voters.length + more, maxVoters);
+    // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
+    // later, hence one heartbeat less.
+    const isAnyUnheard = (member: MemberId): boolean => {
+      const heardWithin = (this.#inSightTicks.get(member) ?? 0) - this.#timing.heartbeatTicks;
+      return view.progress.some(({ silentTicks }) => silentTicks >= heardWithin);
+    };
+    const isVacant = (member: MemberId): boolean =>
+      isMissing || isAnyUnheard(member) || hasRoomFor(new Set([...spares, member]).size);
+    // A member that lost its vote while it was away may not know that yet.
+    const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));
+    this.#isGrowing = hasRoomFor(spares.length);
+    if (roles !== undefined || this.#barred.size > 0)
+      this.#barred = new Set(view.others.map(({ peer }) => peer).filter((peer) => roles?.refuses("vote", peer)));
+    this.#unknown = new Set(view.others.map(({ peer }) => peer).filter((peer) => view.canVote(peer) === undefined));
+    this.#vacancies = new Set(candidates.filter((seen) => isVacant(memberOf(seen))).map(({ peer }) => peer));
+  }
+
+  /**
+   * True if a voter is missing. Right after an election, all count as missing until each has had time to answer. Raft counts the current ticks later, so that
+   * time is one heartbeat longer.
+   */
+  #isAnyMissing({ progress, others, isLeaving }: GroupView): boolean {
+    const { heartbeatTicks } = this.#timing;
+    const ticksMax = MISSED_HEARTBEATS * heartbeatTicks;
+    const isThere = ({ member, silentTicks }: ProgressStatus): boolean =>
+      silentTicks <= ticksMax && others.some((seen) => memberOf(seen) === member && !seen.status.isLeaving);
+    return isLeaving || this.#ticks <= ticksMax + heartbeatTicks || !progress.every(isThere);
+  }
+
+  #countGone(count: number, { progress, others, isVolatile }: GroupView): void {
+    const gone = progress
+      .map(({ member }) => member)
+      .filter((member) => isVolatile(member) && !others.some(({ peer }) => peer === peerOf(member)));
+    for (const member of [...this.#goneTicks.keys()]) if (!gone.includes(member)) this.#goneTicks.delete(member);
+    for (const member of gone) this.#goneTicks.set(member, (this.#goneTicks.get(member) ?? 0) + count);
+  }
+
+  #listen(count: number, { others, commit }: GroupView): void {
+    const peers = new Set(others.map(({ peer }) => peer));
+    for (const peer of [...this.#tellings.keys()]) if (!peers.has(peer)) this.#tellings.delete(peer);
+    for (const { peer, status } of others) {
+      const known = this.#tellings.get(peer);
+      if (known?.status === status) known.ticks += count;
+      else this.#tellings.set(peer, { status, commit, ticks: 0 });
+    }
+  }
+
+  /** Compares a report with the commit index at the time of the report, because under load more is committed between two reports than a learner may lack. */
+  #isCaughtUp(peer: PeerId, commit: Index): boolean {
+    const telling = this.#tellings.get(peer);
+    if (telling === undefined) return false;
+    const isRecent = telling.ticks <= TOLD_TICKS_MAX;
+    return telling.status.index + CAUGHT_UP_ENTRIES >= (isRecent ? telling.commit : commit);
+  }
+
+  /**
+   * A voter whose connection just broke must keep its vote. So an unresponsive voter counts as lost only if a learner would replace it anyway, or if discovery
+   * no longer lists its node.
+   */
+  #removalOf(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } {
+    const { heartbeatTicks, removeDeadAfterTicks } = this.#timing;
+    if (this.#deadOf(view).includes(voter)) return { answer: "due", waitMs: 0 };
+    // To a new leader, all voters look alive until each has had time to answer.
+    const isNew = this.#ticks <= (HEARD_HEARTBEATS + 1) * heartbeatTicks;
+    if (!isNew && this.#isHeard(voter, view)) {
+      const others = view.voters.filter((other) => other !== voter);
+      const isMajority = others.filter((other) => this.#isHeard(other, view)).length * 2 > others.length;
+      return { answer: isMajority ? "answers" : "needed", waitMs: 0 };
+    }
+    const silentTicks = view.progress.find(({ member }) => member === voter)?.silentTicks ?? 0;
+    const isMissing = silentTicks > MISSED_HEARTBEATS * heartbeatTicks && !view.isDiscovered(peerOf(voter));
+    const waitMs = (removeDeadAfterTicks - silentTicks) * TICK_MS;
+    return isMissing ? { answer: "due", waitMs: 0 } : { answer: "heard-lately", waitMs };
+  }
+
+  /** True if the voter is connected, and answered just now. */
+  #isHeard(voter: MemberId, { self, progress, others }: GroupView): boolean {
+    if (voter === self) return true;
+    const silentTicks = progress.find(({ member }) => member === voter)?.silentTicks ?? 0;
+    const isConnected = others.some((seen) => memberOf(seen) === voter);
+    return isConnected && silentTicks <= HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
+  }
+
+  #leavingOf({ self, isLeaving, others }: GroupView): Set<MemberId> {
+    const leaving = others.filter(({ status }) => status.isLeaving).map(memberOf);
+    return new Set(isLeaving ? [self, ...leaving] : leaving);
+  }
+
+  #count(count: number, readers: readonly MemberId[]): void {
+    for (const member of [...this.#inSightTicks.keys()])
+      if (!readers.includes(member)) this.#inSightTicks.delete(member);
+    for (const set of [this.#successors, this.#silent])
+      for (const member of set) if (!readers.includes(member)) set.delete(member);
+    for (const member of readers) this.#inSightTicks.set(member, (this.#inSightTicks.get(member) ?? 0) + count);
+  }
+
+  /** Nothing is served until a restored group has its voters, so they skip the waiting time. It gets none next to a serving rival, or both would serve. */
+  #sparesOf({ votersNeeded, others, incarnation }: GroupView, readers: readonly MemberId[]): readonly MemberId[] {
+    if (votersNeeded === undefined) return readers.filter((member) => this.#isReady(member));
+    return others.some(({ status }) => status.isServing && status.incarnation !== incarnation) ? [] : readers;
+  }
+
+  #isReady(member: MemberId): boolean {
+    const penalty = 2 ** Math.min(this.#removals.get(peerOf(member)) ?? 0, 10);
+    if (penalty === 1 && this.#successors.has(member)) return true;
+    return (this.#inSightTicks.get(member) ?? 0) >= this.#timing.promoteAfterTicks * penalty;
+  }
+
+  #deadOf({ progress, others, roles }: GroupView): MemberId[] {
+    return progress
+      .filter(({ member, silentTicks }) => {
+        const now = others.find(({ peer }) => peer === peerOf(member));
+        // A peer does not report its store until the store is open.
+        const isTold = now !== undefined && now.status.storeId !== NO_STORE;
+        const hasAnotherStore = isTold && memberOf(now) !== member;
+        const isGone = (this.#goneTicks.get(member) ?? 0) >= GONE_TICKS;
+        // A voter that is no longer admitted as a member has lost its connection and cannot reconnect.
+        if (roles?.refuses("member", peerOf(member)) === true) return true;
+        return hasAnotherStore || isGone || silentTicks >= this.#timing.removeDeadAfterTicks;
+      })
+      .map(({ member }) => member);
+  }
+}
+
+/** Members that may be promoted. */
+function candidatesOf({ others, incarnation, canVote }: Pick<GroupView, "others" | "incarnation" | "canVote">) {
+  return others.filter(({ peer, status }) => {
+    return status.incarnation === incarnation && status.isEligible && !status.isLeaving && canVote(peer) === true;
+  });
+}
+
+/** Members that could lead come first. */
+function byUse(a: GroupView["others"][number], b: GroupView["others"][number]): number {
+  return Number(a.status.neverLeads) - Number(b.status.neverLeads) || (memberOf(a) < memberOf(b) ? -1 : 1);
+}
+
+function memberOf({ peer, status }: { readonly peer: PeerId; readonly status: MemberStatus }): MemberId {
+  return memberId(peer, status.storeId);
+}
+
+/**
+ * Voters that an operator asked to remove.
+ * A request expires unless it is repeated, so that an interrupted command cannot remove a voter later. It is also dropped when the voter answers, and when the
+ * leader's term ends.
+ */
+class WrittenOff {
+  readonly #ticksLeft = new Map<MemberId, number>();
+
+  /** The caller has checked that this is a voter, so the map never outgrows the set of voters. */
+  note(voter: MemberId): void {
+    this.#ticksLeft.set(voter, REQUEST_TICKS);
+  }
+
+  forget(voter: MemberId): void {
+    this.#ticksLeft.delete(voter);
+  }
+
+  /** Counts ticks. @returns the voters whose requests are in force */
+  tick(count: number): readonly MemberId[] {
+    for (const [voter, ticks] of [...this.#ticksLeft]) {
+      if (ticks > count) this.#ticksLeft.set(voter, ticks - count);
+      else this.#ticksLeft.delete(voter);
+    }
+    return [...this.#ticksLeft.keys()];
+  }
+}

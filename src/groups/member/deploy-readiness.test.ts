@@ -1,0 +1,106 @@
+import { equal } from "node:assert/strict";
+import { describe, it } from "node:test";
+import { incarnation, peer, statusOf, store } from "../../../test/groups/kit.ts";
+import type { MemberContext } from "../driver/context.ts";
+import { memberId } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { DeployReadiness } from "./deploy-readiness.ts";
+
+const OURS = incarnation("ours");
+const member = (name: string) => memberId(peer(name), store(name));
+
+function bondOf(name: string, format: number): Bond {
+  const status = statusOf({ storeId: store(name), incarnation: OURS, role: "voter" });
+  return { peer: peer(name), member: member(name), status, machine: { format, version: 1, commands: [] } } as never;
+}
+
+/** Of dan, who follows ada. */
+const raftNodeOf = (change: Partial<RaftNode> = {}): RaftNode =>
+  ({
+    incarnation: OURS,
+    role: "reader",
+    isLeader: false,
+    leader: peer("ada"),
+    term: 3,
+    voters: ["ada", "bob", "cyd"].map(member),
+    ...change,
+  }) as RaftNode;
+
+function readinessOf(bonds: readonly Bond[], isEligible = true) {
+  const clock = { nowUs: 0 };
+  const context = {
+    env: { clock: { monotonicUs: () => clock.nowUs } },
+    maxVoters: 5,
+    timing: { removeDeadAfterMs: 30_000 },
+    isObserver: !isEligible,
+    roles: { ownStanding: () => ({ type: "admitted" }) },
+    bonds: { all: bonds },
+  } as unknown as MemberContext;
+  return { clock, readiness: new DeployReadiness(context) };
+}
+
+describe("a member is ready once it is online and there is no vacant vote that it could get", () => {
+  it("waits for the word of its leader, of this term", () => {
+    const [ada, bob] = [bondOf("ada", 2), bondOf("bob", 2)];
+    const { readiness } = readinessOf([ada, bob]);
+    const told = (from: Bond, term: number, isVacant: boolean): boolean => {
+      readiness.onVacancy(from, { type: "vacancy", term, isVacant });
+      readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+      return readiness.isReached;
+    };
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, false);
+    equal(told(ada, 3, true), false);
+    equal(told(ada, 2, false), false);
+    equal(told(bob, 3, false), false);
+    equal(told(ada, 3, false), true);
+  });
+
+  it("heeds its leader, though the word of the former one arrives later", () => {
+    const [ada, bob] = [bondOf("ada", 2), bondOf("bob", 2)];
+    const { readiness } = readinessOf([ada, bob]);
+    readiness.onVacancy(ada, { type: "vacancy", term: 3, isVacant: false });
+    readiness.onVacancy(bob, { type: "vacancy", term: 2, isVacant: true });
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, true);
+  });
+
+  it("stays so when a vote becomes vacant later, until its store is given up", () => {
+    const ada = bondOf("ada", 2);
+    const { readiness } = readinessOf([ada]);
+    readiness.onView({ raftNode: raftNodeOf({ isLeader: true }), isOnline: true });
+    readiness.onVacancy(ada, { type: "vacancy", term: 3, isVacant: true });
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, true);
+    readiness.forget();
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, false);
+  });
+
+  it("is not while it is offline; an observer is as soon as it is online", () => {
+    const { readiness } = readinessOf([bondOf("ada", 2)], false);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: false });
+    equal(readiness.isReached, false);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, true);
+  });
+
+  it("a 0.1.0 leader reports nothing, so reachability decides, for a limited time", () => {
+    const all = ["ada", "bob", "cyd"].map((name) => bondOf(name, 1));
+    const whole = readinessOf(all).readiness;
+    whole.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(whole.isReached, true);
+
+    const { readiness, clock } = readinessOf(all.slice(0, 2));
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, false);
+    clock.nowUs = 46_000_000;
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
+    equal(readiness.isReached, true);
+
+    const growing = readinessOf(all.slice(0, 2)).readiness;
+    growing.onView({ raftNode: raftNodeOf({ voters: ["ada", "bob"].map(member) }), isOnline: true });
+    equal(growing.isReached, false);
+  });
+});

@@ -1,0 +1,86 @@
+import type { MemberContext } from "../driver/context.ts";
+import { votersTarget } from "../leader/membership.ts";
+import { RELEASED_FORMAT } from "../log/versions.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import type { MemberView } from "../raft-node/member-view.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+
+/** A 0.1.0 leader replaces a dead voter within this time, once it counts as dead. */
+const REPLACE_MS = 15_000;
+
+type Context = Pick<MemberContext, "env" | "maxVoters" | "timing" | "isObserver" | "roles" | "bonds">;
+
+/**
+ * Decides when a rolling deploy may continue with the next member: this one is online and is not waiting to be promoted. A member that has
+ * just started is not a voter yet, so stopping the next one too early would cost the group a voter at each step.
+ *
+ * Readiness never reverts, because a load balancer must not remove the survivors when a voter dies.
+ */
+export class DeployReadiness {
+  readonly #c: Context;
+  #isReached = false;
+  #onlineSinceUs: number | undefined;
+  #offlineSinceUs: number | undefined;
+  /** The last report from each leader. A previous leader's report may arrive after the current leader's. */
+  #told = new WeakMap<Bond, { readonly term: number; readonly isVacant: boolean }>();
+
+  constructor(context: Context) {
+    this.#c = context;
+  }
+
+  get isReached(): boolean {
+    return this.#isReached;
+  }
+
+  /** How long this member has been offline. 0 while it is online. */
+  get offlineMs(): number {
+    return this.#offlineSinceUs === undefined ? 0 : (this.#nowUs() - this.#offlineSinceUs) / 1_000;
+  }
+
+  onVacancy(leader: Bond, { term, isVacant }: BondFrame & { type: "vacancy" }): void {
+    this.#told.set(leader, { term, isVacant });
+  }
+
+  onView({ raftNode, isOnline }: Pick<MemberView, "raftNode" | "isOnline">): void {
+    this.#offlineSinceUs = isOnline ? undefined : (this.#offlineSinceUs ?? this.#nowUs());
+    if (this.#isReached || raftNode === undefined || !isOnline) return;
+    this.#onlineSinceUs ??= this.#nowUs();
+    this.#isReached = this.#c.isObserver || raftNode.isLeader || !this.#isVacant(raftNode);
+  }
+
+  /** The store was quarantined, so this is a new member. */
+  forget(): void {
+    this.#isReached = false;
+    this.#onlineSinceUs = undefined;
+    this.#told = new WeakMap();
+  }
+
+  #isVacant(raftNode: RaftNode): boolean {
+    if (this.#c.roles.ownStanding("vote").type === "refused") return false;
+    const leader = this.#c.bonds.all.find(({ peer }) => peer === raftNode.leader);
+    if (leader?.machine === undefined) return true;
+    if (leader.machine.format > RELEASED_FORMAT) {
+      const told = this.#told.get(leader);
+      return told?.term !== raftNode.term || told.isVacant;
+    }
+    return this.#seemsVacant(raftNode);
+  }
+
+  /** A 0.1.0 leader reports nothing, so this member relies on its own connections, for as long as such a leader may need. */
+  #seemsVacant({ voters, incarnation, role }: RaftNode): boolean {
+    if (role === "voter") return false;
+    const waitedMs = (this.#nowUs() - (this.#onlineSinceUs ?? 0)) / 1_000;
+    if (waitedMs > this.#c.timing.removeDeadAfterMs + REPLACE_MS) return false;
+    const bonds = this.#c.bonds.all;
+    const isMissing = (voter: string): boolean => !bonds.some(({ member }) => member === voter);
+    const spares = bonds.filter(({ status }) => {
+      return status.role === "reader" && status.isEligible && status.incarnation === incarnation;
+    });
+    return voters.some(isMissing) || voters.length < votersTarget(voters.length + spares.length + 1, this.#c.maxVoters);
+  }
+
+  #nowUs(): number {
+    return this.#c.env.clock.monotonicUs();
+  }
+}

@@ -1,0 +1,363 @@
+import { describePeer } from "../../discovery/index.ts";
+import { type GroupState, isError } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { CustomCalls, IncarnationId } from "../../storage/index.ts";
+import { CLOSE, type LinkClose } from "../../wire/index.ts";
+import type { MemberContext, MemberOptions } from "../driver/context.ts";
+import { restoresBefore, type Seen } from "../formation/formation-rules.ts";
+import type { Founder } from "../formation/founder.ts";
+import { couldLead } from "../leader/last-resort-lead.ts";
+import { peerOf } from "../log/member-id.ts";
+import { DISTANCE_MAX } from "../peers/status.ts";
+import type { MemberView } from "../raft-node/member-view.ts";
+import type { OwningMember } from "../raft-node/owning-member.ts";
+import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
+import { PairWarning } from "./pair-warning.ts";
+import { RoleProblems } from "./role-problems.ts";
+import { SilentVoters } from "./silent-voters.ts";
+
+/** Starts and restarts take less than this. A longer wait is logged. */
+const WAITING_QUIET_MS = 10_000;
+/** A voter that closed gracefully is probably restarting, and one that has not been seen yet is about to start. */
+const RESTART_QUIET_MS = 5_000;
+/** A broken connection is re-established within this time. */
+const SILENT_QUIET_MS = 500;
+/** A dead voter is replaced within this time. */
+const VOTE_QUIET_MS = 60_000;
+
+export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
+  readonly group: string;
+  readonly member: OwningMember;
+  readonly founder: Pick<Founder, "restore">;
+  /** Undefined for the library's own stores. */
+  readonly customCalls: Pick<CustomCalls, "unanswered"> | undefined;
+  /** Other incarnations of this group that serve too. */
+  readonly rivals: () => readonly IncarnationId[];
+}
+
+/** Reports a group's problems as one member sees them: missing voters, and what this member is waiting for. */
+export class Health {
+  readonly #o: HealthOptions;
+  /** Voters that were reported as lost, and whether that problem is still open. */
+  readonly #lost = new Map<PeerId, boolean>();
+  readonly #rivals = new Set<IncarnationId>();
+  /** How the connections to missing voters ended. */
+  readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
+  readonly #silentVoters: SilentVoters;
+  readonly #roleProblems: RoleProblems;
+  readonly #pair: PairWarning;
+  #leader: PeerId | undefined;
+
+  constructor(options: HealthOptions) {
+    this.#o = options;
+    this.#silentVoters = new SilentVoters(options.env.clock, options.timing);
+    this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
+    this.#pair = new PairWarning(options);
+    // A previous member that failed may have left problems behind.
+    options.problems.forget();
+  }
+
+  get voterCount(): number {
+    return this.#o.member.raftNode?.voters.length ?? 0;
+  }
+
+  /** Voters that this node can reach, itself included. */
+  get votersConnected(): number {
+    return this.voterCount - this.#silent.length;
+  }
+
+  /** Voters that this node cannot reach. */
+  get missingVoters(): readonly PeerId[] {
+    return this.#silent.map(peerOf);
+  }
+
+  /** Only another `look` notices that an unresponsive voter is back, or that a warning is due. */
+  get needsLook(): boolean {
+    if (this.#pair.isPending) return true;
+    const isSuspect = (voter: MemberId): boolean =>
+      this.#silentVoters.has(voter) || this.#silentVoters.isInDoubt(voter);
+    return this.#o.member.raftNode?.voters.some(isSuspect) === true;
+  }
+
+  /** True if the group has only two members that may vote, and is not just forming or being deployed. */
+  get isPair(): boolean {
+    return this.#pair.isDue;
+  }
+
+  /** The reason why this member is not online. */
+  get offline(): OfflineReason {
+    const { group, expect, groupId, directory, isObserver, roles } = this.#o;
+    const unanswered = this.#unansweredByStore;
+    if (unanswered !== undefined && this.#o.member.raftNode === undefined) return { code: "waiting", text: unanswered };
+    if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuck };
+    const withoutCandidate = this.#withoutCandidate;
+    if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
+    const restoring = this.#o.member.raftNode === undefined ? this.#restoring : this.#awaitingVoters;
+    if (restoring !== undefined) return restoring;
+    // Do not advise a member that is denied access to recover the group.
+    const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
+    if (barrier !== undefined) return { code: "waiting", text: barrier };
+    if (this.#isHeldByObserver) return heldByObserver(group);
+    const eligible = this.#o.bonds.all.filter(({ status }) => status.isEligible);
+    const members = eligible.filter((bond) => roles.mayVote(bond)).length;
+    const known = directory.inGroup(groupId).length - (eligible.length - members);
+    const isCounted = this.#o.member.raftNode !== undefined && !isObserver;
+    const voters = isCounted ? { count: this.voterCount, missing: this.#missing } : undefined;
+    const { isUnfit } = this.#o.member.status();
+    return whyOffline({ group, expect, voters, members, known, isUnfit, isSearching: !directory.isBootstrapped });
+  }
+
+  /** The reason why an online member is not ready. */
+  get waitingForVote(): string {
+    const name = `\`${this.#o.group}\``;
+    return `this member is waiting to be promoted to voter in group ${name}: keep the other members running until this node is ready`;
+  }
+
+  /**
+   * Updates the problems. Called once a second.
+   *
+   * @param state - undefined if the member is closing or has failed, which is reported elsewhere
+   * @param isReady - see `DeployReadiness`
+   */
+  look(state: GroupState | undefined, isReady: boolean): void {
+    const { problems } = this.#o;
+    this.#silentVoters.look(this.#o.member.raftNode, this.#o.bonds.all);
+    this.#listen();
+    if (state !== "online" || isReady) problems.end("waiting", "vote");
+    else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
+    // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group accepts no commands in that time either.
+    const leader = this.#o.member.raftNode?.leader;
+    const isLed = leader !== undefined && leader !== this.#o.selfId && !this.missingVoters.includes(leader);
+    const isCutOff = leader !== undefined && !isLed && !this.#o.isObserver && !this.#hasMajority;
+    const isOffline = state !== undefined && (state !== "online" || isCutOff);
+    const { code, text } = isOffline ? this.offline : { code: undefined, text: "" };
+    // Without a majority, a different diagnosis does not mean that the voters have returned.
+    const lacksQuorum = state === undefined || (isOffline && !this.#hasMajority);
+    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const) {
+      if (one === code) continue;
+      if (lacksQuorum && (one === "no-quorum" || one === "no-candidate")) problems.withdraw(one, "");
+      else problems.end(one, "");
+    }
+    if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
+    if (code === "restore-failed") problems.begin("restore-failed", "", text);
+    if (code === "no-quorum") problems.begin("no-quorum", "", text, { quietMs: this.#quietMsOf(this.missingVoters) });
+    if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
+    if (state !== undefined) this.#roleProblems.look();
+    this.#pair.look(isOffline || state === undefined ? undefined : this.#o.member.raftNode);
+    this.#tellRivals();
+    this.#tellDisk();
+    const unanswered = this.#unansweredByStore;
+    if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
+    else problems.end("waiting", "store");
+    // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
+    const isJudge = state !== undefined && !this.#o.isObserver && this.#hasMajority && code !== "no-candidate";
+    this.#tellLost(isJudge);
+  }
+
+  #tellDisk(): void {
+    const { problems, group, diskSpace, member } = this.#o;
+    if (member.raftNode?.driver.isDiskStuck === true) problems.begin("storage-stuck", "", this.#diskStuck);
+    else problems.end("storage-stuck", "");
+    const { refusal } = diskSpace;
+    if (refusal === undefined) return problems.end("storage-full", "");
+    const { isWantOfRoom, cause } = refusal;
+    const text = isWantOfRoom
+      ? `this node has no disk space left for group \`${group}\`: free some space`
+      : `this node cannot write the data of group \`${group}\` to disk: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
+    problems.begin("storage-full", "", text, { fields: { cause } });
+  }
+
+  get #diskStuck(): string {
+    return `this node's disk is not responding to the writes of group \`${this.#o.group}\`: check the disk, or move the node to a different host`;
+  }
+
+  /** Notes how a connection to a member ended. */
+  noteClosed(peer: PeerId, { by, code }: LinkClose): void {
+    const { member, directory, knownVoters, env } = this.#o;
+    const voter = member.raftNode?.voters.find((one) => peerOf(one) === peer);
+    if (voter === undefined) return;
+    // A hibernating group may not have looked for a while.
+    const entry = directory.get(peer);
+    if (entry !== undefined && !this.#silentVoters.has(voter)) knownVoters.heard(peer, entry, env.clock.wallMs());
+    const isOrderly = by === "peer" && code === CLOSE.gracefulShutdown;
+    this.#closed.set(peer, { atUs: env.clock.monotonicUs(), isOrderly });
+  }
+
+  /** Logs a new leader. */
+  onView({ leader, term, isClosed }: MemberView): void {
+    if (isClosed || leader === undefined || leader === this.#leader) return;
+    this.#leader = leader;
+    this.#listen();
+    const { logger, group, selfId, events } = this.#o;
+    events?.add({ type: "leader", group, leader, term });
+    const who = leader === selfId ? "this node" : this.#describe(leader);
+    logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
+  }
+
+  /** The reason to wait if this or another member has a backup to restore. */
+  get #restoring(): OfflineReason | undefined {
+    const here = this.#o.founder.restore.reason;
+    if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
+    const self = this.#self();
+    const other = this.#o.bonds.all.find((bond) => restoresBefore(bond, self));
+    if (other === undefined) return here && { code: "waiting", text: here.text };
+    const who = this.#describe(other.peer);
+    return {
+      code: "waiting",
+      text: `group \`${this.#o.group}\` is waiting for ${who} to restore a backup: if this persists, check that node's problems`,
+    };
+  }
+
+  /** The reason to wait if the group was restored, and still lacks some of its first voters. */
+  get #awaitingVoters(): OfflineReason | undefined {
+    const { group, bonds, roles } = this.#o;
+    const raftNode = this.#o.member.raftNode;
+    const needed = raftNode?.duties.restoreGate.votersNeeded;
+    if (raftNode === undefined || needed === undefined || !this.#hasMajority) return undefined;
+    const members = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
+    const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#describe(peer));
+    const absent = needed - 1 - members.length;
+    if (absent > 0) awaited.push(`${absent} more to start`);
+    const text = `group \`${group}\` was restored from a backup, and will serve once ${needed} voters have the state (\`expect\`)`;
+    return { code: "waiting", text: awaited.length === 0 ? text : `${text}; waiting for ${awaited.join(", ")}` };
+  }
+
+  /** True if only observers have this group's state, and new in-memory members follow them instead of forming a group. */
+  get #isHeldByObserver(): boolean {
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode === undefined || raftNode.leader !== undefined || this.votersConnected > 0) return false;
+    const statuses = [this.#self(), ...this.#o.bonds.all]
+      .map(({ status }) => status)
+      .filter(({ incarnation }) => incarnation === raftNode.incarnation);
+    const members = statuses.filter(({ isEligible }) => isEligible);
+    if (members.length === 0 || members.some(({ isVolatile, last }) => !isVolatile || last.index > 0)) return false;
+    return statuses.some(({ last, distance }) => last.index > 0 && distance >= DISTANCE_MAX);
+  }
+
+  /** This member can reach more than half of the voters. */
+  get #hasMajority(): boolean {
+    return this.votersConnected * 2 > this.voterCount;
+  }
+
+  get #unansweredByStore(): string | undefined {
+    const method = this.#o.customCalls?.unanswered;
+    if (method === undefined) return undefined;
+    const text = `the store of group \`${this.#o.group}\` is not responding to \`${method}\``;
+    return `${text}: check whether its database is hanging, then restart the node`;
+  }
+
+  #tellLost(isJudge: boolean): void {
+    const { problems, group, events, member } = this.#o;
+    const silent = this.missingVoters;
+    const inDoubt = member.raftNode?.voters.filter((voter) => this.#silentVoters.isInDoubt(voter)).map(peerOf) ?? [];
+    for (const [peer, isOpen] of this.#lost) {
+      if (member.raftNode !== undefined && !silent.includes(peer) && !inDoubt.includes(peer)) {
+        this.#lost.delete(peer);
+        if (isOpen) problems.end("voter-lost", peer);
+        else events?.add({ type: "over", code: "voter-lost", key: peer, group });
+      } else if (!isJudge || !silent.includes(peer)) {
+        // The voter may still be missing, so neither the log nor the history may say that it is back.
+        this.#lost.set(peer, false);
+        problems.withdraw("voter-lost", peer);
+      }
+    }
+    if (!isJudge || silent.length === 0) return;
+    const missing = this.#missing;
+    for (const peer of silent) {
+      this.#lost.set(peer, true);
+      const text = voterLost(group, this.voterCount, missing, this.#missingVoter(peer));
+      problems.begin("voter-lost", peer, text, { quietMs: this.#quietMsOf([peer]) });
+    }
+  }
+
+  /** How long to wait before logging that these voters are missing. */
+  #quietMsOf(missing: readonly PeerId[]): number {
+    const { env, bonds } = this.#o;
+    const quietMs = missing.map((peer) => {
+      const bond = bonds.get(peer);
+      if (bond !== undefined && this.#silentVoters.has(bond.member)) return 0;
+      const end = this.#closed.get(peer);
+      // No recorded close means that there has been no connection yet, as when all nodes start together.
+      if (end === undefined || end.isOrderly) return RESTART_QUIET_MS;
+      return Math.max(0, SILENT_QUIET_MS - (env.clock.monotonicUs() - end.atUs) / 1_000);
+    });
+    return Math.min(RESTART_QUIET_MS, ...quietMs);
+  }
+
+  #tellRivals(): void {
+    const { problems, group, bonds } = this.#o;
+    const rivals = this.#o.rivals();
+    for (const gone of [...this.#rivals].filter((one) => !rivals.includes(one))) {
+      this.#rivals.delete(gone);
+      problems.end("rival", gone);
+    }
+    for (const theirs of rivals) {
+      this.#rivals.add(theirs);
+      const there = bonds.all.find(({ status }) => status.incarnation === theirs);
+      const who = there === undefined ? "elsewhere" : `on ${this.#describe(there.peer)}`;
+      const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
+      const fix = "choose an incarnation to drop, then rejoin its members with `discard` set to that incarnation's ID";
+      problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
+    }
+  }
+
+  /** Remembers the voters that are connected now, and when. */
+  #listen(): void {
+    const { directory, knownVoters, env } = this.#o;
+    const all = this.#o.member.raftNode?.voters ?? [];
+    for (const peer of this.#closed.keys()) if (!all.some((voter) => peerOf(voter) === peer)) this.#closed.delete(peer);
+    for (const voter of all) {
+      const peer = peerOf(voter);
+      if (this.#isSeen(voter)) this.#closed.delete(peer);
+      const entry = directory.get(peer);
+      if (entry === undefined || (!this.#isSeen(voter) && knownVoters.get(peer) !== undefined)) continue;
+      knownVoters.heard(peer, entry, env.clock.wallMs());
+    }
+  }
+
+  /** The advice if a majority is connected, but all of it joined with `leadership: "never"`. */
+  get #withoutCandidate(): string | undefined {
+    const { group, timing, bonds } = this.#o;
+    const raftNode = this.#o.member.raftNode;
+    const here = (raftNode?.voters ?? []).filter((voter) => this.#isSeen(voter));
+    const mayLead = (voter: MemberId): boolean =>
+      voter === raftNode?.self ? timing.neverLeads !== true : bonds.get(peerOf(voter))?.status.neverLeads !== true;
+    if (here.length * 2 <= this.voterCount || here.some(mayLead)) return undefined;
+    // This member gets a vote soon, and can lead then.
+    if (bonds.all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
+    const missing = this.#missing.map(({ who }) => who).sort();
+    const start = missing.length === 0 ? "" : `restart ${missing.join(" or ")}, or `;
+    const one = raftNode?.isOpen === true ? "start one more member" : "restart one of the connected voters";
+    const fix = `${start}${one} with a different \`leadership\``;
+    return `group \`${group}\` cannot elect a leader, because all reachable voters joined with \`leadership: "never"\`: ${fix}`;
+  }
+
+  get #silent(): readonly MemberId[] {
+    return (this.#o.member.raftNode?.voters ?? []).filter((voter) => !this.#isSeen(voter));
+  }
+
+  get #missing(): readonly MissingVoter[] {
+    return this.#silent.map((voter) => this.#missingVoter(peerOf(voter)));
+  }
+
+  /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
+  #isSeen(voter: MemberId): boolean {
+    const { bonds, directory, isObserver } = this.#o;
+    if (voter === this.#o.member.raftNode?.self) return true;
+    if (bonds.get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
+    return isObserver && directory.get(peerOf(voter)) !== undefined;
+  }
+
+  #self(): Seen {
+    return { peer: this.#o.selfId, status: this.#o.member.status() };
+  }
+
+  #missingVoter(peer: PeerId): MissingVoter {
+    return { who: this.#describe(peer), heardMs: this.#o.knownVoters.get(peer)?.heardMs };
+  }
+
+  #describe(peer: PeerId): string {
+    return describePeer(peer, this.#o.directory.get(peer) ?? this.#o.knownVoters.get(peer));
+  }
+}

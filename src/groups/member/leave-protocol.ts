@@ -1,0 +1,282 @@
+import { type MosaikError, mosaikError, type Outcome, type Timer } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId, Term } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { Founder } from "../formation/founder.ts";
+import { supportsSpreading } from "../leader/chosen-leader.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { type GroupRoles, notAllowed } from "../peers/group-roles.ts";
+import type { MemberStatus } from "../peers/status.ts";
+import type { OwningMember } from "../raft-node/owning-member.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { waitWithin } from "./wait-within.ts";
+
+/** How often a request for a leadership transfer is repeated, because the leader drops it while the target is unresponsive or lagging. */
+const TRANSFER_RETRY_MS = 250;
+/** How long to wait for a leader that is already the requested one to confirm that it stays. */
+const CONFIRM_MS = 1_000;
+
+export interface LeaveProtocolOptions
+  extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
+  readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
+  readonly member: Pick<OwningMember, "raftNode" | "state">;
+  /** While the store is being replaced, it is unknown whether this member is a voter. */
+  readonly founder: Pick<Founder, "isSucceeding">;
+}
+
+/** Gives up leadership or membership gracefully, within a time limit. */
+export class LeaveProtocol {
+  readonly #o: LeaveProtocolOptions;
+  #isLeaving = false;
+  /** The leader of this incarnation has released this member. */
+  #releasedFrom: IncarnationId | undefined;
+  /** The leader that has confirmed that it stays, since it was last asked to. */
+  #staying: PeerId | undefined;
+
+  constructor(options: LeaveProtocolOptions) {
+    this.#o = options;
+  }
+
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  /** Called each tick. A leaving leader transfers leadership as soon as it can. Until then it releases other members. */
+  tick(): void {
+    const raftNode = this.#o.member.raftNode;
+    if (this.#isLeaving && raftNode?.isLeader === true && !raftNode.driver.raft.isHandingOver)
+      raftNode.duties.handOver();
+  }
+
+  /** The leader confirms that this member is not a voter and will not be promoted. A deposed leader cannot know that. */
+  onReleased(by: Bond, incarnation: IncarnationId): void {
+    if (!this.#isLeaving || this.#o.member.raftNode?.incarnation !== incarnation) return;
+    const isDeposed = this.#o.bonds.all.some(
+      ({ peer, status }) =>
+        status.incarnation === incarnation && status.leader === peer && status.term > by.status.term,
+    );
+    if (isDeposed) return;
+    this.#releasedFrom = incarnation;
+  }
+
+  /** A leader confirms that it has no transfer in flight, and that spreading will not start one. */
+  onStaying(by: Bond): void {
+    this.#staying = by.peer;
+  }
+
+  /** Transfers leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
+  async handOver(timeoutMs: number): Promise<void> {
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode?.isLeader !== true) return;
+    let isNoted: true | undefined;
+    void raftNode.noteApplied().then(() => {
+      isNoted = true;
+      this.#o.conditions.notify();
+    });
+    // A blocked disk must not keep the others from getting a leader.
+    await waitWithin(this.#o, timeoutMs / 2, undefined, () => isNoted).catch(() => undefined);
+    if (!raftNode.duties.handOver()) return;
+    await waitWithin(this.#o, timeoutMs / 2, undefined, () => (raftNode.isLeader ? undefined : true)).catch(
+      () => undefined,
+    );
+  }
+
+  /**
+   * Asks the leader, which may be this member, to transfer leadership, and repeats the request while its target may not be ready.
+   *
+   * @throws `group-offline` leadership did not change in time. The outcome is `not-applied` if the leader was never asked
+   * @throws `not-allowed`
+   */
+  async transfer(to: PeerId | undefined, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "transfer the leadership of this group");
+    const before = raftNode?.leader;
+    if (raftNode === undefined || before === undefined)
+      throw this.#offline("cannot transfer leadership, because the group has no leader", "not-applied");
+    if (to === before && (await this.#confirm(to, signal))) return;
+    const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
+    if (standing?.type === "refused")
+      throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
+    if (to !== undefined && this.#o.bonds.get(to)?.status.neverLeads === true)
+      throw this.#offline(
+        'cannot transfer leadership to a member that joined with `leadership: "never"`',
+        "not-applied",
+      );
+    const newLeader = (): PeerId | undefined => {
+      const now = this.#o.member.raftNode?.leader;
+      return (to === undefined ? now !== before : now === to) ? now : undefined;
+    };
+    let askedIn: Term | undefined;
+    let timer: Timer | undefined;
+    const ask = (mayConnect: boolean): void => {
+      const term = this.#o.member.raftNode?.term ?? 0;
+      if (askedIn === undefined) askedIn = this.#askLeader(to, mayConnect) ? term : undefined;
+      // A different transfer takes one term. More than that means that an election failed, and this request may be the cause.
+      else if (term <= askedIn + 1) this.#askLeader(to, mayConnect, "repeat");
+    };
+    const repeat = (): void => {
+      if (newLeader() === undefined) ask(true);
+      timer = this.#o.scope.after(TRANSFER_RETRY_MS, repeat);
+    };
+    signal?.throwIfAborted();
+    repeat();
+    const probe = (): PeerId | undefined => {
+      // An observer can ask only once it has connected to the leader.
+      if (askedIn === undefined && newLeader() === undefined) ask(false);
+      return newLeader();
+    };
+    const leader = await waitWithin(this.#o, timeoutMs, signal, probe).finally(() => timer?.cancel());
+    if (leader === undefined && askedIn === undefined)
+      throw this.#offline("this member could not connect to the leader", "not-applied");
+    if (leader === undefined) throw this.#offline("leadership did not change in time");
+    // The previous leader has not told the new one that it was chosen if it runs version 0.2.0, or if the new one made the request.
+    this.#askLeader(leader, false);
+  }
+
+  /** Tells the current leader that it was chosen, so that spreading does not move it. @returns false if it was too late, and the leader has changed */
+  async #confirm(leader: PeerId, signal: AbortSignal | undefined): Promise<boolean> {
+    const { member, bonds } = this.#o;
+    this.#staying = undefined;
+    let wasAsked = this.#askLeader(leader, true);
+    const isOver = (): boolean => {
+      if (member.raftNode?.leader !== leader) return true;
+      if (member.raftNode.isLeader) return !member.raftNode.driver.raft.isHandingOver;
+      if (!wasAsked) wasAsked = this.#askLeader(leader, false);
+      const bond = bonds.get(leader);
+      return this.#staying === leader || (bond !== undefined && !supportsSpreading(bond));
+    };
+    if (!isOver()) await waitWithin(this.#o, CONFIRM_MS, signal, () => isOver() || undefined);
+    return member.raftNode?.leader === leader;
+  }
+
+  /** Sends one request for a transfer to the current leader. @returns false if there is no leader, or no connection to it */
+  #askLeader(to: PeerId | undefined, mayConnect: boolean, step?: "repeat"): boolean {
+    const { member, bonds } = this.#o;
+    const { raftNode } = member;
+    if (raftNode?.leader === undefined) return false;
+    const request = { type: "transfer", to, ...(step && { step }) } as const;
+    if (raftNode.isLeader) {
+      raftNode.duties.onTransferRequest(request);
+      return true;
+    }
+    if (mayConnect) bonds.connectToLeader(raftNode.leader);
+    const bond = bonds.get(raftNode.leader);
+    // A leader before 0.3.0 would block writes again for each repeated request.
+    if (bond !== undefined && (step === undefined || supportsSpreading(bond))) bond.send(request);
+    return bond !== undefined;
+  }
+
+  /**
+   * Gives up this member's vote, if it has one or may be about to get one. Resolves once that is committed. A member that is recovering the
+   * group leaves the new incarnation, because the new store would otherwise be left behind as the only voter.
+   *
+   * @throws `last-voter` no other member could take over; `group-offline` no leader released this member in time
+   */
+  async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    this.#begin();
+    if (!this.#hasPart) return;
+    try {
+      if ((await waitWithin(this.#o, timeoutMs, signal, () => this.#hasLeft())) !== undefined) return;
+    } catch (error) {
+      this.stay();
+      throw error;
+    }
+    const isLast = this.#isLast();
+    this.stay();
+    throw isLast
+      ? mosaikError("last-voter", "cannot leave, because no other member can take over the group")
+      : this.#offline("could not leave in time: no leader removed this member, or its new store was not open yet");
+  }
+
+  /**
+   * Leaves on a best-effort basis before an in-memory member closes. Never throws, and does not wait if leaving is impossible.
+   *
+   * @param neededMs - how much longer than `timeoutMs` to wait if the group would lose its quorum without this member
+   */
+  async leaveQuietly(timeoutMs: number, neededMs: number): Promise<void> {
+    const raftNode = this.#o.member.raftNode;
+    if (!this.#hasPart || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
+    this.#begin();
+    // A member that disappeared without notice still counts, because only its link may be broken.
+    const seen = new Map<MemberId, MemberStatus>();
+    const isDone = (): true | undefined => {
+      for (const { member, status } of this.#o.bonds.all) seen.set(member, status);
+      return this.#isLast() ? true : this.#hasLeft();
+    };
+    const isOver = (): true | undefined => isDone() ?? (this.#isNeeded(seen) ? undefined : true);
+    await waitWithin(this.#o, timeoutMs, undefined, isDone)
+      .then((done) => done ?? waitWithin(this.#o, neededMs, undefined, isOver))
+      .catch(() => undefined);
+  }
+
+  /**
+   * True if the group has a quorum now, would lose it without the leaving members, and could still replace them. This
+   * member counts as a voter, because it may have just been promoted.
+   */
+  #isNeeded(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode === undefined) return false;
+    const inSight = [...seen].filter(([, { incarnation }]) => incarnation === raftNode.incarnation);
+    const others = raftNode.voters.filter((voter) => peerOf(voter) !== this.#o.selfId);
+    const majority = Math.floor((others.length + 1) / 2) + 1;
+    const there = inSight.filter(([member]) => others.includes(member));
+    const staying = there.filter(([, { isLeaving }]) => !isLeaving);
+    if (there.length + 1 < majority || staying.length >= majority) return false;
+    return inSight.some(([member, status]) => this.#couldTakeOver(peerOf(member), status));
+  }
+
+  /** True if this member may be a voter. A learner may have been promoted without knowing it yet. */
+  get #hasPart(): boolean {
+    if (this.#o.founder.isSucceeding) return true;
+    const raftNode = this.#o.member.raftNode;
+    return raftNode?.role === "voter" || (!this.#o.isObserver && raftNode?.leader !== undefined);
+  }
+
+  #hasLeft(): true | undefined {
+    if (this.#o.founder.isSucceeding) return undefined;
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode === undefined || raftNode.incarnation === this.#releasedFrom) return true;
+    return raftNode.role === "voter" || this.#seesKeeper(raftNode) ? undefined : true;
+  }
+
+  /** True if a connected member leads or may lead soon. That one will release this member. */
+  #seesKeeper({ incarnation }: RaftNode): boolean {
+    return this.#o.bonds.all.some(
+      ({ peer, status }) =>
+        status.incarnation === incarnation &&
+        (status.leader === peer || (status.role === "voter" && !status.isLeaving)),
+    );
+  }
+
+  #begin(): void {
+    this.#releasedFrom = undefined;
+    this.#isLeaving = true;
+    this.#o.onChange();
+  }
+
+  /** Makes this member eligible for a vote again. */
+  stay(): void {
+    this.#isLeaving = false;
+    this.#o.onChange();
+  }
+
+  /** True for the only voter if no connected member could take over. */
+  #isLast(): boolean {
+    const raftNode = this.#o.founder.isSucceeding ? undefined : this.#o.member.raftNode;
+    if (raftNode === undefined || raftNode.voters.some((voter) => peerOf(voter) !== this.#o.selfId)) return false;
+    return !this.#o.bonds.all.some(
+      ({ peer, status }) => this.#couldTakeOver(peer, status) && status.incarnation === raftNode.incarnation,
+    );
+  }
+
+  #couldTakeOver(peer: PeerId, status: MemberStatus): boolean {
+    return this.#o.roles.mayVote({ peer, status }) && !status.isLeaving && !status.neverLeads;
+  }
+
+  #offline(message: string, outcome?: Outcome): MosaikError {
+    const details = { state: this.#o.member.state };
+    return mosaikError("group-offline", message, { outcome, details, hidden: { rejected: [] } });
+  }
+}

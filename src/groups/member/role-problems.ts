@@ -1,0 +1,131 @@
+import type { GroupProblems } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { Bonds } from "../peers/bonds.ts";
+import { type KeptApart, REFUSED_US } from "../peers/formation-blockers.ts";
+import type { GroupRoles } from "../peers/group-roles.ts";
+import { type GroupRole, RULE_BIT } from "../peers/group-rule.ts";
+import { GROUP_FEATURE } from "../peers/shared-links.ts";
+import type { OwningMember } from "../raft-node/owning-member.ts";
+
+/** A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a warning. */
+const QUIET = { quietMs: 10_000 };
+const OPTIONS: readonly (readonly [GroupRole, string])[] = [
+  ["member", "`require`"],
+  ["write", "`require.write`"],
+  ["vote", "`require.vote`"],
+];
+
+export interface RoleProblemsOptions {
+  readonly group: string;
+  readonly selfId: PeerId;
+  readonly roles: GroupRoles;
+  readonly problems: GroupProblems;
+  readonly bonds: Bonds;
+  readonly member: OwningMember;
+  readonly describe: (peer: PeerId) => string;
+}
+
+/** A problem with one member. */
+type Found = readonly [peer: PeerId, message: string];
+
+/** Reports violations of a group's `require`: this node is not admitted, a voter is ineligible, or a voter does not enforce the rule. */
+export class RoleProblems {
+  readonly #o: RoleProblemsOptions;
+  /** The voters that open problems name. */
+  #named: readonly PeerId[] = [];
+  #hadRules = false;
+
+  constructor(options: RoleProblemsOptions) {
+    this.#o = options;
+  }
+
+  /** Why a rule keeps this member from the others. Undefined if none does. */
+  get barrier(): string | undefined {
+    const { roles, selfId, group, bonds, describe } = this.#o;
+    const own = roles.standingOf("member", selfId);
+    if (own.type === "refused") return this.#notAdmitted(own.reason);
+    const [first] = bonds.keptApart;
+    return first && whyApart(first, describe(first.peer), group);
+  }
+
+  /** Updates the problems. Called once a second. */
+  look(): void {
+    const { roles, problems, selfId } = this.#o;
+    if (roles.bits === 0 && !this.#hadRules) return;
+    this.#hadRules = roles.bits !== 0;
+    const own = roles.ownStanding("member");
+    if (own.type === "refused") problems.begin("refused", selfId, this.#notAdmitted(own.reason), QUIET);
+    else problems.end("refused", selfId);
+    const [unfit, lax] = [new Map(this.#ofUnfitVoters()), new Map(this.#ofLaxVoters())];
+    for (const peer of this.#named) {
+      if (!unfit.has(peer)) problems.end("unfit-voter", peer);
+      if (!lax.has(peer)) problems.end("not-enforced", peer);
+    }
+    for (const [peer, message] of unfit) problems.begin("unfit-voter", peer, message, QUIET);
+    for (const [peer, message] of lax) problems.begin("not-enforced", peer, message, QUIET);
+    this.#named = [...unfit.keys(), ...lax.keys()];
+  }
+
+  #notAdmitted(reason: string): string {
+    return `\`require\` of group \`${this.#o.group}\` does not admit this node (${reason}): give it the ticket or tags that the rule requires`;
+  }
+
+  /** Ineligible voters that no member can replace. An observer knows too few members to detect this. */
+  #ofUnfitVoters(): readonly Found[] {
+    const { roles, group, selfId, describe, bonds } = this.#o;
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode === undefined || bonds.isObserver) return [];
+    const voters = raftNode.voters.map(peerOf);
+    const isSpare = (bond: Bond): boolean =>
+      !voters.includes(bond.peer) && bond.status.incarnation === raftNode.incarnation && roles.mayVote(bond);
+    if (bonds.all.some(isSpare) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
+    return voters.flatMap((peer): Found[] => {
+      const standing = roles.standingOf("vote", peer);
+      if (standing.type !== "refused") return [];
+      const who = peer === selfId ? "this node" : `voter ${describe(peer)}`;
+      const text = `${who} may not vote in group \`${group}\` (${standing.reason}), but remains a voter until it is replaced`;
+      return [[peer, `${text}: start a member that satisfies \`require.vote\`, or fix the rule or the ticket`]];
+    });
+  }
+
+  /** Voters that would not enforce a rule of this node if they led. */
+  #ofLaxVoters(): readonly Found[] {
+    const { roles, group, describe, bonds } = this.#o;
+    return (this.#o.member.raftNode?.voters ?? []).flatMap((voter): Found[] => {
+      const bond = bonds.get(peerOf(voter));
+      if (bond === undefined) return [];
+      const lacking = OPTIONS.filter(([role]) => roles.has(role) && (bond.status.rules & RULE_BIT[role]) === 0);
+      if (lacking.length === 0) return [];
+      const options = lacking.map(([, option]) => option).join(", ");
+      const fix =
+        (bond.link.features & GROUP_FEATURE.roles) === 0
+          ? "runs an older version: upgrade it"
+          : "joined without the rule: configure it with the same `require`";
+      const text = `group \`${group}\` does not enforce ${options}, because voter ${describe(bond.peer)} ${fix}`;
+      return [[bond.peer, text]];
+    });
+  }
+}
+
+function whyApart({ why, signatures, isStray }: KeptApart, who: string, group: string): string {
+  if (signatures !== undefined) {
+    const fix =
+      "use the same settings on both, or increase `version` and keep using the previous settings while `context.version` is lower";
+    const wait = isStray
+      ? ""
+      : `. If that node has stopped, this node waits for up to ${REFUSED_US / 1e6} s before it forms a group, because that node may restart with the group's data`;
+    return `${who} and this node have different state machines for group \`${group}\` (${signatures}): ${fix}${wait}`;
+  }
+  switch (why) {
+    case "refusing":
+      return `${who} does not admit this node to group \`${group}\`: check that node's problems to see which ticket or tag this node lacks`;
+    case "serving":
+      return `${who} serves group \`${group}\`, but does not satisfy this node's \`require\`: give that node the missing ticket or tag, or remove the rule until all members satisfy it`;
+    case "unheard":
+      return `${who} may be serving group \`${group}\`, but does not satisfy this node's \`require\`: give that node the missing ticket or tag, or stop it if it should not be running`;
+    case "undecided":
+      return `group \`${group}\` is waiting for ${who} and this node to check each other's credentials: if this persists, check the problems on both nodes`;
+  }
+}

@@ -1,0 +1,162 @@
+import { type Env, endsWithin, LIMITS, type Logger, MosaikError, mosaikError, type Scope } from "../../env/index.ts";
+import type { Storage } from "../../storage/index.ts";
+import type { Bonds } from "../peers/bonds.ts";
+import type { LeaveProtocol } from "./leave-protocol.ts";
+
+const HANDOVER_TIMEOUT_MS = 1_000;
+/** How long a closing in-memory member waits to be released. */
+const CLOSE_LEAVE_TIMEOUT_MS = 1_500;
+/** How much longer it waits if the group would not survive without it. */
+const CLOSE_NEEDED_TIMEOUT_MS = 3_500;
+
+export interface ShutdownOptions {
+  readonly env: Env;
+  readonly name: string;
+  readonly logger: Logger;
+  /** The store outlives the process. */
+  readonly isDurable: boolean;
+  readonly scope: Scope;
+  readonly bonds: Bonds;
+  readonly leaveProtocol: LeaveProtocol;
+  readonly storage: () => Storage | undefined;
+  /** Wraps `leave`. Collections use it to stop their workers while the member leaves. */
+  readonly aroundLeave?: ((leave: () => Promise<void>, signal: AbortSignal | undefined) => Promise<void>) | undefined;
+  /** Ends all pending calls and the store's work. @param cause - undefined after a graceful shutdown */
+  readonly onEnd: (cause: MosaikError | undefined) => void;
+}
+
+/** Shuts a member down once, on close, on leave or after a failure. Stops in-flight work first, then the connections, then the store. */
+export class Shutdown {
+  readonly #o: ShutdownOptions;
+  #failure: MosaikError | undefined;
+  #closing: Promise<void> | undefined;
+  /** The member is closed. Calls that fail because of the close read this before `#closing` is set. */
+  #isShutDown = false;
+  /** One token for each open handle that was joined since the last call of `leave`. */
+  readonly #rejoined = new Set<symbol>();
+  #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
+  /** Resolves when the shutdown is over, with the failure if there was one. */
+  readonly closed = new Promise<MosaikError | undefined>((resolve) => {
+    this.#resolveClosed = resolve;
+  });
+  #resolveReleased: () => void = () => {};
+  /** Resolves when the store is closed. That is before `closed`, unless the disk is stuck. */
+  readonly released = new Promise<void>((resolve) => {
+    this.#resolveReleased = resolve;
+  });
+
+  constructor(options: ShutdownOptions) {
+    this.#o = options;
+  }
+
+  /** The shutdown has started. */
+  get isUnderWay(): boolean {
+    return this.#isShutDown || this.#closing !== undefined;
+  }
+
+  get failure(): MosaikError | undefined {
+    return this.#failure;
+  }
+
+  /** Transfers leadership. Resolves when this member no longer leads, or after a second. */
+  handOver(): Promise<void> {
+    return this.#o.leaveProtocol.handOver(HANDOVER_TIMEOUT_MS);
+  }
+
+  /**
+   * Called for each `join` of this member. After a `leave` in flight, the member then continues as a new one would. The `join` cannot wait for a new
+   * member instead, because the `leave` may fail, and this member may have the only copy of the state.
+   *
+   * @returns a function to call when the handle of that `join` closes
+   */
+  onJoined(): () => void {
+    const token = Symbol();
+    this.#rejoined.add(token);
+    return () => void this.#rejoined.delete(token);
+  }
+
+  /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
+  leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    this.#rejoined.clear();
+    const leave = (): Promise<void> => this.#leave(timeoutMs, signal);
+    return this.#o.aroundLeave?.(leave, signal) ?? leave();
+  }
+
+  async #leave(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    await this.#o.leaveProtocol.leave(timeoutMs, signal);
+    if (this.#rejoined.size > 0 && this.#closing === undefined) return this.#o.leaveProtocol.stay();
+    this.#closing ??= this.#shutDown(undefined, async () => this.#o.storage()?.setAside("the member left"));
+    await this.#closing;
+  }
+
+  /** Transfers leadership and closes. Further calls return the same promise. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  onStorageFailure(cause: unknown): void {
+    this.stop(storageFailed(this.#o.name, cause));
+  }
+
+  /** Stops immediately after a failure. All pending calls reject with the cause. */
+  stop(cause: unknown): void {
+    if (this.#closing !== undefined) return;
+    const error = stopCause(cause);
+    this.#failure = error;
+    this.#o.logger.error({ group: this.#o.name, cause }, "the group's member stopped");
+    this.#closing = this.#shutDown(error);
+  }
+
+  async #close(): Promise<void> {
+    // The group expects a durable member to return. An in-memory member never votes again, so it leaves.
+    if (this.#o.isDurable) await this.handOver();
+    else await this.#o.leaveProtocol.leaveQuietly(CLOSE_LEAVE_TIMEOUT_MS, CLOSE_NEEDED_TIMEOUT_MS);
+    await this.#shutDown(undefined);
+  }
+
+  async #shutDown(cause: MosaikError | undefined, beforeClose?: () => Promise<void>): Promise<void> {
+    const { env, name, logger, scope, bonds } = this.#o;
+    this.#isShutDown = true;
+    this.#o.onEnd(cause);
+    // Stop in-flight work first, so that it cannot open a store or a connection during the shutdown.
+    const stopping = scope.close(cause ?? mosaikError("closed", "the group was closed"));
+    const hasStopped = await endsWithin(env, LIMITS.closeDiskWaitMs, stopping);
+    await bonds.close();
+    const releasing = stopping.then(() => this.#release(beforeClose));
+    if (!hasStopped || !(await endsWithin(env, LIMITS.closeDiskWaitMs, releasing))) {
+      const message = "the disk is not responding, so the group's store stays open until it does or the process exits";
+      logger.warn({ group: name }, message);
+    }
+    this.#resolveClosed(cause);
+  }
+
+  async #release(beforeClose: (() => Promise<void>) | undefined): Promise<void> {
+    const { name, logger, storage } = this.#o;
+    await beforeClose?.().catch((refusal) =>
+      logger.warn(
+        { group: name, cause: refusal },
+        "could not quarantine the group's store, so it remains on this node",
+      ),
+    );
+    await storage()
+      ?.close()
+      .catch(() => undefined);
+    this.#resolveReleased();
+  }
+}
+
+function storageFailed(group: string, cause: unknown): MosaikError {
+  // A state machine that cannot create its initial state is not a storage failure.
+  if (MosaikError.is(cause, "bad-option")) return cause;
+  // The message of the cause ends in its own code, which `mosaikError` adds again.
+  const reason = cause instanceof Error ? cause.message.replace(/ \([a-z-]+\)$/, "") : "the group's store failed";
+  const path = MosaikError.is(cause, "storage-failed") ? cause.details.path : group;
+  return mosaikError("storage-failed", `this member stopped: ${reason}`, { details: { path }, cause });
+}
+
+/** The error of a member that stopped. An unknown cause is a bug. */
+function stopCause(cause: unknown): MosaikError {
+  if (MosaikError.is(cause)) return cause;
+  return mosaikError("closed", "the group's member stopped because of a bug", { cause });
+}

@@ -1,0 +1,611 @@
+import { type PeerDirectory, RELAY_WAIT_MS } from "../../discovery/index.ts";
+import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
+import type { PeerId, UniqueId } from "../../identity/index.ts";
+import { DialError, type Endpoint, isProofOfEnd, LinkRefused, RelayFull } from "../../transport/index.ts";
+import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type LinkClose } from "../../wire/index.ts";
+import { RELEASED_FORMAT } from "../log/versions.ts";
+import { Bond, type BondHandlers } from "./bond.ts";
+import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
+import { FormationBlockers, type KeptApart, NO_GROUP_YET } from "./formation-blockers.ts";
+import { type BondHello, decodeHello } from "./frames.ts";
+import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isSignatureRefusal } from "./handshake.ts";
+import { MemberVersions } from "./member-versions.ts";
+import { ObserverPeers, observersOf } from "./observer-peers.ts";
+import { GROUP_FEATURE, type SharedBond, type SharedLinks } from "./shared-links.ts";
+import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
+import { KnownStores } from "./store-history.ts";
+
+export const GROUP_PROTOCOL = "mosaik/group/1";
+/** The peer with the higher id waits this long for the other to dial, so that most pairs dial only once. */
+const HIGHER_ID_WAITS_MS = 300;
+/** The wait while the lower id is still dialling for other groups. Hundreds of groups need this long, and a redundant handshake costs as much as any other. */
+const DIALLING_WAITS_MS = 2_000;
+const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
+/**
+ * A member whose store is still opening is dialled again within this time, up to `RETRIES_OPENING_MAX` times. After that the usual back-off applies.
+ */
+const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
+const RETRIES_OPENING_MAX = 20;
+/** If a member has not evaluated `require` for this node yet, it is redialled this many times, with the usual back-off, before the dial counts as failed. */
+const RETRIES_JUDGING_MAX = 5;
+/** A member that may still be connecting to its relays is dialed more often, because group formation waits for it. */
+const RETRY_RELAYED_MS = { firstMs: 100, maxMs: 1_000 };
+/** A member whose NAT has silently dropped its connections needs this long to notice, and to return to its relay. */
+const RELAY_RETURN_MS = LIMITS.keepAliveTimeoutMs + RELAY_WAIT_MS;
+/** A member without an incarnation asks this many observers whether the group exists already. */
+const WITNESSES = 2;
+
+const CROWDED: BondRefusal = {
+  refuse: CLOSE.groupCrowded,
+  reason: "too many observers are connected",
+};
+
+export type LinkDecision = { readonly payload: Uint8Array; readonly sections?: HelloSections } | BondRefusal;
+
+interface DialState {
+  failures: number;
+  /** Rejections by a peer that advertises the group but has left, has not opened its store, or has not evaluated `require` yet. */
+  absences: number;
+  timer: Timer | undefined;
+  controller: AbortController | undefined;
+  /** A dial was answered, rejected or failed since the peer's entry last changed. */
+  wasTried: boolean;
+  /** When the first dial started, once this node knew of relays. */
+  firstUs?: number;
+  /** The peer has named a relay, and this node has not reached it directly. It stays set, because the peer names none while it reconnects. */
+  mayNeedRelay?: boolean;
+  /** The last dial did not reach the peer, but a relay may do so soon. It matters only in a network with relays. */
+  mayBeRelayed?: boolean;
+  /** The dial replaces a relayed connection with a direct one. */
+  isMove?: boolean;
+  /** The peer answered the last dial, but had not evaluated `require` for this node yet. */
+  isJudging: boolean;
+  /** Where to dial a peer that discovery has dropped. */
+  lastAddresses?: readonly string[];
+}
+
+const FIRST_DIAL: Readonly<DialState> = {
+  failures: 0,
+  absences: 0,
+  timer: undefined,
+  controller: undefined,
+  wasTried: false,
+  isJudging: false,
+};
+
+export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
+  readonly env: Env;
+  readonly endpoint: Endpoint;
+  readonly directory: PeerDirectory;
+  /** See `MemberVersions`. */
+  readonly settleMs?: number | undefined;
+  /** An observer connects to a few members only. */
+  readonly isObserver: boolean;
+  readonly sharedLinks: SharedLinks;
+  /** Nothing changed in this group for a second, and nothing is pending. */
+  readonly isResting: () => boolean;
+  /** False only if this member's store is open and belongs to no incarnation. */
+  readonly mayHaveFormed: () => boolean;
+  readonly handlers: Omit<BondHandlers, "doubt"> & {
+    onOpen(bond: Bond): void;
+    onAttempted(peer: PeerId, error: Error): void;
+    onDoubted(by: PeerId): void;
+    onOffer(bond: Bond, ...offer: Parameters<SharedBond["onOffer"]>): ReturnType<SharedBond["onOffer"]>;
+  };
+}
+
+/**
+ * Maintains one connection to each discovered member. An observer maintains only a few, chosen by `ObserverPeers`.
+ * Both sides may dial, and the lower peer id wins. Unless two dials crossed, a new connection replaces the old one, because a peer only dials when it has none.
+ * Failed dials are retried after 100 ms, doubling up to 5 s, and immediately when the peer's directory entry changes.
+ * No connection is made until this member's store is open, because the hello carries the store's history, which the other side checks.
+ */
+export class Bonds {
+  /** What the other members can apply, connected or not. Observers are excluded because the group does not wait for them. */
+  readonly memberVersions: MemberVersions;
+  readonly secrets: BondSecrets;
+  readonly #o: BondsOptions;
+  readonly #bonds = new Map<PeerId, Bond>();
+  readonly #attempts = new Map<PeerId, DialState>();
+  /** Advertised members that this process was connected to before. */
+  readonly #bondedBefore = new Set<PeerId>();
+  readonly #knownStores = new KnownStores();
+  readonly #handshake: BondHandshake;
+  readonly #blockers: FormationBlockers;
+  readonly #observerPeers: ObserverPeers | undefined;
+  readonly #unsubscribe: () => void;
+  /** The id under which observers of this group advertise themselves. */
+  readonly #observers: UniqueId;
+  #sorted: readonly Bond[] | undefined;
+  #isClosed = false;
+
+  constructor(options: BondsOptions) {
+    this.#o = options;
+    this.#observers = observersOf(options.group);
+    this.secrets = new BondSecrets(options);
+    this.#handshake = new BondHandshake(options, this.#knownStores, this.secrets);
+    this.#blockers = new FormationBlockers(options.env.clock);
+    this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);
+    options.sharedLinks.enter(options.group, this.#observers);
+    this.#unsubscribe = options.sharedLinks.onDialled((by) => this.#awaitPeerDial(by));
+    if (!options.isObserver) return;
+    const trying = (): ReadonlySet<PeerId> => new Set(this.#attempts.keys());
+    const isAdmitted = (peer: PeerId): boolean => this.#isAdmitted(peer);
+    this.#observerPeers = new ObserverPeers({ ...options, bonds: () => this.all, trying, isAdmitted });
+  }
+
+  /** All connections, sorted by peer id. */
+  get all(): readonly Bond[] {
+    this.#sorted ??= [...this.#bonds.values()].sort((a, b) => (a.peer < b.peer ? -1 : 1));
+    return this.#sorted;
+  }
+
+  get(peer: PeerId): Bond | undefined {
+    return this.#bonds.get(peer);
+  }
+
+  get isObserver(): boolean {
+    return this.#o.isObserver;
+  }
+
+  /** Members to wait for before forming a group: those whose first dial is still pending, those that a relay may reach soon, and those in `keptApart`. */
+  get awaited(): readonly PeerId[] {
+    const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
+    const isPending = (attempt: DialState | undefined): boolean =>
+      attempt?.wasTried !== true || this.#awaitsRelay(attempt);
+    const untried = ids.filter((id) => !this.#bonds.has(id) && isPending(this.#attempts.get(id)));
+    return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
+  }
+
+  /** Members that may be serving the group, but that a `require` rule or a signature separates from this node. The most certain reasons come first. */
+  get keptApart(): readonly KeptApart[] {
+    // No member dials an observer, so an observer would wait forever for a rejected member's hello.
+    const refused = this.#o.isObserver ? [] : this.#advertised("refused");
+    const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
+    const undecided = [...judging, ...this.#advertised("undecided")];
+    const isAdvertised = (peer: PeerId): boolean =>
+      this.#o.directory.get(peer)?.groups.includes(this.#o.group) === true;
+    return [
+      ...this.#blockers.keptApart(refused, isAdvertised),
+      ...undecided.map((peer) => ({ peer, why: "undecided" }) as const),
+    ];
+  }
+
+  /** Disconnects members that `require` no longer admits, and reports those that it rejects. @param peer - default: all */
+  enforce(peer?: PeerId): void {
+    const { roles, directory, group } = this.#o;
+    if (!roles.has("member") || this.#isClosed) return;
+    for (const bond of this.all) {
+      const isMeant = bond.isOpen && (peer === undefined || bond.peer === peer);
+      const objection = isMeant ? this.#handshake.objectionTo(bond.peer) : undefined;
+      if (objection !== undefined) void bond.close(objection.refuse, objection.reason);
+    }
+    // Two members that reject each other never dial, so nothing else would report it.
+    if (peer === undefined) for (const { id } of directory.inGroup(group)) this.#handshake.objectionTo(id);
+  }
+
+  /** Called when discovery's view of the group changed. The peer `changed` is dialled without waiting for its back-off. */
+  refresh(changed?: PeerId): void {
+    if (this.#isClosed || this.#o.openings().count === 0) return;
+    if (this.#observerPeers !== undefined) return this.#updateObserverPeers(this.#observerPeers);
+    const ids = new Set(this.#wanted());
+    for (const [peer, attempt] of [...this.#attempts]) {
+      if (ids.has(peer)) continue;
+      attempt.timer?.cancel();
+      attempt.controller?.abort();
+      this.#attempts.delete(peer);
+    }
+    for (const peer of this.#bondedBefore) if (!ids.has(peer)) this.#bondedBefore.delete(peer);
+    for (const id of ids) this.#plan(id, id === changed);
+  }
+
+  /** Redials all pending members without back-off, because new secrets or rules may admit them. */
+  retryAll(): void {
+    if (this.#isClosed) return;
+    if (this.#observerPeers === undefined) for (const peer of [...this.#attempts.keys()]) this.#plan(peer, true);
+    this.refresh();
+  }
+
+  /** Called when an observer has something to send to the leader. Connects to it if necessary, and keeps the connection for a while. */
+  connectToLeader(leader: PeerId | undefined): void {
+    if (this.#observerPeers === undefined || leader === undefined) return;
+    this.#observerPeers.visit(leader);
+    if (!this.#bonds.has(leader)) this.refresh();
+  }
+
+  /** Makes an observer dial, once, a peer that discovery has dropped. The way the dial fails may prove that the peer has exited. */
+  probe(peer: PeerId, lastAddresses: readonly string[]): void {
+    if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
+      return;
+    this.#try(peer, 0, { ...FIRST_DIAL, lastAddresses });
+  }
+
+  /** Called when a peer has become directly reachable. A relayed connection to it keeps working until the new one replaces it. */
+  moveToDirect(peer: PeerId): void {
+    if (this.#isClosed || this.#bonds.get(peer)?.link.relay === undefined || this.#attempts.has(peer)) return;
+    this.#try(peer, this.#headStartMs(peer), { ...FIRST_DIAL, isMove: true });
+  }
+
+  /** Accepts or rejects an incoming link. The peer has already proved that it belongs to the network. @throws DecodeError */
+  accept(hello: Hello, stream: ProvenLink): LinkDecision {
+    const said = decodeHello(hello.payload);
+    const refusal = this.#refusal(said, stream, "dial", hello.sections);
+    const attempt = this.#attempts.get(stream.remoteId);
+    if (refusal?.refuse === CLOSE.unknownPeer) {
+      // An older version would immediately treat this member as absent, but it keeps retrying for a while if the store seems to be opening.
+      return (hello.features & GROUP_FEATURE.roles) === 0 ? { ...refusal, refuse: CLOSE.groupNotFound } : refusal;
+    }
+    if (refusal?.refuse === CLOSE.groupNotAllowed && stream.remoteId !== this.#o.selfId) {
+      const { isOpen, isEligible } = said.status;
+      this.#blockers.onRefusedHello(stream.remoteId, isOpen && isEligible);
+    }
+    if (refusal !== undefined) {
+      // Dialling this peer would fail for the same reason, so group formation need not wait for that. However, its store may still open, and a hello proves
+      // only one of its secrets.
+      const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
+      if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
+      const isBlocking = refusal.refuse === CLOSE.groupNotAllowed || isSignatureRefusal(refusal.refuse, refusal.reason);
+      const isStray = isBlocking && !this.#o.mayHaveFormed();
+      return isStray ? { ...refusal, reason: refusal.reason + NO_GROUP_YET } : refusal;
+    }
+    const bond = this.#bonds.get(stream.remoteId);
+    if (this.#isCrowded(stream.remoteId, said.status)) return CROWDED;
+    if (this.#o.selfId < stream.remoteId) {
+      const crossed = bond?.link.isInitiator === true && this.#ageMs(bond) < LIMITS.handshakeTimeoutMs;
+      if (attempt?.controller !== undefined || crossed) {
+        return { refuse: CLOSE.groupAlreadyBonded, reason: "duplicate connection: the peer with the lower id dials" };
+      }
+    }
+    return { payload: this.#handshake.make(stream, "accept"), sections: this.#handshake.sections };
+  }
+
+  /** Called when a link that `accept` agreed to is up. */
+  onLink(link: Link): void {
+    if (this.#isClosed) return turnAway(link, CLOSE.gracefulShutdown, "left");
+    const hello = decodeHello(link.remotePayload);
+    // Since the hello arrived, the peer may have been revoked, another connection may have shown that this store was replaced, or other observers may have
+    // taken the last slots.
+    const objection = this.#handshake.objectionTo(link.remoteId);
+    if (objection !== undefined) return turnAway(link, objection.refuse, objection.reason);
+    const doubt = this.#knownStores.refusalOf(link.remoteId, hello.status.storeId, hello.openings);
+    if (doubt !== undefined) return turnAway(link, CLOSE.groupStaleStore, doubt);
+    if (this.#isCrowded(link.remoteId, hello.status)) return turnAway(link, CROWDED.refuse, CROWDED.reason);
+    this.#adopt(link, hello);
+  }
+
+  /** Disconnects non-voters that cannot apply what the group has agreed on. */
+  dropOutdated(): void {
+    for (const bond of this.all) {
+      const reason = bond.machine && this.#o.refusalOf(bond.peer, bond.machine.version);
+      if (reason === undefined) continue;
+      this.#handshake.report(bond.peer, CLOSE.groupMismatch, reason);
+      void bond.close(CLOSE.groupMismatch, reason);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#o.sharedLinks.leave(this.#o.group);
+    this.#unsubscribe();
+    for (const attempt of this.#attempts.values()) {
+      attempt.timer?.cancel();
+      attempt.controller?.abort();
+    }
+    this.#attempts.clear();
+    await Promise.all(this.all.map((bond) => bond.close(CLOSE.gracefulShutdown, "left")));
+  }
+
+  /** The peers to connect to. A member without an incarnation also asks observers, which may remember a group whose voters are down. */
+  #wanted(): readonly PeerId[] {
+    const { directory, group, selfId } = this.#o;
+    const admitted = (id: UniqueId): PeerId[] =>
+      directory
+        .inGroup(id)
+        .map((entry) => entry.id)
+        .filter((peer) => this.#isAdmitted(peer));
+    const members = admitted(group);
+    if (this.#o.status().incarnation !== undefined) return members;
+    const observers = admitted(this.#observers);
+    const later = observers.filter((id) => id > selfId);
+    return [...members, ...later, ...observers.filter((id) => id < selfId)].slice(0, members.length + WITNESSES);
+  }
+
+  #advertised(standing: "undecided" | "refused"): readonly PeerId[] {
+    const { roles, directory, group } = this.#o;
+    if (!roles.has("member")) return [];
+    return directory
+      .inGroup(group)
+      .map(({ id }) => id)
+      .filter((id) => roles.standingOf("member", id).type === standing);
+  }
+
+  #isAdmitted(peer: PeerId): boolean {
+    return this.#o.roles.standingOf("member", peer).type === "admitted";
+  }
+
+  #updateObserverPeers(acquaintances: ObserverPeers): void {
+    const superfluous = acquaintances.nextToClose();
+    if (superfluous !== undefined) void superfluous.close(CLOSE.success, "no longer needed");
+    for (let peer = acquaintances.next(); peer !== undefined; peer = acquaintances.next()) this.#try(peer, 0);
+  }
+
+  /**
+   * True if no slot is free for another observer. A leader has extra slots for observers that follow it, because they connect only when they have something to
+   * send.
+   */
+  #isCrowded(peer: PeerId, { leader, isEligible }: MemberStatus): boolean {
+    const { selfId } = this.#o;
+    if (isEligible || this.#bonds.has(peer)) return false;
+    const isLeader = this.#o.status().leader === selfId;
+    const others = isLeader ? LIMITS.leaderObserversMax : LIMITS.observersMax;
+    const max = isLeader && leader === selfId ? LIMITS.observersWithRequestsMax : others;
+    return this.all.filter(({ status }) => !status.isEligible).length >= max;
+  }
+
+  #try(peer: PeerId, delayMs: number, attempt: DialState = { ...FIRST_DIAL }): void {
+    this.#attempts.set(peer, attempt);
+    this.#arm(peer, attempt, delayMs);
+  }
+
+  #plan(peer: PeerId, atOnce: boolean): void {
+    if (this.#bonds.has(peer) || peer === this.#o.selfId) return;
+    const attempt = this.#attempts.get(peer);
+    if (attempt === undefined) {
+      if (this.#attempts.size + this.#bonds.size >= LIMITS.bondsMax) return;
+      this.#try(peer, this.#headStartMs(peer));
+    } else if (atOnce && attempt.controller === undefined && attempt.failures + attempt.absences > 0) {
+      attempt.failures = 0;
+      attempt.absences = 0;
+      this.#arm(peer, attempt, this.#headStartMs(peer));
+    }
+  }
+
+  /** Stops dialling a peer that just opened a link for another group, because it will open one for this group too. */
+  #awaitPeerDial(peer: PeerId): void {
+    const attempt = this.#attempts.get(peer);
+    if (attempt === undefined || !this.#isDialling(peer)) return;
+    attempt.controller?.abort();
+    attempt.controller = undefined;
+    this.#arm(peer, attempt, DIALLING_WAITS_MS);
+  }
+
+  /** How long the peer gets to dial first. */
+  #headStartMs(peer: PeerId): number {
+    if (this.#o.selfId < peer) return 0;
+    return this.#isDialling(peer) ? DIALLING_WAITS_MS : HIGHER_ID_WAITS_MS;
+  }
+
+  /**
+   * True while the peer is opening its links to this node one by one and will get to this group. False for an observer, which chooses whom to dial, and for a
+   * previously connected peer, which may not know yet that its link is dead.
+   */
+  #isDialling(peer: PeerId): boolean {
+    const { selfId, isObserver, sharedLinks, directory, group, env } = this.#o;
+    if (selfId < peer || isObserver || this.#bondedBefore.has(peer)) return false;
+    if (directory.get(peer)?.groups.includes(group) !== true) return false;
+    return env.clock.monotonicUs() - sharedLinks.lastDialledUs(peer) < DIALLING_WAITS_MS * 1_000;
+  }
+
+  #arm(peer: PeerId, attempt: DialState, delayMs: number): void {
+    attempt.timer?.cancel();
+    attempt.timer = this.#o.scope.after(delayMs, () => this.#o.scope.spawn(() => this.#dial(peer, attempt)));
+  }
+
+  async #dial(peer: PeerId, attempt: DialState): Promise<void> {
+    if (this.#isDialling(peer)) return this.#arm(peer, attempt, DIALLING_WAITS_MS);
+    const { lastAddresses } = attempt;
+    const entry = this.#o.directory.get(peer) ?? (lastAddresses && { addresses: lastAddresses, groups: [] });
+    if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
+    const isBonded = this.#bonds.has(peer) && attempt.isMove !== true;
+    if (entry === undefined || this.#isClosed || isBonded || attempt.controller !== undefined) return;
+    // The hello reveals this member's status, so a peer that is not admitted is not dialled. An observer may have chosen it as the leader.
+    if (!this.#isAdmitted(peer)) {
+      this.#attempts.delete(peer);
+      return this.#observerPeers?.onFailed(peer, false);
+    }
+    const controller = new AbortController();
+    attempt.controller = controller;
+    const startUs = this.#o.env.clock.monotonicUs();
+    const knewOfRelays = this.#o.directory.hasRelays;
+    if (knewOfRelays) attempt.firstUs ??= startUs;
+    let dialled: ProvenLink | undefined;
+    try {
+      const link = await withAnySignal([controller.signal, this.#o.scope.signal], (signal) =>
+        this.#o.endpoint.dial({ id: peer, addresses: entry.addresses }, GROUP_PROTOCOL, {
+          signal,
+          isSecond: peer < this.#o.selfId && this.#observerPeers === undefined,
+          isCarried: this.#o.sharedLinks.isCarried(this.#o.group, entry.groups),
+          sections: () => this.#handshake.sections,
+          payload: (stream) => {
+            dialled = stream;
+            return this.#handshake.make(stream, "dial");
+          },
+        }),
+      );
+      attempt.controller = undefined;
+      this.#onDialled(link);
+    } catch (error) {
+      attempt.controller = undefined;
+      if (controller.signal.aborted || this.#isClosed) return;
+      if (!(error instanceof DialError || error instanceof LinkRefused || error instanceof DecodeError)) throw error;
+      const canRetryProof =
+        error instanceof LinkRefused && dialled && this.#handshake.canRetryProof(dialled, error.close);
+      attempt.mayBeRelayed =
+        error instanceof DialError && (!knewOfRelays || this.#mayReachSoon(peer, attempt, startUs, error));
+      if (canRetryProof === true) this.#arm(peer, attempt, 0);
+      else if (attempt.isMove === true && this.#bonds.has(peer)) this.#attempts.delete(peer);
+      else this.#onDialFailed(peer, attempt, error);
+    }
+  }
+
+  #onDialled(link: Link): void {
+    try {
+      const hello = decodeHello(link.remotePayload);
+      const refusal = this.#refusal(hello, link, "accept", link.remoteSections);
+      if (refusal === undefined && !this.#isClosed) return this.#adopt(link, hello);
+      void link.close(refusal?.refuse ?? CLOSE.cancelled, refusal?.reason ?? "closing");
+      if (refusal !== undefined) throw new LinkRefused({ code: refusal.refuse, reason: refusal.reason, by: "us" });
+    } catch (error) {
+      if (error instanceof DecodeError) void link.close(CLOSE.groupInvalidHandshake, error.message);
+      throw error;
+    }
+  }
+
+  #onDialFailed(peer: PeerId, attempt: DialState, error: DialError | LinkRefused | DecodeError): void {
+    const code = error instanceof LinkRefused ? error.close.code : undefined;
+    attempt.isJudging = code === CLOSE.unknownPeer;
+    // The peer may lack this node's entry, which its rule needs.
+    if (attempt.isJudging) this.#o.directory.introduce(peer);
+    if (code === CLOSE.groupNotFound && ++attempt.absences <= RETRIES_OPENING_MAX)
+      return this.#backOff(peer, attempt, attempt.absences, RETRY_OPENING_MS);
+    if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
+      return this.#backOff(peer, attempt, attempt.absences);
+    attempt.failures++;
+    // A member whose dial crossed ours is alive and may be serving the group, so group formation keeps waiting.
+    attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded;
+    if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
+    if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
+    else this.#backOff(peer, attempt, attempt.failures, this.#awaitsRelay(attempt) ? RETRY_RELAYED_MS : RETRY_MS);
+    this.#o.handlers.onAttempted(peer, error);
+  }
+
+  /** Whether a relay may still reach a peer whose dial has failed. @param startUs - when that dial started */
+  #mayReachSoon(peer: PeerId, attempt: DialState, startUs: number, error: DialError): boolean {
+    if (error instanceof RelayFull) return true;
+    const { directory, endpoint } = this.#o;
+    attempt.mayNeedRelay ||= directory.get(peer)?.relays !== undefined && !endpoint.hasReachedDirectly(peer);
+    const waitMs = attempt.mayNeedRelay ? RELAY_RETURN_MS : RELAY_WAIT_MS;
+    return startUs - (attempt.firstUs ?? startUs) < waitMs * 1_000 && !isProofOfEnd(error);
+  }
+
+  #awaitsRelay({ mayBeRelayed }: DialState): boolean {
+    return mayBeRelayed === true && this.#o.directory.hasRelays;
+  }
+
+  /** An observer does not retry a failed peer, because any other will do. */
+  #giveUp(peer: PeerId, error: Error, acquaintances: ObserverPeers): void {
+    this.#attempts.delete(peer);
+    acquaintances.onFailed(peer, error instanceof LinkRefused && error.close.code === CLOSE.groupCrowded);
+    this.refresh();
+  }
+
+  #backOff(peer: PeerId, attempt: DialState, failures: number, bounds = RETRY_MS): void {
+    this.#arm(peer, attempt, backoffMs(failures, bounds, this.#o.env.random));
+  }
+
+  #onRefused(peer: PeerId, close: LinkClose): void {
+    const { code, reason, by } = close;
+    // `objectionTo` has already reported this member's rejection and the reason.
+    if (code === CLOSE.groupNotAllowed && by === "us") return;
+    // An observer with a stricter rule must not block group formation.
+    const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
+    if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#blockers.onRefusedBy(peer, reason);
+    const isSignature = isSignatureRefusal(code, reason);
+    const text = isSignature ? reason.replace(NO_GROUP_YET, "") : reason;
+    if (isSignature && by === "peer" && !isObserver) this.#blockers.onOtherSignature(peer, text, text !== reason);
+    this.#handshake.report(peer, code, text);
+    if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
+  }
+
+  #adopt(link: Link, hello: BondHello): void {
+    const previous = this.#bonds.get(link.remoteId);
+    const attempt = this.#attempts.get(link.remoteId);
+    attempt?.timer?.cancel();
+    attempt?.controller?.abort();
+    this.#attempts.delete(link.remoteId);
+    this.#observerPeers?.onBonded(link.remoteId);
+    this.#handshake.onBonded(link.remoteId);
+    this.#blockers.onBonded(link.remoteId);
+    this.#knownStores.remember(link.remoteId, hello.status.storeId, hello.openings);
+    const isReleased = this.#o.support.format === RELEASED_FORMAT;
+    const bond = new Bond(link, hello.status, this.#o.env.clock.monotonicUs(), isReleased);
+    this.#bonds.set(bond.peer, bond);
+    this.secrets.add(bond, hello.proof);
+    this.#bondedBefore.add(bond.peer);
+    this.#sorted = undefined;
+    if (previous !== undefined) {
+      void previous.close(CLOSE.groupAlreadyBonded, "replaced by a newer connection");
+      this.#o.handlers.onClose(previous, { code: CLOSE.groupAlreadyBonded, reason: "replaced", by: "us" });
+    }
+    const { sharedLinks, isResting, group } = this.#o;
+    sharedLinks.add({
+      group,
+      bond,
+      isResting,
+      onFrame: (frame) => this.#o.handlers.onFrame(bond, frame),
+      onOffer: (offer, seatFor) => this.#o.handlers.onOffer(bond, offer, seatFor),
+    });
+    bond.start({
+      doubt: (from, { storeId }) => this.#knownStores.refusalOfSuccessor(from.peer, storeId),
+      onFrame: (from, frame) => {
+        if (frame.type === "shared-raft") return sharedLinks.deliver(from.peer, frame);
+        if (frame.type === "beat") return sharedLinks.onBeat(from, frame);
+        if (frame.type === "secret-proofs") return this.secrets.onProofs(from, frame.proofs);
+        if (frame.type === "status") this.#knownStores.remember(from.peer, frame.status.storeId);
+        if (frame.type === "machine" && from.status.isEligible) this.memberVersions.note(from.peer, frame.support);
+        this.#o.handlers.onFrame(from, frame);
+      },
+      onDrain: (from) => this.#o.handlers.onDrain(from),
+      onClose: (from, close) => {
+        sharedLinks.remove(group, from);
+        this.secrets.remove(from);
+        if (this.#bonds.get(from.peer) !== from) return;
+        this.#bonds.delete(from.peer);
+        this.#sorted = undefined;
+        this.memberVersions.onGone(from.peer);
+        this.#o.handlers.onClose(from, close);
+        if (close.code === CLOSE.groupStaleStore || close.code === CLOSE.groupNotAllowed)
+          this.#onRefused(from.peer, close);
+        if (close.code === CLOSE.groupCrowded) this.#observerPeers?.onFailed(from.peer, true);
+        this.refresh();
+      },
+    });
+    this.#o.handlers.onOpen(bond);
+    this.secrets.onOpen(bond);
+  }
+
+  /** @param side - the side that sent the hello */
+  #refusal(hello: BondHello, stream: ProvenLink, side: HelloSide, sections?: HelloSections): BondRefusal | undefined {
+    if (this.#isClosed || hello.group !== this.#o.group)
+      return { refuse: CLOSE.groupNotFound, reason: "not in this group" };
+    if (!this.#bonds.has(stream.remoteId) && this.#bonds.size >= LIMITS.bondsMax)
+      return { refuse: CLOSE.overloaded, reason: "too many members" };
+    const refusal = this.#handshake.refusal(hello, stream, side, sections);
+    const { isEligible, incarnation } = hello.status;
+    if (refusal !== undefined && isEligible && isSignatureRefusal(refusal.refuse, refusal.reason))
+      this.#blockers.onOtherSignature(stream.remoteId, refusal.reason, incarnation === undefined);
+    return refusal;
+  }
+
+  #ageMs(bond: Bond): number {
+    return (this.#o.env.clock.monotonicUs() - bond.sinceUs) / 1000;
+  }
+}
+
+/** Sends this member's status to all connected members when it changes. Progress alone is sent at most once a second. */
+export class StatusSender {
+  readonly #bonds: () => Bonds;
+  #told: MemberStatus | undefined;
+
+  constructor(bonds: () => Bonds) {
+    this.#bonds = bonds;
+  }
+
+  /** Sends the status if anything but the progress has changed. */
+  sendChanges(status: MemberStatus): void {
+    if (this.#told !== undefined && isSameStatus(status, this.#told)) return;
+    this.#told = status;
+    for (const bond of this.#bonds().all) bond.send({ type: "status", status });
+  }
+
+  /** Called once per second. Sends the status if anything has changed. */
+  sendProgress(status: MemberStatus): void {
+    if (this.#told !== undefined && !isSameProgress(status, this.#told)) this.#told = undefined;
+    this.sendChanges(status);
+  }
+}
+
+function turnAway(link: Link, code: number, reason: string): void {
+  link.start({ onFrame: () => {}, onClose: () => {} });
+  void link.close(code, reason);
+}

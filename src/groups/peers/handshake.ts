@@ -1,0 +1,164 @@
+import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
+import { LIMITS, type Logger, type ProblemReporter } from "../../env/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { CLOSE, type HelloSections, type LinkClose } from "../../wire/index.ts";
+import type { Support } from "../log/versions.ts";
+import type { BondSecrets, HelloSide, ProvenLink } from "./bond-secrets.ts";
+import { type BondHello, encodeHello } from "./frames.ts";
+import type { GroupRoles } from "./group-roles.ts";
+import type { MemberStatus } from "./status.ts";
+import type { KnownStores, StoreHistory } from "./store-history.ts";
+
+/** Rejections that are part of normal operation and are not reported. */
+const EXPECTED: ReadonlySet<number> = new Set([
+  CLOSE.groupAlreadyBonded,
+  CLOSE.groupCrowded,
+  CLOSE.groupNotFound,
+  CLOSE.gracefulShutdown,
+  CLOSE.unknownPeer,
+]);
+
+/** A reported rejection is cleared after this long without a repeat. A rejected peer retries sooner than that. */
+const REFUSED_LASTS_MS = 60_000;
+
+/** The section of the link's hello that holds the state machine's signature, in UTF-8. */
+const SIGNATURE_SECTION = 16;
+const SIGNATURES_DIFFER = "signatures differ at version ";
+
+/** True if a connection was rejected because of the state machines' signatures. */
+export function isSignatureRefusal(code: number, reason: string): boolean {
+  return code === CLOSE.groupMismatch && reason.startsWith(SIGNATURES_DIFFER);
+}
+
+export interface BondRefusal {
+  readonly refuse: number;
+  readonly reason: string;
+}
+
+export interface BondHandshakeOptions {
+  readonly selfId: PeerId;
+  readonly group: UniqueId;
+  readonly machine: BondHello["machine"];
+  /** What this member can apply. */
+  readonly support: Support;
+  readonly roles: Pick<GroupRoles, "has" | "standingOf">;
+  readonly logger: Logger;
+  readonly problems: ProblemReporter;
+  readonly directory: Pick<PeerDirectory, "get">;
+  readonly status: () => MemberStatus;
+  /** The history of this member's store. */
+  readonly openings: () => StoreHistory;
+  /** Why this peer's state machine is too old for the group, or undefined if it is not. */
+  readonly refusalOf: (peer: PeerId, version: number) => string | undefined;
+}
+
+/**
+ * Builds and validates member hellos. Two members connect only if both know the secret, satisfy each other's `require`, run the same state machine, and have
+ * stores that are not stale copies.
+ */
+export class BondHandshake {
+  readonly #o: BondHandshakeOptions;
+  readonly #knownStores: KnownStores;
+  readonly #reported = new Set<string>();
+  readonly #secrets: BondSecrets;
+
+  /** @param knownStores - the stores with which other members connected before */
+  constructor(options: BondHandshakeOptions, knownStores: KnownStores, secrets: BondSecrets) {
+    this.#o = options;
+    this.#knownStores = knownStores;
+    this.#secrets = secrets;
+  }
+
+  /** Builds this member's hello for a link. */
+  make(stream: ProvenLink, side: HelloSide): Uint8Array {
+    const proof = this.#secrets.proofs.prove(stream, () => this.#secrets.exported(stream, side));
+    return encodeHello({
+      group: this.#o.group,
+      proof,
+      machine: this.#o.machine,
+      openings: this.#o.openings(),
+      status: this.#o.status(),
+    });
+  }
+
+  /** The sections that accompany this member's hello. */
+  get sections(): HelloSections {
+    const { signature } = this.#o.support;
+    return new Map(signature === undefined ? [] : [[SIGNATURE_SECTION, Buffer.from(signature)]]);
+  }
+
+  /** Called when the peer closed a link that this member dialled. True if it rejected the proof and the next hello will try another secret or form. */
+  canRetryProof(stream: ProvenLink, { code, by }: LinkClose): boolean {
+    return code === CLOSE.groupInvalidProof && by === "peer" && this.#secrets.proofs.onRefused(stream);
+  }
+
+  /** Why the sender of this hello is rejected, or undefined if it is accepted. @param side - the sender's side */
+  refusal(hello: BondHello, stream: ProvenLink, side: HelloSide, sections?: HelloSections): BondRefusal | undefined {
+    const peer = stream.remoteId;
+    if (peer === this.#o.selfId) return { refuse: CLOSE.groupNotAllowed, reason: "a node cannot connect to itself" };
+    if (!this.#secrets.proofs.verify(stream, () => this.#secrets.exported(stream, side), hello.proof)) {
+      this.report(peer, CLOSE.groupInvalidProof, "wrong or missing secret");
+      return {
+        refuse: CLOSE.groupInvalidProof,
+        reason: "wrong or missing group secret: pass the same `secret` to `join` on all members",
+      };
+    }
+    const objection = this.objectionTo(peer);
+    if (objection !== undefined) return objection;
+    if (this.#o.openings().count === 0 || hello.openings.count === 0)
+      return { refuse: CLOSE.groupNotFound, reason: "the store is not open yet" };
+    const doubt = this.#knownStores.refusalOf(peer, hello.status.storeId, hello.openings);
+    if (doubt !== undefined) {
+      this.report(peer, CLOSE.groupStaleStore, doubt);
+      return { refuse: CLOSE.groupStaleStore, reason: doubt };
+    }
+    const reason = this.#o.refusalOf(peer, hello.machine.version) ?? this.#differenceFrom(hello.machine, sections);
+    if (reason === undefined) return undefined;
+    this.report(peer, CLOSE.groupMismatch, reason);
+    return { refuse: CLOSE.groupMismatch, reason };
+  }
+
+  /** How the peer's state machine conflicts with this one. Different versions may have different signatures. */
+  #differenceFrom(other: BondHello["machine"], sections: HelloSections | undefined): string | undefined {
+    const { name, codec, version } = this.#o.machine;
+    if (other.name !== name || other.codec !== codec)
+      return `state machines differ: \`${name}\` with codec \`${codec}\` on one node, \`${other.name}\` with codec \`${other.codec}\` on the other`;
+    const section = sections?.get(SIGNATURE_SECTION)?.subarray(0, LIMITS.signatureTextBytesMax);
+    const [ours, theirs] = [this.#o.support.signature, section && Buffer.from(section).toString()];
+    if (other.version !== version || ours === theirs) return undefined;
+    // Both nodes report the same text, whichever one dialed.
+    const [one, another] = [ours ?? "none", theirs ?? "none"].sort();
+    return `${SIGNATURES_DIFFER}${version}: ${one} on one node, ${another} on the other`;
+  }
+
+  /** Why `require` rejects this peer, temporarily or permanently, or undefined if it is admitted. The rule's reason is not sent to the peer. */
+  objectionTo(peer: PeerId): BondRefusal | undefined {
+    const standing = this.#o.roles.standingOf("member", peer);
+    if (standing.type === "admitted") return undefined;
+    if (standing.type === "undecided")
+      return { refuse: CLOSE.unknownPeer, reason: "`require` has not been evaluated for this node yet" };
+    this.report(peer, CLOSE.groupNotAllowed, `this node's \`require\` rule rejects it: ${standing.reason}`);
+    return { refuse: CLOSE.groupNotAllowed, reason: "its `require` rule rejects this node" };
+  }
+
+  /** Called when the peer connects. Clears any problem reported for it. */
+  onBonded(peer: PeerId): void {
+    this.#o.problems.end("refused", peer);
+  }
+
+  /** Reports a rejection. It is logged once per peer and cause, so that a retrying peer does not flood the log. */
+  report(peer: PeerId, code: number, reason: string): void {
+    if (EXPECTED.has(code)) return;
+    const who = describePeer(peer, this.#o.directory.get(peer));
+    // The reason may come from the peer, so it is reduced to one line.
+    const text = `${who} and this node cannot be in the same group: ${reason.replace(/\p{Cc}/gu, " ")}`;
+    this.#o.problems.begin("refused", peer, text, { isLogged: true, lastsMs: REFUSED_LASTS_MS });
+    const key = `${peer}/${code}`;
+    if (this.#reported.has(key) || this.#reported.size >= LIMITS.bondsMax) return;
+    this.#reported.add(key);
+    this.#o.logger.warn(
+      { peer: UniqueId.short(peer), group: UniqueId.short(this.#o.group), code, reason },
+      "connection with a member was rejected",
+    );
+  }
+}

@@ -1,0 +1,218 @@
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { Index, LogPosition, Term } from "../../raft/index.ts";
+import type { IncarnationId, StoreId } from "../../storage/index.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
+import { type FormerIncarnation, readOrigins, writeOrigins } from "../replica/snapshot-format.ts";
+import { readLogPosition, writeLogPosition } from "./raft-codec.ts";
+
+/**
+ * A member's role in its incarnation, as set by the configuration in the log.
+ *
+ * - `free`: its store belongs to no incarnation yet.
+ * - `voter`: the configuration lists it.
+ * - `reader`: a non-voter that follows the log. An *observer* is a reader that joined with the option never to vote. Any other reader `isEligible`, and becomes
+ *   a *spare* once it has caught up, which the leader may promote. Applications see eligible readers as `learner`.
+ */
+export type MemberRole = "free" | "voter" | "reader";
+
+/** What a member reports about itself to each connected member, in the hello and again at every change. */
+export interface MemberStatus {
+  readonly storeId: StoreId;
+  readonly incarnation: IncarnationId | undefined;
+  readonly role: MemberRole;
+  /**
+   * Its log contains the *open* entry, which makes its incarnation permanent. A free member that restores a backup reports this as soon as it binds its store
+   * to the restored state.
+   */
+  readonly isOpen: boolean;
+  /** It can be an initial member: the application passed `expect`, and it is not an observer. */
+  readonly isEligible: boolean;
+  /** Its Raft term. A non-voter reports the latest term that it has seen. */
+  readonly term: Term;
+  /** The leader that it follows. A leader reports itself, and so does a free member that is forming a group alone. */
+  readonly leader: PeerId | undefined;
+  /** It is the leader and currently accepts commands and strong reads. */
+  readonly isServing: boolean;
+  /** It is about to leave the group. */
+  readonly isLeaving: boolean;
+  /** It prefers not to lead. */
+  readonly isReluctant: boolean;
+  /** Its disk is too full for entries. A leader also reports this if so many voters' disks are full that nothing can be committed. */
+  readonly isFull: boolean;
+  /** Its store is in memory and is lost with its process, so it cannot come back as the same voter. Version 0.1.0 does not report this. */
+  readonly isVolatile: boolean;
+  /** It votes, and never leads. It reports `isReluctant` as well, for 0.1.0 members, which do not know this flag. */
+  readonly neverLeads: boolean;
+  /** Number of user commands applied. Progress alone is reported at most once a second. */
+  readonly position: number;
+  /** The highest index that it knows to be committed. Part of the progress. */
+  readonly index: Index;
+  /** The last entry of its log, committed or not. Part of the progress. */
+  readonly last: LogPosition;
+  /** The incarnations that its own descends from, latest last. Part of the progress. */
+  readonly origins: readonly FormerIncarnation[];
+  /** Incarnations whose stores this process quarantined, latest last. */
+  readonly left: readonly IncarnationId[];
+  /** The number of hops that committed entries take from a voter to it: 0 for a voter, `DISTANCE_MAX` for a member without a source. */
+  readonly distance: number;
+  /** It is free and has a backup to restore. The group starts from that backup, so no other member forms it. Earlier versions do not report this. */
+  readonly isRestoring: boolean;
+  /** Its own `require` does not let it vote, or has not decided yet. Earlier versions do not report this. */
+  readonly isUnfit: boolean;
+  /** The roles for which it has a rule, as `RULE_BIT`. It enforces no others. Earlier versions report none. */
+  readonly rules: number;
+  /** It is not an observer, and is connected to all other voters. Versions before 0.3.0 do not report this. */
+  readonly reachesVoters: boolean;
+  /** It is its turn to write a snapshot. Absent for versions before 0.4.0, which do not take turns. */
+  readonly isWritingSnapshot?: boolean;
+}
+
+/** Entries are not fetched over this many hops, because they would be stale or travel in a cycle. */
+export const DISTANCE_MAX = 16;
+
+/** The store id that a member reports before its store is open. */
+export const NO_STORE = UniqueId.from("") as StoreId;
+
+/** How many left incarnations a member remembers. */
+export const LEFT_MAX = 8;
+
+const ROLES: readonly MemberRole[] = ["free", "voter", "reader"];
+const FLAG = {
+  open: 1,
+  eligible: 2,
+  serving: 4,
+  leaving: 8,
+  reluctant: 16,
+  full: 32,
+  volatile: 64,
+  neverLeads: 128,
+} as const;
+/** The second byte of flags, which is full too. */
+const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32, takesTurns: 64, writingSnapshot: 128 } as const;
+/** `rules` uses the flags 4, 8 and 16 of that byte. */
+const RULES = { shift: 2, mask: 7 } as const;
+
+/** True if the two are equal apart from their progress. */
+export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
+  return (
+    a.storeId === b.storeId &&
+    a.incarnation === b.incarnation &&
+    a.role === b.role &&
+    a.isOpen === b.isOpen &&
+    a.isEligible === b.isEligible &&
+    a.isServing === b.isServing &&
+    a.term === b.term &&
+    a.leader === b.leader &&
+    a.isLeaving === b.isLeaving &&
+    a.isReluctant === b.isReluctant &&
+    a.isFull === b.isFull &&
+    a.isVolatile === b.isVolatile &&
+    a.neverLeads === b.neverLeads &&
+    a.left.length === b.left.length &&
+    a.distance === b.distance &&
+    a.isRestoring === b.isRestoring &&
+    a.isUnfit === b.isUnfit &&
+    a.rules === b.rules &&
+    a.isWritingSnapshot === b.isWritingSnapshot &&
+    a.reachesVoters === b.reachesVoters
+  );
+}
+
+/** True if the two report the same progress. */
+export function isSameProgress(a: MemberStatus, b: MemberStatus): boolean {
+  return (
+    a.position === b.position &&
+    a.index === b.index &&
+    a.last.index === b.last.index &&
+    a.last.term === b.last.term &&
+    a.origins.length === b.origins.length
+  );
+}
+
+/** Later versions may append fields. */
+export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
+  const flags =
+    (status.isOpen ? FLAG.open : 0) |
+    (status.isEligible ? FLAG.eligible : 0) |
+    (status.isServing ? FLAG.serving : 0) |
+    (status.isLeaving ? FLAG.leaving : 0) |
+    (status.isReluctant ? FLAG.reluctant : 0) |
+    (status.isFull ? FLAG.full : 0) |
+    (status.isVolatile ? FLAG.volatile : 0) |
+    (status.neverLeads ? FLAG.neverLeads : 0);
+  writer.id(status.storeId).u8(ROLES.indexOf(status.role)).u8(flags);
+  writer.varint(status.term).varint(status.position).varint(status.index);
+  writeOptionalId(writer, status.incarnation);
+  writeOptionalId(writer, status.leader);
+  writer.varint(status.left.length);
+  for (const incarnation of status.left) writer.id(incarnation);
+  writeLogPosition(writer, status.last);
+  writeOrigins(writer, status.origins);
+  writer.varint(status.distance);
+  const moreFlags =
+    (status.isRestoring ? MORE_FLAG.restoring : 0) |
+    (status.isUnfit ? MORE_FLAG.unfit : 0) |
+    (status.isWritingSnapshot === undefined ? 0 : MORE_FLAG.takesTurns) |
+    (status.isWritingSnapshot === true ? MORE_FLAG.writingSnapshot : 0);
+  writer.u8(moreFlags | (status.rules << RULES.shift) | (status.reachesVoters ? MORE_FLAG.reachesVoters : 0));
+}
+
+/** @throws DecodeError */
+export function readStatus(reader: ByteReader): MemberStatus {
+  const storeId = reader.id() as StoreId;
+  const role = ROLES[reader.u8()];
+  if (role === undefined) throw new DecodeError("unknown member role");
+  const flags = reader.u8();
+  const has = (flag: number): boolean => (flags & flag) !== 0;
+  const term = reader.varint();
+  const position = reader.varint();
+  const index = reader.varint();
+  const incarnation = readOptionalId(reader) as IncarnationId | undefined;
+  const leader = readOptionalId(reader) as PeerId | undefined;
+  if ((role === "free") !== (incarnation === undefined))
+    throw new DecodeError("the member's role contradicts its incarnation");
+  const left: IncarnationId[] = [];
+  for (let count = reader.count(LEFT_MAX, 32); count > 0; count--) left.push(reader.id() as IncarnationId);
+  const last = readLogPosition(reader);
+  const origins = readOrigins(reader);
+  // A member of a version without this field is connected to all voters.
+  const distance = reader.remaining > 0 ? reader.varint(DISTANCE_MAX) : role === "voter" ? 0 : 1;
+  const moreFlags = reader.remaining > 0 ? reader.u8() : 0;
+  return {
+    storeId,
+    incarnation,
+    role,
+    isOpen: has(FLAG.open),
+    isEligible: has(FLAG.eligible),
+    isServing: has(FLAG.serving),
+    isLeaving: has(FLAG.leaving),
+    isReluctant: has(FLAG.reluctant),
+    isFull: has(FLAG.full),
+    isVolatile: has(FLAG.volatile),
+    neverLeads: has(FLAG.neverLeads),
+    term,
+    leader,
+    position,
+    index,
+    left,
+    last,
+    origins,
+    distance,
+    isRestoring: role === "free" && (moreFlags & MORE_FLAG.restoring) !== 0,
+    isUnfit: (moreFlags & MORE_FLAG.unfit) !== 0,
+    rules: (moreFlags >> RULES.shift) & RULES.mask,
+    reachesVoters: (moreFlags & MORE_FLAG.reachesVoters) !== 0,
+    ...((moreFlags & MORE_FLAG.takesTurns) !== 0 && {
+      isWritingSnapshot: (moreFlags & MORE_FLAG.writingSnapshot) !== 0,
+    }),
+  };
+}
+
+function writeOptionalId(writer: ByteWriter, id: UniqueId | undefined): void {
+  writer.bool(id !== undefined);
+  if (id !== undefined) writer.id(id);
+}
+
+function readOptionalId(reader: ByteReader): UniqueId | undefined {
+  return reader.bool() ? reader.id() : undefined;
+}

@@ -1,0 +1,200 @@
+import type { PeerId } from "../../identity/index.ts";
+import { TICK_MS } from "../driver/ticks.ts";
+import type { Digest } from "../peers/frame-codecs.ts";
+import { Digests } from "./digests.ts";
+
+/** Members report once per second, so all connected members report within this time. */
+const WAIT_TICKS = 2_500 / TICK_MS;
+/** An undecided difference of states stays open for this multiple of the time that the leader's digest took, because other members may be slower. */
+const SLOWER_FACTOR = 20;
+/** A member reported as diverged is not reported again for this long, unless it has repaired its state. */
+const QUIET_TICKS = 600_000 / TICK_MS;
+/** Maximum positions listed per difference. */
+const POSITIONS_MAX = 8;
+
+/** A digest, and the command that led to it. */
+export interface OwnDigest extends Digest {
+  readonly name: string;
+  /** How long the digest of a state took. */
+  readonly tookMs?: number;
+}
+
+/** Replicas that produced different results. */
+export interface Difference {
+  /** The first positions at which results differed. */
+  readonly positions: readonly number[];
+  /** The names of the commands at these positions. */
+  readonly commands: readonly string[];
+  /** Members with equal results, the largest side first. */
+  readonly sides: readonly (readonly PeerId[])[];
+  readonly hasMajority: boolean;
+  /** Voters that lack these results, for example after a snapshot, could still form a majority. The next full-state comparison includes them. */
+  readonly isOpen: boolean;
+  /** Full states were compared. */
+  readonly isState: boolean;
+}
+
+interface Report {
+  readonly digests: Digests;
+  repairs: number;
+  /** The number of digests that were compared so far. */
+  compared: number;
+  quietUntilTick: number;
+}
+
+interface Finding {
+  readonly digests: OwnDigest[];
+  readonly sinceTick: number;
+}
+
+/** Compares all members' digests with the leader's, and reports the members that differ. */
+export class DigestComparison {
+  readonly #self: PeerId;
+  readonly #own: Digests<OwnDigest>;
+  readonly #voters: () => readonly PeerId[];
+  readonly #onDifference: (difference: Difference) => void;
+  readonly #reports = new Map<PeerId, Report>();
+  #finding: Finding | undefined;
+  /** The leader itself was reported as diverged, and is not reported again before this tick. */
+  #quietUntilTick = 0;
+  /** The next full-state comparison resolves an undecided difference. */
+  #isStateAwaited = false;
+  /** The last full-state comparison had too few voters to decide. */
+  #isStateOpen = false;
+  #tick = 0;
+
+  constructor(options: {
+    self: PeerId;
+    own: Digests<OwnDigest>;
+    voters: () => readonly PeerId[];
+    onDifference: (difference: Difference) => void;
+  }) {
+    this.#self = options.self;
+    this.#own = options.own;
+    this.#voters = options.voters;
+    this.#onDifference = options.onDifference;
+  }
+
+  /** Records a member's digests. @param repairs - how many times it has repaired its state */
+  onReport(peer: PeerId, repairs: number, digests: readonly Digest[]): void {
+    let report = this.#reports.get(peer);
+    if (report === undefined || report.repairs !== repairs) {
+      report = { digests: new Digests(), repairs, compared: 0, quietUntilTick: 0 };
+      this.#reports.set(peer, report);
+    }
+    for (const digest of digests) report.digests.add(digest);
+  }
+
+  /** How many times a member has repaired its state, according to its last report. */
+  repairsOf(peer: PeerId): number {
+    return this.#reports.get(peer)?.repairs ?? 0;
+  }
+
+  forget(peer: PeerId): void {
+    this.#reports.delete(peer);
+  }
+
+  clear(): void {
+    this.#reports.clear();
+    this.#finding = undefined;
+    this.#quietUntilTick = 0;
+    this.#isStateAwaited = false;
+    this.#isStateOpen = false;
+  }
+
+  tick(count: number): void {
+    this.#tick += count;
+    const finding = this.#finding;
+    if (finding === undefined || this.#tick - finding.sinceTick < WAIT_TICKS) return;
+    if (this.#awaitsSlowVoter(finding)) return;
+    this.#finding = undefined;
+    this.#judge(finding.digests);
+  }
+
+  /** True while no majority agrees on a state, and a voter may still be computing its digest. */
+  #awaitsSlowVoter({ digests, sinceTick }: Finding): boolean {
+    const own = digests.findLast(({ isState }) => isState);
+    if (own?.tookMs === undefined) return false;
+    if (this.#tick - sinceTick >= WAIT_TICKS + (SLOWER_FACTOR * own.tookMs) / TICK_MS) return false;
+    const voters = this.#voters();
+    const votes = this.#sidesOf(own).map((side) => side.filter((peer) => voters.includes(peer)).length);
+    return Math.max(...votes) * 2 <= voters.length && votes.reduce((sum, count) => sum + count) < voters.length;
+  }
+
+  /** Compares new digests. Those beyond the leader's applied position wait for the next call. */
+  compare(): void {
+    for (const report of this.#reports.values()) {
+      const digests = report.digests.after(report.compared);
+      let left = digests.length;
+      for (const digest of digests) {
+        const own = this.#own.at(digest);
+        if (own === undefined && !this.#own.isPast(digest)) break;
+        left--;
+        if (own !== undefined && own.digest !== digest.digest && !this.#isQuiet(report, own)) this.#note(own);
+      }
+      report.compared = report.digests.count - left;
+    }
+  }
+
+  #isQuiet({ quietUntilTick }: Report, { isState }: OwnDigest): boolean {
+    if (isState && this.#isStateAwaited) return false;
+    return Math.max(quietUntilTick, this.#quietUntilTick) > this.#tick;
+  }
+
+  #note(own: OwnDigest): void {
+    this.#finding ??= { digests: [], sinceTick: this.#tick };
+    const { digests } = this.#finding;
+    if (digests.length < POSITIONS_MAX && !digests.includes(own)) digests.push(own);
+  }
+
+  #judge(digests: readonly OwnDigest[]): void {
+    const voters = new Set(this.#voters());
+    const votesOf = (side: readonly PeerId[]): number => side.filter((peer) => voters.has(peer)).length;
+    // A member that has just started lacks the earlier results. Its later ones may complete the majority.
+    let sides: PeerId[][] = [];
+    for (const digest of digests) {
+      const found = this.#sidesOf(digest).sort((a, b) => votesOf(b) - votesOf(a));
+      if (found.length > 1 && votesOf(found[0] ?? []) > votesOf(sides[0] ?? [])) sides = found;
+    }
+    const isState = digests.some((digest) => digest.isState);
+    if (isState) this.#isStateAwaited = false;
+    if (sides.length === 0) return;
+    const [largest = [], ...others] = sides;
+    const hasMajority = votesOf(largest) * 2 > voters.size;
+    const missing = voters.size - votesOf(sides.flat());
+    const isOpen = !hasMajority && (votesOf(largest) + missing) * 2 > voters.size;
+    const isKnown = isState && isOpen && this.#isStateOpen;
+    this.#isStateAwaited ||= isOpen;
+    this.#isStateOpen = isState && isOpen;
+    if (isKnown) return;
+    if (hasMajority) for (const peer of largest) this.#silence(peer, 0);
+    for (const peer of (hasMajority ? others : sides).flat()) this.#silence(peer, this.#tick + QUIET_TICKS);
+    this.#onDifference({
+      positions: digests.map(({ position }) => position),
+      commands: [...new Set(digests.map(({ name }) => name))],
+      sides,
+      hasMajority,
+      isOpen,
+      isState,
+    });
+  }
+
+  /** Groups the members by their digest at a position. */
+  #sidesOf(own: OwnDigest): PeerId[][] {
+    const sides = new Map<number, PeerId[]>([[own.digest, [this.#self]]]);
+    for (const [peer, report] of this.#reports) {
+      const digest = report.digests.at(own)?.digest;
+      if (digest === undefined) continue;
+      const side = sides.get(digest);
+      if (side === undefined) sides.set(digest, [peer]);
+      else side.push(peer);
+    }
+    return [...sides.values()];
+  }
+
+  #silence(peer: PeerId, untilTick: number): void {
+    const report = this.#reports.get(peer);
+    if (report !== undefined) report.quietUntilTick = untilTick;
+    if (peer === this.#self) this.#quietUntilTick = untilTick;
+  }
+}

@@ -1,0 +1,560 @@
+import type { PeerId } from "../../identity/index.ts";
+import { ENTRY_NOOP, type Entry, type Index, type Term } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
+import { TICK_MS } from "../driver/ticks.ts";
+import { peerOf } from "../log/member-id.ts";
+import {
+  appliedIn,
+  type CommandPlace,
+  encodeApplied,
+  encodeDoubts,
+  encodeFailures,
+  failuresIn,
+  PLACES_MAX,
+} from "../log/no-op-records.ts";
+import type { SessionIndex } from "../log/session-table.ts";
+import { RELEASED_FORMAT } from "../log/versions.ts";
+import type { Bond } from "../peers/bond.ts";
+import { THROWN_MAX, type ThrownCommand } from "../peers/frame-codecs.ts";
+import type { OutcomeFrame } from "../peers/frames.ts";
+import type { FailedCommands } from "../replica/failed-commands.ts";
+import type { AppliedBatch, FailedCommand, Replica } from "../replica/replica.ts";
+import { type HeldResults, keyOf } from "./held-results.ts";
+import { OutcomeAnswers } from "./outcome-answers.ts";
+import { ANSWER_TICKS, OutcomeQuestions } from "./outcome-questions.ts";
+
+/** The caller of a command may have applied it and already received the result. If it is disconnected, the leader waits this long for it. */
+const OWNER_TICKS = 2_000 / TICK_MS;
+/** A member asks the leader if no entry records its failed commands within this time. */
+const LONELY_TICKS = 100 / TICK_MS;
+/** The leader logs how far commands have taken effect: after a pause of `idle`, and every `busy` while commands keep coming. */
+const APPLIED_TICKS = { idle: 50 / TICK_MS, busy: 1_000 / TICK_MS } as const;
+/** Failures further ahead of the local log than this are ignored. This member would receive a snapshot long before that. */
+const AHEAD_MAX = 2 ** 20;
+/** Maximum frames kept from members that are not known to be voters. */
+const UNPROVEN_MAX = 16;
+
+type Claim = OutcomeFrame & { type: "failures" | "outcomes-ask" };
+
+/** A command that failed here, and that no committed entry records as failed yet. */
+interface OpenFailure extends FailedCommand {
+  readonly session: SessionIndex;
+  readonly sinceTick: number;
+  /** Not asked again before this tick. */
+  askAtTick: number;
+}
+
+export interface FailureAgreementOptions {
+  readonly context: Pick<MemberContext, "bonds" | "selfId">;
+  readonly incarnation: IncarnationId;
+  readonly driver: RaftDriver;
+  readonly replica: Replica;
+  readonly failures: FailedCommands;
+  readonly heldResults: HeldResults;
+  /** The end of the stored log. A previous process may have applied commands up to here and returned their results. */
+  readonly storedLast: Index;
+  /** According to the stored log, commands up to here took effect, except those recorded as failed. */
+  readonly effectiveUpTo: Index;
+  /** The member that this one fetches entries from. */
+  readonly source: () => PeerId | undefined;
+  /** This member's state can answer queries. */
+  readonly isSound: () => boolean;
+  /** Pauses the replica until the returned function is called. */
+  readonly hold: () => () => void;
+  /** The group agreed that a command failed. */
+  readonly onRecorded: (failure: FailedCommand) => void;
+  /** This build throws for a command that an earlier build had applied. */
+  readonly onWorseCode: (failure: FailedCommand) => void;
+  /** A command threw here, and took effect on another member. */
+  readonly onOverruled: (failure: FailedCommand) => void;
+  /** A command took effect here, and the group agreed that it failed. */
+  readonly onDifference: (place: CommandPlace) => void;
+}
+
+/**
+ * Agrees with the other members on which commands failed and records them in the log, so that a command's outcome does not depend on the running build.
+ * The leader applies committed entries before announcing the commit. If a command throws, the leader reports it to the others before they can apply it, and
+ * appends a no-op entry that records it. The caller gets the error once that entry is committed.
+ * If a command throws on another member, it may have taken effect elsewhere, and a caller may know that. In that case the effect stands, and the member on
+ * which it threw copies the others' state. Until that is decided, this member returns nothing that comes after the command.
+ */
+export class FailureAgreement {
+  readonly #o: FailureAgreementOptions;
+  readonly #questions: OutcomeQuestions<OpenFailure>;
+  readonly #outcomeAnswers: OutcomeAnswers;
+  /** Claims from members that this log does not list as voters. The log may lag, so each claim is checked again later. */
+  #unproven: { readonly bond: Bond; readonly frame: Claim }[] = [];
+  /** Failed commands that the log does not record yet, in log order. */
+  readonly #open = new Map<string, OpenFailure>();
+  /** Commands that threw before any other member could apply them. The others must be notified first. */
+  #first: OpenFailure[] = [];
+  /** Commands for the next no-op entry. They took effect nowhere. */
+  #agreed: CommandPlace[] = [];
+  #term: Term = 0;
+  #isLeader = false;
+  /** Resumes the replica. Set while others report the failure of a command that a previous process may have applied. */
+  #goOn: (() => void) | undefined;
+  #tick = 0;
+  /** Commands up to here took effect, except those recorded as failed. */
+  #effectiveUpTo: Index;
+  /** The last applied command, as last observed by this member and as recorded in its log. */
+  readonly #applied = { position: 0, index: 0, tick: 0, toldIndex: 0, toldTick: 0 };
+  /**
+   * Up to this index the state came from another member, where all of it was agreed. A local snapshot may include the effect of a command that the others later
+   * skipped.
+   */
+  #givenUpTo: Index = 0;
+  readonly #settling = new Set<{ readonly index: Index; readonly resolve: () => void }>();
+
+  constructor(options: FailureAgreementOptions) {
+    this.#o = options;
+    this.#effectiveUpTo = options.effectiveUpTo;
+    this.#outcomeAnswers = new OutcomeAnswers({ ...options, hadEffect: (place) => this.#hadEffect(place) });
+    this.#questions = new OutcomeQuestions({
+      ask: (bond, request, failures) => this.#ask(bond, request, failures),
+      onAgreed: (failures) => this.#agree(failures),
+      onApplied: (failure) => options.onOverruled(failure),
+    });
+  }
+
+  /** True if no command up to this position failed here that may have taken effect elsewhere. */
+  isSure(upTo = Number.POSITIVE_INFINITY): boolean {
+    for (const failure of this.#open.values())
+      if (failure.position <= upTo && this.#o.failures.of(failure)?.standing !== "certain") return false;
+    return true;
+  }
+
+  /** True if the log records all failed commands up to this position. */
+  isFinal(upTo: number): boolean {
+    for (const { position } of this.#open.values()) return position > upTo;
+    return true;
+  }
+
+  /** Resolves once the log records all failures up to this entry. Also resolves if the state was replaced, or is no longer used. */
+  settled(index: Index): Promise<void> {
+    if (this.#firstOpen > index) return Promise.resolve();
+    return new Promise((resolve) => this.#settling.add({ index, resolve }));
+  }
+
+  /** Called before the replica receives committed entries, because it must know their failed commands first. */
+  beforeApply(entries: readonly Entry[]): void {
+    for (const { bond, frame } of this.#unproven.splice(0)) this.#hear(bond, frame);
+    for (const entry of entries) for (const place of failuresIn(entry)) this.#onRecorded(place);
+    this.#onApplied(appliedIn(entries));
+    this.#lookAtTerm(entries.at(-1)?.term);
+    const { replica, context } = this.#o;
+    // The leader applies its entries before announcing the commit. Version 0.1.0 members do not understand failure reports.
+    const isReleased = context.bonds.all.some(({ machine }) => machine?.format === RELEASED_FORMAT);
+    replica.firstApplierTerm = this.#isLeader && !isReleased ? this.#term : undefined;
+  }
+
+  /** Called after the replica received committed entries. It may have applied them already. */
+  afterApply(entries: readonly Entry[]): void {
+    this.#o.replica.firstApplierTerm = undefined;
+    if (entries.at(-1)?.term === this.#o.driver.raft.term) this.#resume();
+  }
+
+  /** Called before messages are sent, because a new leader's first messages may announce what is committed. */
+  onSending(): void {
+    const { raft, isLeader } = this.#o.driver;
+    if (isLeader !== this.#isLeader || raft.term > this.#term) this.update();
+  }
+
+  /** Called when the replica applied a batch with failed commands. */
+  onFailed({ session, failed = [] }: AppliedBatch): void {
+    const { failures, heldResults, onRecorded } = this.#o;
+    for (const command of failed) {
+      if (failures.isRecorded(command)) {
+        onRecorded(command);
+        continue;
+      }
+      const failure = { ...command, session, sinceTick: this.#tick, askAtTick: 0 };
+      this.#open.set(keyOf(failure), failure);
+      heldResults.begin(failure);
+      if (this.#isWrong(failure)) {
+        this.#onWorseCode(failure);
+        continue;
+      }
+      if (this.#isFirst(failure)) failures.add(failure, "certain");
+      if (this.#isLeader && failures.of(failure)?.standing === "certain") this.#first.push(failure);
+    }
+  }
+
+  #onApplied(index: Index): void {
+    if (index <= this.#effectiveUpTo) return;
+    this.#effectiveUpTo = index;
+    const wrong = [...this.#open.values()].find((failure) => this.#isWrong(failure));
+    if (wrong !== undefined) this.#onWorseCode(wrong);
+  }
+
+  /** True if a command threw here but took effect elsewhere. A command recorded as failed was not run. */
+  #isWrong({ index, thrown }: OpenFailure): boolean {
+    return index <= this.#effectiveUpTo && thrown !== undefined;
+  }
+
+  #hadEffect(place: CommandPlace): boolean {
+    const failure = this.#open.get(keyOf(place));
+    if (failure !== undefined) return this.#isWrong(failure);
+    return place.index <= this.#effectiveUpTo && !this.#o.failures.has(place);
+  }
+
+  /** The command's effect stands. Another member may have a state that includes it. */
+  #onWorseCode(failure: OpenFailure): void {
+    failure.askAtTick = Number.POSITIVE_INFINITY;
+    this.#o.onWorseCode(failure);
+  }
+
+  /** A command damaged the state, which is now being rebuilt. The others are notified so that they can avoid the same. */
+  onDamage(place: CommandPlace): void {
+    const { failures } = this.#o;
+    if (failures.of(place) === undefined || !this.#isFirst(place)) return;
+    failures.add(place, "certain");
+    for (const bond of this.#fellows) this.#send(bond, [place], this.#term, []);
+  }
+
+  /** Called after entries are applied and before the commit is announced, so that the others learn first which commands failed. */
+  update(): void {
+    this.#lookAtTerm();
+    this.#outcomeAnswers.update();
+    if (!this.#isLeader || this.#open.size === 0) return;
+    this.#tellFirst();
+    // A member that is copying another's state knows only that a command took effect.
+    if (!this.#o.isSound()) return;
+    const due = [...this.#open.values()].filter(({ askAtTick }) => askAtTick <= this.#tick);
+    for (let at = 0; at < due.length; at += PLACES_MAX) this.#askAll(due.slice(at, at + PLACES_MAX));
+  }
+
+  tick(count: number): void {
+    this.#tick += count;
+    this.update();
+    if (!this.#isLeader && this.#o.isSound()) this.#askLeader();
+    this.#questions.tick(count);
+    const { position, index } = this.#o.replica;
+    if (position !== this.#applied.position) Object.assign(this.#applied, { position, index, tick: this.#tick });
+    if (this.#isAppliedDue) this.#o.driver.wake();
+  }
+
+  /** The state was replaced by one that includes all entries up to this index. */
+  onRestored(index: Index): void {
+    this.#givenUpTo = index;
+    for (const [key, failure] of this.#open) if (failure.index <= index) this.#open.delete(key);
+    this.#o.failures.onRestored(index);
+    this.#goOn = undefined;
+    this.#o.heldResults.clear();
+    this.#settle();
+  }
+
+  /** Asks all members again. No member has a state in which the command took effect, and the one that reported the effect may be gone permanently. */
+  askAgain(): void {
+    for (const failure of this.#open.values()) if (!this.#isWrong(failure)) failure.askAtTick = 0;
+  }
+
+  /** A member connected. It may have forgotten earlier reports. */
+  onBond(bond: Bond): void {
+    if (!this.#isLeader) return;
+    this.#tellSure(bond, bond.status.index);
+    if (this.#isAsked(bond)) this.#questions.onBond(bond);
+  }
+
+  /** Called before this peer learns that entries after `after`, up to `upTo`, are committed. This member need not be the leader. */
+  tell(bond: Bond, after: Index, upTo: Index): void {
+    const { failures } = this.#o;
+    const doubtful = failures.between(after, upTo).filter((place) => failures.of(place)?.standing === "doubtful");
+    this.#send(bond, doubtful, 0, []);
+    this.#tellSure(bond, after, upTo);
+  }
+
+  onFrame(bond: Bond, frame: OutcomeFrame & { type: "failures" | "outcomes-ask" | "outcomes" }): void {
+    if (frame.incarnation !== this.#o.incarnation) return;
+    if (frame.type === "outcomes") return this.#questions.onAnswer(bond, frame.request, frame.applied);
+    this.#hear(bond, frame);
+    if (frame.type !== "outcomes-ask") return;
+    // Ignore questions from non-voters about uncommitted commands, because they would crowd out questions from voters.
+    const { last } = this.#o.driver.raft;
+    if (this.#isTrusted(bond) || frame.failed.every(({ index }) => index <= last.index))
+      this.#outcomeAnswers.onAsk({ ...frame, bond });
+  }
+
+  /** Validates a claim. A non-voter must not be able to make other members' commands fail. */
+  #hear(bond: Bond, frame: Claim): void {
+    if (this.#isTrusted(bond)) return this.#heed(frame);
+    const { replica } = this.#o;
+    const mayCount = frame.type === "failures" || frame.leadsIn > 0;
+    const isNews = mayCount && frame.failed.some(({ index }) => index > replica.index);
+    if (isNews && this.#unproven.length < UNPROVEN_MAX) this.#unproven.push({ bond, frame });
+  }
+
+  #isTrusted({ member, peer }: Bond): boolean {
+    const { driver, source } = this.#o;
+    const { voters, leader } = driver.raft;
+    return voters.includes(member) || leader === member || source() === peer;
+  }
+
+  #heed(frame: Claim): void {
+    const { failures } = this.#o;
+    const term = Math.max(this.#term, 1);
+    if (frame.type === "outcomes-ask") {
+      for (const place of frame.failed) this.#believe(place, frame.leadsIn >= term ? "doubtful" : undefined);
+      return;
+    }
+    for (const place of frame.failed) this.#believe(place, frame.certainIn >= term ? "certain" : "doubtful");
+    for (const { cause, ...place } of frame.thrown) if (failures.has(place)) failures.add(place, "doubtful", { cause });
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#unproven = this.#unproven.filter((claim) => claim.bond !== bond);
+    this.#questions.onBondDown(bond);
+    this.#outcomeAnswers.onBondDown(bond);
+  }
+
+  get hasDrafts(): boolean {
+    return this.#agreed.length > 0 || this.#isAppliedDue;
+  }
+
+  /** The leader's entries: some record failed commands, and one records how far all others took effect. */
+  takeDrafts(): readonly Draft[] {
+    const drafts: Draft[] = [];
+    for (let at = 0; at < this.#agreed.length; at += PLACES_MAX) {
+      const places = this.#agreed.slice(at, at + PLACES_MAX);
+      // The previous process may have applied these with a different build, and crashed before the log recorded that.
+      const doubts = places.filter(({ index }) => index <= this.#o.storedLast);
+      if (doubts.length > 0) drafts.push({ kind: ENTRY_NOOP, data: encodeDoubts(doubts) });
+      drafts.push({ kind: ENTRY_NOOP, data: encodeFailures(places) });
+    }
+    this.#agreed = [];
+    if (this.#isAppliedDue) drafts.push({ kind: ENTRY_NOOP, data: encodeApplied(this.#takeApplied()) });
+    return drafts;
+  }
+
+  stop(): void {
+    this.#open.clear();
+    this.#questions.clear();
+    this.#settle();
+  }
+
+  /** Called before this member stops, so that its log records how far commands took effect. */
+  noteApplied(): void {
+    this.#applied.tick = Number.NEGATIVE_INFINITY;
+    const { position, index } = this.#o.replica;
+    if (position !== this.#applied.position) Object.assign(this.#applied, { position, index });
+    if (this.#isAppliedDue) this.#o.driver.wake();
+  }
+
+  get #isAppliedDue(): boolean {
+    const { index, tick, toldIndex, toldTick } = this.#applied;
+    const isTime = this.#tick - tick >= APPLIED_TICKS.idle || this.#tick - toldTick >= APPLIED_TICKS.busy;
+    return isTime && this.#isLeader && Math.min(index, this.#firstOpen - 1) > toldIndex && this.#o.isSound();
+  }
+
+  #takeApplied(): Index {
+    const { replica } = this.#o;
+    this.#applied.toldTick = this.#tick;
+    const index = Math.min(replica.index, this.#firstOpen - 1);
+    this.#applied.toldIndex = index;
+    return index;
+  }
+
+  get #firstOpen(): Index {
+    for (const { index } of this.#open.values()) return index;
+    return Number.POSITIVE_INFINITY;
+  }
+
+  get #fellows(): readonly Bond[] {
+    const { context, incarnation } = this.#o;
+    return context.bonds.all.filter(({ status }) => status.incarnation === incarnation);
+  }
+
+  /** True if no other member can have applied the command, because this leader has only just committed it. */
+  #isFirst({ index }: CommandPlace): boolean {
+    const { replica, driver } = this.#o;
+    return replica.firstApplierTerm !== undefined && driver.raft.termAt(index) === replica.firstApplierTerm;
+  }
+
+  /** Restarts the agreement in a new term. */
+  #lookAtTerm(ofEntry: Term = 0): void {
+    const { driver, failures } = this.#o;
+    const { raft, isLeader } = driver;
+    const term = Math.max(raft.term, ofEntry);
+    if (term <= this.#term && isLeader === this.#isLeader) return;
+    this.#term = Math.max(term, this.#term);
+    this.#isLeader = isLeader;
+    this.#questions.clear();
+    this.#first = [];
+    this.#agreed = [];
+    failures.onLeaderChange();
+    this.askAgain();
+    if (!isLeader) return;
+    this.#heedLog();
+    for (const bond of this.#fellows) this.#tellSure(bond, bond.status.index);
+  }
+
+  /** Commands that the uncommitted log already records need no further questions. They only wait for the commit. */
+  #heedLog(): void {
+    const { driver, failures, replica } = this.#o;
+    const { raft } = driver;
+    for (const entry of raft.entriesFrom(raft.commit + 1, raft.last.index, Number.MAX_SAFE_INTEGER)) {
+      for (const place of failuresIn(entry)) {
+        // The command's effect stands here until the entry is committed.
+        if (place.index <= replica.index && !failures.has(place)) continue;
+        failures.add(place, "certain");
+        const failure = this.#open.get(keyOf(place));
+        if (failure !== undefined) failure.askAtTick = Number.POSITIVE_INFINITY;
+      }
+    }
+  }
+
+  #tellFirst(): void {
+    const first = this.#first;
+    if (first.length === 0) return;
+    this.#first = [];
+    for (const failure of first) failure.askAtTick = Number.POSITIVE_INFINITY;
+    for (const bond of this.#fellows) this.#send(bond, first, this.#term, this.#thrownFor(bond, first));
+    this.#propose(first);
+  }
+
+  #propose(failures: readonly CommandPlace[]): void {
+    for (const { index, ordinal } of failures) {
+      this.#agreed.push({ index, ordinal });
+      this.#o.failures.add({ index, ordinal }, "certain");
+    }
+    this.#o.driver.wake();
+  }
+
+  /** Sends a member all known failures, even recorded ones, because it receives the log in pieces and must not apply a command before learning that it failed. */
+  #tellSure(bond: Bond, after: Index, upTo: Index = Number.MAX_SAFE_INTEGER): void {
+    const { failures } = this.#o;
+    const sure = failures.between(after, upTo).filter((place) => failures.of(place)?.standing !== "doubtful");
+    this.#send(bond, sure, this.#term, []);
+  }
+
+  #send(bond: Bond, failed: readonly CommandPlace[], certainIn: Term, thrown: readonly ThrownCommand[]): void {
+    const { incarnation } = this.#o;
+    const frame = { type: "failures", incarnation, certainIn } as const;
+    for (let at = 0; at < failed.length; at += PLACES_MAX) {
+      bond.send({ ...frame, failed: failed.slice(at, at + PLACES_MAX), thrown: [] });
+    }
+    for (let at = 0; at < thrown.length; at += THROWN_MAX) {
+      bond.send({ ...frame, failed: [], thrown: thrown.slice(at, at + THROWN_MAX) });
+    }
+  }
+
+  #thrownFor(bond: Bond, failures: readonly OpenFailure[]): readonly ThrownCommand[] {
+    const own = failures.filter((failure) => this.#ownerOf(failure) === bond.peer);
+    return own.flatMap(thrownOf);
+  }
+
+  /** True for voters, and for the callers of open failures. `#askAll` asks the same ones. */
+  #isAsked({ peer, member }: Bond): boolean {
+    if (this.#o.driver.raft.voters.includes(member)) return true;
+    return [...this.#open.values()].some((failure) => this.#ownerOf(failure) === peer);
+  }
+
+  /** The leader asks the voters and the callers of these commands. */
+  #askAll(failures: readonly OpenFailure[]): void {
+    const { voters } = this.#o.driver.raft;
+    const owners = new Set(failures.map((failure) => this.#ownerOf(failure)));
+    for (const failure of failures) failure.askAtTick = Number.POSITIVE_INFINITY;
+    this.#questions.begin(
+      failures,
+      this.#fellows.filter(({ peer, member }) => voters.includes(member) || owners.has(peer)),
+    );
+  }
+
+  /** Reports failures that the leader may not know about. A non-voter that is not connected to the leader asks the voters that it knows. */
+  #askLeader(): void {
+    const { context, driver, failures } = this.#o;
+    const due = [...this.#open.values()].filter((failure) => {
+      const isCertain = failures.of(failure)?.standing === "certain";
+      const sinceTick = failure.sinceTick + (isCertain ? LONELY_TICKS : 0);
+      return sinceTick <= this.#tick && failure.askAtTick <= this.#tick;
+    });
+    if (due.length === 0) return;
+    const { leader } = driver.raft;
+    const bond = leader === undefined ? undefined : context.bonds.get(peerOf(leader));
+    const asked = bond === undefined ? this.#fellows.filter(({ status }) => status.role === "voter") : [bond];
+    for (const failure of due) failure.askAtTick = this.#tick + ANSWER_TICKS;
+    this.#questions.begin(due.slice(0, PLACES_MAX), asked);
+  }
+
+  #ask(bond: Bond, request: number, failures: readonly OpenFailure[]): void {
+    const { incarnation, storedLast } = this.#o;
+    this.#send(bond, [], 0, this.#thrownFor(bond, failures));
+    // A previous process may have applied the command with a different build, so the others must try it themselves.
+    const isOurs = failures.every(({ index, thrown }) => index > storedLast || thrown === undefined);
+    const leadsIn = this.#isLeader && isOurs ? this.#term : 0;
+    bond.send({ type: "outcomes-ask", incarnation, request, leadsIn, failed: failures });
+  }
+
+  /** No connected member applied these commands. Only a leader may conclude that they failed. */
+  #agree(failures: readonly OpenFailure[]): void {
+    if (!this.#isLeader) return;
+    const open = failures.filter((failure) => this.#open.has(keyOf(failure)));
+    const isReady = (failure: OpenFailure): boolean => !this.#isOwnerAway(failure);
+    for (const failure of open) if (!isReady(failure)) failure.askAtTick = this.#tick + ANSWER_TICKS;
+    this.#propose(open.filter(isReady));
+  }
+
+  #isOwnerAway(failure: OpenFailure): boolean {
+    const owner = this.#ownerOf(failure);
+    const { bonds, selfId } = this.#o.context;
+    if (owner === undefined || owner === selfId || bonds.get(owner) !== undefined) return false;
+    return this.#tick - failure.sinceTick < OWNER_TICKS;
+  }
+
+  #ownerOf({ session }: OpenFailure): PeerId | undefined {
+    return this.#o.replica.sessions.ownerOf(session);
+  }
+
+  /**
+   * Accepts that a command failed, unless this member has applied it. If a previous process may have applied it, the replica pauses, because a caller may know
+   * of its effect.
+   *
+   * @param standing - undefined if the claim decides nothing
+   */
+  #believe(place: CommandPlace, standing: "doubtful" | "certain" | undefined): void {
+    const { failures, replica, storedLast, driver } = this.#o;
+    if (!failures.has(place)) {
+      if (place.index <= replica.index || place.index > driver.raft.last.index + AHEAD_MAX) return;
+      if (standing === undefined || (standing === "doubtful" && place.index <= storedLast)) return this.#wait();
+    }
+    if (standing !== undefined) failures.add(place, standing);
+  }
+
+  /** Pauses the replica until an entry of this term is committed. Until then, a log that records the command as failed may win, and answers would be wrong. */
+  #wait(): void {
+    const { raft } = this.#o.driver;
+    if (raft.termAt(raft.commit) !== raft.term) this.#goOn ??= this.#o.hold();
+  }
+
+  #resume(): void {
+    this.#goOn?.();
+    this.#goOn = undefined;
+  }
+
+  #onRecorded(place: CommandPlace): void {
+    const { failures, replica, heldResults } = this.#o;
+    const hasEffect = place.index <= replica.index && place.index > this.#givenUpTo && !failures.has(place);
+    failures.add(place, "recorded");
+    const key = keyOf(place);
+    const failure = this.#open.get(key);
+    this.#open.delete(key);
+    if (failure !== undefined) this.#o.onRecorded(failure);
+    heldResults.end(place);
+    this.#settle();
+    if (hasEffect) this.#o.onDifference(place);
+  }
+
+  #settle(): void {
+    for (const waiter of this.#settling) {
+      if (this.#firstOpen <= waiter.index) continue;
+      this.#settling.delete(waiter);
+      waiter.resolve();
+    }
+  }
+}
+
+function thrownOf({ index, ordinal, thrown }: OpenFailure): ThrownCommand[] {
+  return thrown === undefined ? [] : [{ index, ordinal, cause: thrown.cause }];
+}

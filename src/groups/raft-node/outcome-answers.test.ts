@@ -1,0 +1,45 @@
+import { deepEqual } from "node:assert/strict";
+import { test } from "node:test";
+import { incarnation, peer } from "../../../test/groups/kit.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import { FailedCommands } from "../replica/failed-commands.ts";
+import type { Replica } from "../replica/replica.ts";
+import { OutcomeAnswers } from "./outcome-answers.ts";
+
+test("a member that is rebuilding its state reports immediately what took effect, and only later what did not", () => {
+  const replica = { index: 9, effectiveIndex: 9 };
+  const failures = new FailedCommands();
+  failures.add({ index: 5, ordinal: 0 }, "doubtful");
+  let isSound = false;
+  const replies = new OutcomeAnswers({
+    incarnation: incarnation("shop"),
+    replica: replica as Replica,
+    failures,
+    isSound: () => isSound,
+    hadEffect: () => false,
+  });
+  const told: unknown[] = [];
+  const bond = {
+    peer: peer("bob"),
+    send: (frame: BondFrame) => {
+      if (frame.type === "outcomes") told.push([frame.request, frame.applied]);
+    },
+  } as unknown as Bond;
+  const [failed, applied, later] = [5, 7, 12].map((index) => ({ index, ordinal: 0 })) as [Place, Place, Place];
+  replies.onAsk({ bond, request: 1, failed: [failed, applied] });
+  replies.onAsk({ bond, request: 2, failed: [failed] });
+  replies.onAsk({ bond, request: 3, failed: [later] });
+  deepEqual(told, [[1, [applied]]]);
+  isSound = true;
+  replies.update();
+  deepEqual(told.slice(1), [[2, []]]);
+  Object.assign(replica, { index: 12, effectiveIndex: 12 });
+  replies.update();
+  deepEqual(told.slice(2), [[3, [later]]]);
+});
+
+interface Place {
+  readonly index: number;
+  readonly ordinal: number;
+}

@@ -1,0 +1,74 @@
+import type { IncarnationId } from "../../storage/index.ts";
+import type { CommandPlace } from "../log/no-op-records.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { FailedCommands } from "../replica/failed-commands.ts";
+import type { Replica } from "../replica/replica.ts";
+
+/** Maximum pending questions. Further ones get no answer, so the asking member treats this one as unreachable. */
+const QUESTIONS_MAX = 256;
+
+interface Question {
+  readonly bond: Bond;
+  readonly request: number;
+  readonly failed: readonly CommandPlace[];
+}
+
+/** Answers members that ask whether commands took effect here. An answer waits until this member has applied the command. */
+export class OutcomeAnswers {
+  readonly #incarnation: IncarnationId;
+  readonly #replica: Replica;
+  readonly #failures: FailedCommands;
+  readonly #isSound: () => boolean;
+  readonly #hadEffect: (place: CommandPlace) => boolean;
+  #waiting: Question[] = [];
+
+  /** @param options - `hadEffect`: true if the log says that the command took effect */
+  constructor(options: {
+    readonly incarnation: IncarnationId;
+    readonly replica: Replica;
+    readonly failures: FailedCommands;
+    readonly isSound: () => boolean;
+    readonly hadEffect: (place: CommandPlace) => boolean;
+  }) {
+    this.#incarnation = options.incarnation;
+    this.#replica = options.replica;
+    this.#failures = options.failures;
+    this.#isSound = options.isSound;
+    this.#hadEffect = options.hadEffect;
+  }
+
+  onAsk(question: Question): void {
+    if (!this.#answer(question) && this.#waiting.length < QUESTIONS_MAX) this.#waiting.push(question);
+  }
+
+  /** Entries were applied, or the state was replaced. */
+  update(): void {
+    if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter((question) => !this.#answer(question));
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#waiting = this.#waiting.filter((question) => question.bond !== bond);
+  }
+
+  /**
+   * Answers if the outcome is known. An effect is reported immediately, even while the state cannot answer queries, because a caller may know of it. Reporting
+   * that there was no effect requires a sound state.
+   *
+   * @returns false if the question has to wait
+   */
+  #answer({ bond, request, failed }: Question): boolean {
+    const applied = failed.filter((place) => this.#tookEffect(place));
+    const isSure = applied.length > 0 || (this.#isSound() && failed.every((place) => this.#isKnown(place)));
+    if (!isSure) return false;
+    bond.send({ type: "outcomes", incarnation: this.#incarnation, request, applied });
+    return true;
+  }
+
+  #tookEffect(place: CommandPlace): boolean {
+    return (place.index <= this.#replica.effectiveIndex && !this.#failures.has(place)) || this.#hadEffect(place);
+  }
+
+  #isKnown(place: CommandPlace): boolean {
+    return place.index <= this.#replica.index || this.#failures.has(place);
+  }
+}

@@ -1,0 +1,122 @@
+import { deepEqual } from "node:assert/strict";
+import { it } from "node:test";
+import { RELEASED_FORMAT } from "../log/versions.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { FailedCommand } from "../replica/replica.ts";
+import { ANSWER_TICKS, OutcomeQuestions } from "./outcome-questions.ts";
+
+const failure = (index: number): FailedCommand => ({
+  index,
+  ordinal: 0,
+  position: index,
+  command: "x",
+  thrown: undefined,
+});
+const bondOf = (peer: string, format?: number, position = 0) =>
+  ({ peer, machine: { format }, status: { position } }) as unknown as Bond & { status: { position: number } };
+
+class Bench {
+  readonly heard: string[] = [];
+  readonly asked: [string, number][] = [];
+  readonly inquiries = new OutcomeQuestions<FailedCommand>({
+    ask: ({ peer }, request) => this.asked.push([peer, request]),
+    onAgreed: (failures) => this.heard.push(`agreed ${failures.map(({ index }) => index)}`),
+    onApplied: ({ index }) => this.heard.push(`applied ${index}`),
+  });
+
+  wait(ticks: number): this {
+    for (let tick = 0; tick < ticks; tick++) this.inquiries.tick(1);
+    return this;
+  }
+}
+
+const [ada, bob] = [bondOf("ada"), bondOf("bob")];
+
+it("agrees once all members answer no, or immediately if there is no member to ask", () => {
+  const bench = new Bench();
+  bench.inquiries.begin([failure(5)], [ada, bob]);
+  bench.inquiries.onAnswer(ada, 1, []);
+  bench.inquiries.onAnswer(ada, 1, []);
+  deepEqual(bench.heard, []);
+  bench.inquiries.onAnswer(bob, 1, []);
+  bench.inquiries.begin([failure(6)], []);
+  deepEqual(bench.heard, ["agreed 5", "agreed 6"]);
+});
+
+it("one yes ends it. What was not asked for counts for nothing", () => {
+  const bench = new Bench();
+  bench.inquiries.begin([failure(5), failure(6)], [ada, bob]);
+  bench.inquiries.onAnswer(ada, 1, [{ index: 7, ordinal: 0 }]);
+  bench.inquiries.onAnswer(bob, 1, [{ index: 6, ordinal: 0 }]);
+  bench.wait(2 * ANSWER_TICKS);
+  deepEqual(bench.heard, ["applied 6"]);
+});
+
+it("an answer to an earlier question is none to the next", () => {
+  const bench = new Bench();
+  bench.inquiries.begin([failure(5)], [ada]);
+  bench.inquiries.clear();
+  bench.inquiries.begin([failure(6)], [ada]);
+  bench.inquiries.onAnswer(ada, 1, []);
+  deepEqual(bench.heard, []);
+  bench.inquiries.onAnswer(ada, 2, []);
+  deepEqual(bench.heard, ["agreed 6"]);
+});
+
+it("does not wait for who is gone or silent", () => {
+  const bench = new Bench();
+  bench.inquiries.begin([failure(5)], [ada, bob]);
+  bench.inquiries.onBondDown(ada);
+  bench.wait(ANSWER_TICKS - 1);
+  deepEqual(bench.heard, []);
+  bench.wait(1);
+  deepEqual(bench.heard, ["agreed 5"]);
+});
+
+it("asks who came back again, though it had answered", () => {
+  const bench = new Bench();
+  bench.inquiries.begin([failure(5)], [ada, bob]);
+  bench.inquiries.onAnswer(ada, 1, []);
+  bench.inquiries.onBondDown(ada);
+  const again = bondOf("ada");
+  bench.inquiries.onBond(again);
+  bench.inquiries.onAnswer(bob, 1, []);
+  deepEqual(bench.heard, []);
+  bench.inquiries.onAnswer(again, 1, [{ index: 5, ordinal: 0 }]);
+  deepEqual(bench.heard, ["applied 5"]);
+  deepEqual(bench.asked, [
+    ["ada", 1],
+    ["bob", 1],
+    ["ada", 1],
+  ]);
+});
+
+it("sees by its position whether a 0.1.0 member applied a command", () => {
+  const bench = new Bench();
+  const released = bondOf("cyd", RELEASED_FORMAT, 4);
+  bench.inquiries.begin([failure(5)], [released]);
+  bench.wait(ANSWER_TICKS);
+  deepEqual(bench.heard, []);
+  released.status.position = 5;
+  bench.wait(1);
+  deepEqual(bench.heard, ["applied 5"]);
+  // One that halted there stays before it.
+  bench.inquiries.begin([failure(6)], [released]);
+  bench.wait(2 * ANSWER_TICKS);
+  deepEqual(bench.heard, ["applied 5", "agreed 6"]);
+});
+
+it("waits once for a 0.1.0 member that halted, and again when it continues", () => {
+  const bench = new Bench();
+  const released = bondOf("cyd", RELEASED_FORMAT, 4);
+  bench.inquiries.begin([failure(5)], [released]);
+  bench.wait(2 * ANSWER_TICKS);
+  bench.inquiries.begin([failure(6)], [released]);
+  deepEqual(bench.heard, ["agreed 5", "agreed 6"]);
+  released.status.position = 6;
+  bench.inquiries.begin([failure(7)], [released]);
+  deepEqual(bench.heard.length, 2);
+  released.status.position = 7;
+  bench.wait(1);
+  deepEqual(bench.heard[2], "applied 7");
+});

@@ -1,0 +1,108 @@
+import { TICK_MS } from "../driver/ticks.ts";
+import type { CommandPlace } from "../log/no-op-records.ts";
+import { RELEASED_FORMAT } from "../log/versions.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { FailedCommand } from "../replica/replica.ts";
+
+/** A member is unreachable if it does not answer within this time. */
+export const ANSWER_TICKS = 1_000 / TICK_MS;
+/** 0.1.0 members do not answer. Their position, reported once per second, shows whether they applied a command. */
+const RELEASED_ANSWER_TICKS = 1_500 / TICK_MS;
+
+export interface OutcomeQuestionsOptions<F extends FailedCommand> {
+  /** Sends the question. */
+  readonly ask: (bond: Bond, request: number, failures: readonly F[]) => void;
+  /** All connected members report that the commands had no effect. */
+  readonly onAgreed: (failures: readonly F[]) => void;
+  /** A member reports that the command took effect. */
+  readonly onApplied: (failure: F) => void;
+}
+
+interface Inquiry<F> {
+  readonly failures: readonly F[];
+  /** Each member that has to answer, with the tick of the question. */
+  readonly waitingFor: Map<Bond, number>;
+}
+
+/** Asks several members whether commands took effect on them. */
+export class OutcomeQuestions<F extends FailedCommand> {
+  readonly #o: OutcomeQuestionsOptions<F>;
+  readonly #underWay = new Map<number, Inquiry<F>>();
+  /** 0.1.0 members that are stuck at a position. Most have halted, so later questions do not wait for them. */
+  readonly #stuck = new Map<Bond, number>();
+  #lastRequest = 0;
+  #tick = 0;
+
+  constructor(options: OutcomeQuestionsOptions<F>) {
+    this.#o = options;
+  }
+
+  begin(failures: readonly F[], asked: readonly Bond[]): void {
+    const request = ++this.#lastRequest;
+    this.#underWay.set(request, { failures, waitingFor: new Map() });
+    for (const bond of asked) this.#ask(bond, request);
+    this.#look(request);
+  }
+
+  onAnswer(bond: Bond, request: number, applied: readonly CommandPlace[]): void {
+    const inquiry = this.#underWay.get(request);
+    if (inquiry?.waitingFor.delete(bond) !== true) return;
+    const took = inquiry.failures.find((failure) => applied.some((place) => isSame(place, failure)));
+    if (took === undefined) return this.#look(request);
+    this.#underWay.delete(request);
+    this.#o.onApplied(took);
+  }
+
+  /** Asks a member that just connected. It may have answered before and forgotten. */
+  onBond(bond: Bond): void {
+    for (const request of this.#underWay.keys()) this.#ask(bond, request);
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#stuck.delete(bond);
+    for (const [request, { waitingFor }] of [...this.#underWay]) if (waitingFor.delete(bond)) this.#look(request);
+  }
+
+  tick(count: number): void {
+    this.#tick += count;
+    for (const request of [...this.#underWay.keys()]) this.#look(request);
+  }
+
+  clear(): void {
+    this.#underWay.clear();
+  }
+
+  #ask(bond: Bond, request: number): void {
+    const inquiry = this.#underWay.get(request);
+    if (inquiry === undefined) return;
+    inquiry.waitingFor.set(bond, this.#tick);
+    this.#o.ask(bond, request, inquiry.failures);
+  }
+
+  /** Concludes a question once all members have answered or timed out. */
+  #look(request: number): void {
+    const inquiry = this.#underWay.get(request);
+    if (inquiry === undefined) return;
+    const { failures, waitingFor } = inquiry;
+    for (const [bond, sinceTick] of waitingFor) {
+      const isReleased = bond.machine?.format === RELEASED_FORMAT;
+      const applied = isReleased && failures.find(({ position }) => bond.status.position >= position);
+      if (applied) {
+        this.#underWay.delete(request);
+        return this.#o.onApplied(applied);
+      }
+      const ticks = isReleased ? RELEASED_ANSWER_TICKS : ANSWER_TICKS;
+      const { position } = bond.status;
+      if (this.#tick - sinceTick < ticks && this.#stuck.get(bond) !== position) continue;
+      waitingFor.delete(bond);
+      if (isReleased) this.#stuck.set(bond, position);
+    }
+    if (waitingFor.size > 0) return;
+    this.#underWay.delete(request);
+    this.#o.onAgreed(failures);
+  }
+}
+
+function isSame(a: CommandPlace, b: CommandPlace): boolean {
+  return a.index === b.index && a.ordinal === b.ordinal;
+}

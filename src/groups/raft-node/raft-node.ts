@@ -1,0 +1,751 @@
+import { LIMITS } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import {
+  ENTRY_NOOP,
+  type Entry,
+  type HardState,
+  type Index,
+  type MemberId,
+  type Raft,
+  type Term,
+} from "../../raft/index.ts";
+import type { IncarnationId, Storage } from "../../storage/index.ts";
+import { DecodeError } from "../../wire/index.ts";
+import { LeaderHints } from "../catch-up/leader-hints.ts";
+import type { StoreContent } from "../catch-up/load-store.ts";
+import { LogFetcher } from "../catch-up/log-fetcher.ts";
+import { committedLogOf, LogServer } from "../catch-up/log-server.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { MonitorSource } from "../driver/group-monitor.ts";
+import { type Draft, RaftDriver } from "../driver/raft-driver.ts";
+import { sendRaft } from "../driver/send-raft.ts";
+import { ticks } from "../driver/ticks.ts";
+import { AuthorCheck } from "../leader/author-check.ts";
+import { CommandCheck, type CommandsAnswer } from "../leader/command-check.ts";
+import { DelayedAppends } from "../leader/delayed-appends.ts";
+import { GroupClock } from "../leader/group-clock.ts";
+import { LastResortLead } from "../leader/last-resort-lead.ts";
+import { LeadOffer } from "../leader/lead-offer.ts";
+import { LeaderDuties } from "../leader/leader-duties.ts";
+import { votersTarget } from "../leader/membership.ts";
+import type { NumberedBatch } from "../log/batches.ts";
+import { ENTRY_COMMANDS, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION, timeOf, votersOf } from "../log/entries.ts";
+import { startOf } from "../log/history-start.ts";
+import { memberId, peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { type BondFrame, isSyncFrame } from "../peers/frames.ts";
+import type { FailedCommands } from "../replica/failed-commands.ts";
+import type { Replica } from "../replica/replica.ts";
+import { Hibernation } from "./hibernation.ts";
+import { isSameView, type MemberView, viewOf } from "./member-view.ts";
+import { ReplicaRunner } from "./replica-runner.ts";
+
+/** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
+const TERM_STEP_MAX = 2 ** 20;
+
+/**
+ * One store in one incarnation of the group, and everything that runs on it: the Raft driver, the replica, the leader's duties, and entry fetching.
+ * It starts when the store joins an incarnation or is opened with one, and stops with the member or when the store is quarantined. Raft runs on every member,
+ * because a non-voter may be promoted. A member that gets no entries from a leader fetches them from others.
+ */
+export class RaftNode {
+  readonly incarnation: IncarnationId;
+  readonly storage: Storage;
+  readonly self: MemberId;
+  readonly driver: RaftDriver;
+  readonly duties: LeaderDuties;
+  readonly authors: AuthorCheck;
+  readonly commands: CommandCheck;
+  readonly hibernation: Hibernation;
+  readonly #clock: GroupClock;
+  readonly #c: MemberContext;
+  readonly #fetcher: LogFetcher;
+  readonly #runner: ReplicaRunner;
+  readonly #delayedAppends: DelayedAppends;
+  readonly #logServer: LogServer;
+  readonly #leaderHints: LeaderHints;
+  readonly #leadOffer: LeadOffer;
+  readonly #lastResortLead: LastResortLead;
+  readonly #source: MonitorSource;
+  /** For each peer, the connection and store that Raft knows. */
+  readonly #linked = new Map<PeerId, { readonly bond: Bond; readonly member: MemberId }>();
+  /** This member has caught up with the leader of this term once it applied `index`. */
+  #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
+  #toldCommit: Index = 0;
+  #ticksUnheard = 0;
+  #toldLast: Index = 0;
+  /** The view at the end of the last step. */
+  #view: MemberView | undefined;
+  /** Bytes received from the leader as of the last check. */
+  #leaderBytes = 0;
+  #leaderHeardMs = 0;
+  #hadLease = false;
+  #hasRunDuties = false;
+  #hasOpenEntry = false;
+  readonly #use = new LogUse();
+  readonly #wasOpen: boolean;
+
+  constructor(
+    context: MemberContext,
+    store: { storage: Storage; incarnation: IncarnationId; hardState: HardState; stored: StoreContent },
+  ) {
+    const { stored } = store;
+    this.#c = context;
+    this.storage = store.storage;
+    this.incarnation = store.incarnation;
+    this.self = memberId(context.selfId, store.storage.storeId);
+    this.#source = { peer: context.selfId, group: context.groupId, member: this.self, incarnation: store.incarnation };
+    this.#clock = new GroupClock(() => context.env.clock.monotonicUs());
+    const start = stored.snapshot && { base: stored.base, snapshot: stored.snapshot.mark };
+    context.probe?.onStart(this.#source, store.hardState, stored.entries, start);
+    this.driver = this.#makeDriver(store.hardState, stored);
+    try {
+      this.#runner = this.#makeRunner(stored);
+    } catch (cause) {
+      // The state machine's `state` function threw. The driver's timer would keep the process alive.
+      this.driver.stop();
+      throw cause;
+    }
+    this.#delayedAppends = this.#makeDelayedAppends();
+    this.duties = new LeaderDuties({
+      context,
+      driver: this.driver,
+      replica: this.replica,
+      clock: this.#clock,
+      incarnation: this.incarnation,
+      self: this.self,
+      isSound: () => this.isSound,
+      onElected: (term, index) => {
+        this.#onlineAt = { term, index };
+      },
+    });
+    this.authors = new AuthorCheck(context, this.duties, () => this.voters);
+    this.commands = new CommandCheck(context, this.duties);
+    this.#leaderHints = new LeaderHints({
+      isObserver: context.isObserver,
+      incarnation: this.incarnation,
+      bonds: () => context.bonds.all,
+      distance: () => this.distance,
+    });
+    this.#logServer = new LogServer({
+      incarnation: this.incarnation,
+      log: committedLogOf(this.driver.raft),
+      nowUs: () => context.env.clock.monotonicUs(),
+      onServing: (bond, after, upTo) => this.#runner.onServing(bond, after, upTo),
+      fetchersMax: () => (this.isLeader ? LIMITS.leaderFetchersMax : LIMITS.fetchersMax),
+    });
+    this.#fetcher = this.#makeFetcher();
+    this.hibernation = new Hibernation(context, this);
+    this.#lastResortLead = new LastResortLead(context.timing);
+    this.#leadOffer = new LeadOffer({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
+    if (!this.replica.isOpen) this.#findOpenEntry();
+    this.#wasOpen = this.isOpen;
+    this.#followLog();
+  }
+
+  get replica(): Replica {
+    return this.#runner.replica;
+  }
+  /** Commands of the log that failed. */
+  get failures(): FailedCommands {
+    return this.#runner.failures;
+  }
+  /** The state can answer queries: it is neither halted nor being replaced. */
+  get isSound(): boolean {
+    return this.#runner.isSound;
+  }
+  /** True if the outcomes of all commands up to this position are final. */
+  isFinal(position: number, isWeak = false): boolean {
+    return this.#runner.isFinal(position, isWeak);
+  }
+  /** Differences between replicas that this member detected as the leader. Shown by `inspect()`. */
+  get differences(): readonly object[] {
+    return this.#runner.comparison.found;
+  }
+  /** Failed commands that an earlier build may have acknowledged. Shown by `inspect()`. */
+  get inDoubt(): ReplicaRunner["inDoubt"] {
+    return this.#runner.inDoubt;
+  }
+  /** Shown by `inspect()`. */
+  get snapshotCounts(): object {
+    const { counts, snapshotter } = this.#runner.snapshots;
+    return { ...counts, isPending: snapshotter.isPending };
+  }
+
+  get role(): "voter" | "reader" {
+    return this.voters.includes(this.self) ? "voter" : "reader";
+  }
+  get voters(): readonly MemberId[] {
+    return this.driver.raft.voters;
+  }
+  get isLeader(): boolean {
+    return this.driver.isLeader;
+  }
+  /** This member is the leader, and accepts commands and strong reads. */
+  get isServing(): boolean {
+    return this.duties.isServing;
+  }
+  /** The application sees this member as the leader. A single member counts even before it serves, because it would serve the first command. */
+  get leads(): boolean {
+    if (this.isServing) return true;
+    const mayServe = this.#c.timing.neverLeads !== true && this.duties.restoreGate.votersNeeded === undefined;
+    return this.isLeader && mayServe && this.voters.length === 1 && this.#isPast(this.term);
+  }
+  /** The log has an entry that opens the incarnation, committed or not. */
+  get isOpen(): boolean {
+    return this.replica.isOpen || this.#hasOpenEntry;
+  }
+  /** The log has a command, committed or not. */
+  get hasCommands(): boolean {
+    const { raft } = this.driver;
+    if (this.replica.position > 0 || this.replica.failure !== undefined) return true;
+    const tail = raft.entriesFrom(this.replica.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
+    return tail.some(({ kind }) => kind === ENTRY_COMMANDS);
+  }
+  /** The log has more than a single initial member writes automatically: a session, a command or a second voter. */
+  get isUsed(): boolean {
+    return this.#use.isUsed(this.driver.raft);
+  }
+  /** This member may have answered strong reads as the leader. The log does not show whether a previous process did. */
+  get hasAnswered(): boolean {
+    return this.#wasOpen || this.duties.hasAnswered;
+  }
+  get commit(): Index {
+    return this.driver.raft.commit;
+  }
+
+  get term(): Term {
+    const { term } = this.driver.raft;
+    return this.role === "voter" ? term : Math.max(term, this.#leaderHints.hearsay?.term ?? 0);
+  }
+
+  /** What is added to `term` for the application. The incarnation has it before the replica has applied anything. */
+  get termBase(): number {
+    return Math.max(this.replica.termBase, startOf(this.incarnation).termBase);
+  }
+
+  /** The replica has applied the entries of earlier terms, which may have raised `termBase`. */
+  get knowsTermBase(): boolean {
+    return this.#isPast(this.term);
+  }
+
+  get leader(): PeerId | undefined {
+    const { leader } = this.driver.raft;
+    if (leader !== undefined) return peerOf(leader);
+    return this.role === "voter" ? undefined : this.#leaderHints.hearsay?.leader;
+  }
+
+  /** The number of hops from a voter, along the members that fetch entries from each other. */
+  get distance(): number {
+    return this.role === "voter" ? 0 : this.#fetcher.distance;
+  }
+
+  /** The group's time, as far as this member knows it. */
+  get timeMs(): number {
+    return this.duties.timeMs ?? this.#clock.nowMs;
+  }
+
+  /** The source of this member's entries, and the number of its followers. Shown by `inspect()`. */
+  get following(): { readonly source: PeerId | undefined; readonly pullers: number; readonly counts: object } {
+    return { source: this.#fetcher.source, pullers: this.#logServer.fetchers, counts: { ...this.#fetcher.counts } };
+  }
+
+  /** This member has caught up with a leader that serves. */
+  get isOnline(): boolean {
+    if (!this.isSound) return false;
+    if (this.isLeader) return this.leads && this.#isPast(this.term);
+    if (!this.replica.isOpen) return false;
+    if (!this.#isServed || this.isStalled) return false;
+    if (this.role === "voter" && this.#isPast(this.term)) return true;
+    return this.#fetcher.isCaughtUp && this.replica.index >= this.commit;
+  }
+
+  /** The disk is stuck and the write queue is full, so the replica no longer follows the group. */
+  get isStalled(): boolean {
+    return this.driver.isDiskStuck && this.driver.isOverfull;
+  }
+
+  /** A majority of the voters is connected, this member included if it votes. */
+  get seesQuorum(): boolean {
+    return this.#seenVoters * 2 > this.voters.length;
+  }
+
+  /** All other voters are connected. False for an observer, whose connections come and go. */
+  get reachesVoters(): boolean {
+    return !this.#c.isObserver && this.#seenVoters === this.voters.length;
+  }
+
+  get #seenVoters(): number {
+    let count = 0;
+    for (const voter of this.voters)
+      if (voter === this.self || this.#c.bonds.get(peerOf(voter))?.member === voter) count++;
+    return count;
+  }
+
+  /** A connected member reports that it votes in this incarnation, and has a log. */
+  get seesVoter(): boolean {
+    return this.#c.bonds.all.some(
+      ({ status }) => status.incarnation === this.incarnation && status.role === "voter" && status.last.index > 0,
+    );
+  }
+
+  /** An election, leadership transfer, repair or agreement on a failed command is in progress, or the disk is stuck, so ticks must continue. */
+  get isUnsettled(): boolean {
+    if (this.leader === undefined || this.driver.raft.isHandingOver || this.driver.isDiskStuck) return true;
+    return !this.isSound || !this.isFinal(this.replica.position);
+  }
+
+  /** This member is online and expects no change of voters or leader, so its duties need not run with every heartbeat. */
+  get isSteady(): boolean {
+    if (!this.isOnline || this.replica.index < this.commit) return false;
+    let eligible = 1;
+    for (const { status } of this.#c.bonds.all) {
+      if (status.incarnation !== this.incarnation || status.isLeaving || status.leader === undefined) return false;
+      if (status.isEligible) eligible++;
+    }
+    if (!this.isLeader) return true;
+    // Two voters both keep their votes. While a third member still has a session, it may be about to return.
+    const isPair = eligible === 2 && this.voters.length === 2 && !this.hasAbsentOwner;
+    return this.duties.mayLead && (isPair || this.voters.length === votersTarget(eligible, this.#c.maxVoters));
+  }
+
+  /** A voter has missed this leader's heartbeats. No event reports that. */
+  get hasSilentFollower(): boolean {
+    const silentTicksMax = 2 * ticks(this.#c.timing.heartbeatIntervalMs);
+    return this.driver.raft.progress().some(({ silentTicks }) => silentTicks > silentTicksMax);
+  }
+
+  /** This leader has a session that will expire unless its owner reconnects. */
+  get hasAbsentOwner(): boolean {
+    if (!this.isLeader) return false;
+    const { selfId, bonds } = this.#c;
+    for (const { owner } of this.replica.sessions.open.values()) {
+      if (owner !== selfId && bonds.get(owner) === undefined) return true;
+    }
+    return false;
+  }
+
+  get isServingSnapshot(): boolean {
+    return this.#runner.snapshots.isServing;
+  }
+
+  /** A member with a stuck disk does not keep the others waiting. */
+  get isWritingSnapshot(): boolean {
+    return this.#runner.snapshots.turns.isWriting && !this.driver.isDiskStuck;
+  }
+
+  get sendsHeartbeats(): boolean {
+    return this.isLeader && (this.voters.length > 1 || this.role !== "voter");
+  }
+
+  /**
+   * When this follower's leader is overdue, on the monotonic clock. `Infinity` if it expects no heartbeats. This is half of the election timeout, because
+   * the follower may have slept through a pause of its process, and then needs the other half to read what has arrived.
+   */
+  get leaderOverdueMs(): number {
+    const isFollower = !this.isLeader && (this.driver.raft.leader !== undefined || this.role === "voter");
+    return isFollower ? this.#leaderHeardMs + this.#c.timing.electionTimeoutMs / 2 : Number.POSITIVE_INFINITY;
+  }
+
+  /** Handles a frame that concerns the log or the state. */
+  onFrame(bond: Bond, frame: BondFrame): void {
+    switch (frame.type) {
+      case "raft":
+        if (bond.isBound(frame, this.self, this.incarnation)) this.#onRaft(bond, frame);
+        break;
+      case "open-session":
+        this.#onOpenSession(bond, frame.key);
+        break;
+      case "close-session":
+        this.duties.closeSession(frame.key, bond.peer);
+        break;
+      case "commands":
+        if (this.#mayWrite(bond, frame.batches))
+          this.#answer(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
+        break;
+      case "read":
+        this.#onRead(bond, frame.request);
+        break;
+      case "read-reply":
+        this.duties.onAnswer(bond, frame.request);
+        break;
+      case "fetch":
+        this.#logServer.onFetch(bond, frame);
+        break;
+      case "entries":
+        this.#fetcher.onEntries(bond, frame);
+        break;
+      case "log-begins":
+        this.#fetcher.onLogBegins(bond, frame);
+        break;
+      case "fetch-refused":
+        this.#fetcher.onRefused(bond, frame);
+        break;
+      case "snapshot-ask":
+      case "snapshot-offer":
+      case "snapshot-fetch":
+      case "snapshot-chunk":
+      case "snapshot-wanted":
+      case "failures":
+      case "outcomes-ask":
+      case "outcomes":
+      case "digests":
+      case "state-differs":
+        this.#runner.onFrame(bond, frame);
+        break;
+      case "transfer":
+        if (this.authors.standingToManage(bond.peer).type === "admitted") this.duties.onTransferRequest(frame, bond);
+        break;
+      case "remove-voter":
+        this.#onRemoveVoter(bond, frame.voter);
+        break;
+      case "group-time":
+        this.#onGroupTime(bond, frame);
+        break;
+      default:
+        if (isSyncFrame(frame)) this.#runner.snapshots.onSyncFrame(bond, frame);
+    }
+  }
+
+  /** A member connected, or reported a new status. */
+  onBond(bond: Bond): void {
+    this.duties.noteStatus(bond);
+    const known = this.#linked.get(bond.peer);
+    const isOurs = bond.status.incarnation === this.incarnation;
+    if (isOurs && (known?.bond !== bond || known.member !== bond.member)) {
+      this.#linked.set(bond.peer, { bond, member: bond.member });
+      this.driver.enqueue({ type: "link-opened", peer: bond.member });
+      this.#sendGroupTime(bond);
+      this.#runner.onBond(bond);
+    }
+    this.#updateFetcher();
+  }
+
+  /** @param isMoved - a new connection replaces this relayed one. The peer is alive, so Raft starts no election */
+  onBondDown(bond: Bond, isMoved: boolean): void {
+    this.#logServer.onBondDown(bond);
+    this.#fetcher.onBondDown(bond);
+    this.#runner.onBondDown(bond);
+    this.duties.chosen.onBondDown(bond);
+    const known = this.#linked.get(bond.peer);
+    if (known?.bond === bond) {
+      this.#linked.delete(bond.peer);
+      if (!isMoved) this.driver.onLinkClosed(known.member, this.#c.groupCount());
+    }
+    this.#updateFetcher();
+  }
+
+  onDrain(bond: Bond): void {
+    this.#logServer.onDrain(bond);
+  }
+
+  /** Makes the leader log how far commands took effect, because the next start needs to know. Resolves once that is written. */
+  async noteApplied(): Promise<void> {
+    this.#runner.noteApplied();
+    // The driver appends at the end of this event-loop tick.
+    await Promise.resolve();
+    await this.driver.written().catch(() => undefined);
+  }
+
+  /** Advances Raft's time. */
+  tickRaft(count: number): void {
+    if (this.hibernation.isAsleep) return;
+    this.#listenToLeader(count);
+    this.driver.tick(count);
+  }
+
+  /** Runs the work outside Raft that is due. Always follows `tickRaft`. See `TickerOptions.onDuties` for the counts. */
+  runDuties(count: number, seenCount: number): void {
+    this.#hasRunDuties = true;
+    this.duties.tick(seenCount);
+    this.#runner.tick(count);
+    this.#offerToLead(seenCount);
+    this.#takeCare(seenCount);
+  }
+
+  #takeCare(count: number): void {
+    const isForsaken = this.role === "voter" && this.driver.raft.leader === undefined && this.replica.isOpen;
+    const { incarnation } = this;
+    if (this.#lastResortLead.isDue(count, { isForsaken, incarnation, others: this.#c.bonds.all }))
+      this.driver.campaign(true);
+  }
+
+  /** Offers to lead if the leader and another voter reach this member, but not each other. */
+  #offerToLead(count: number): void {
+    const { leader } = this;
+    if (this.isLeader || this.role !== "voter" || !this.duties.mayLead) return;
+    if (this.#leadOffer.wantsToLead(count, leader, this.voters) && leader !== undefined) {
+      this.duties.chosen.onOffered(this.term);
+      this.#c.bonds.get(leader)?.send({ type: "transfer", to: this.#c.selfId });
+    }
+  }
+
+  /** Checks once per heartbeat interval whether a long message from the leader is still arriving, which counts as a sign of life. */
+  #listenToLeader(count: number): void {
+    this.#ticksUnheard += count;
+    if (this.#ticksUnheard < ticks(this.#c.timing.heartbeatIntervalMs)) return;
+    this.#ticksUnheard = 0;
+    const { leader } = this.driver.raft;
+    const bond = leader === undefined ? undefined : this.#c.bonds.get(peerOf(leader));
+    // A leader that stepped down may have much to send. That must not keep others from leading.
+    if (leader === undefined || bond?.member !== leader || bond.status.leader !== bond.peer) return;
+    const { receivedBytes, isMidFrame } = bond.link;
+    if (isMidFrame && receivedBytes !== this.#leaderBytes) this.driver.enqueue({ type: "receiving", from: leader });
+    this.#leaderBytes = receivedBytes;
+  }
+
+  stop(): void {
+    this.driver.stop();
+    this.#delayedAppends.stop();
+    this.#runner.stop();
+    this.#fetcher.stop();
+    this.duties.stop();
+    this.#c.diskSpace.forget(this);
+  }
+
+  #makeRunner(stored: StoreContent): ReplicaRunner {
+    return new ReplicaRunner({
+      context: this.#c,
+      incarnation: this.incarnation,
+      storage: this.storage,
+      driver: this.driver,
+      stored,
+      leader: () => this.leader,
+      source: () => this.#fetcher.source,
+      keepsLog: () => !this.duties.restoreGate.isPassed,
+      probeSource: this.#source,
+    });
+  }
+
+  #makeDelayedAppends(): DelayedAppends {
+    const isResting = (): boolean => this.#c.ticker.isResting;
+    const sender = { ...this.#c, self: this.self, incarnation: this.incarnation, isResting };
+    return new DelayedAppends({
+      env: this.#c.env,
+      raft: this.driver.raft,
+      replica: this.replica,
+      send: (envelopes) => sendRaft(sender, envelopes),
+    });
+  }
+
+  #makeDriver(hardState: HardState, { base, entries, snapshot }: StoreContent): RaftDriver {
+    const { env, timing, probe } = this.#c;
+    const driver = new RaftDriver({
+      env,
+      self: this.self,
+      storage: this.storage,
+      hardState,
+      entries,
+      base,
+      snapshot: snapshot?.mark,
+      timing,
+      probe,
+      source: this.#source,
+      groupCount: this.#c.groupCount,
+      events: {
+        send: (envelopes) => {
+          this.#runner.onSending();
+          this.#delayedAppends.send(envelopes);
+        },
+        onCommitted: (committed) => {
+          this.#runner.onCommitted(committed);
+          this.#delayedAppends.onCommitted(committed);
+        },
+        onRestored: (place, state) => this.#runner.onRestored(place, state),
+        onSnapshotWanted: ({ index }) => this.#runner.snapshots.want(index),
+        onReads: (reads, refused) => this.duties.onReads(reads, refused),
+        onStep: (hasTicked) => this.#onStep(hasTicked),
+        needsEveryStep: () => this.duties.isWaiting,
+        takeDrafts: (firstIndex) => this.#takeDrafts(firstIndex),
+        onRoom: () => this.#c.diskSpace.note(this, driver.refusal),
+        onStorageFailure: (cause) => this.#c.onStorageFailure(cause),
+        onBug: (cause) => this.#c.onStop(cause),
+      },
+    });
+    probe?.onVoter(this.#source, {
+      campaign: () => driver.campaign(),
+      transfer: (to) => driver.enqueue({ type: "transfer", to }),
+    });
+    return driver;
+  }
+
+  #makeFetcher(): LogFetcher {
+    const { env, scope, bonds } = this.#c;
+    const { raft } = this.driver;
+    return new LogFetcher({
+      env,
+      scope,
+      incarnation: this.incarnation,
+      bonds: () => bonds.all,
+      leader: () => this.leader,
+      last: () => raft.last,
+      committed: () => ({ index: raft.commit, term: raft.termAt(raft.commit) ?? 0 }),
+      termAt: (index) => raft.termAt(index),
+      onSnapshotNeeded: (index) => this.#runner.snapshots.want(index),
+      onLearnt: (prev, entries, commit) => this.driver.enqueue({ type: "learn", prev, entries, commit }),
+    });
+  }
+
+  /** Fetches entries, unless this member gets them from its leader. */
+  #updateFetcher(): void {
+    const { raft, refusal, isOverfull, isDiskStuck } = this.driver;
+    // A leader stops sending to a voter that cannot store its term or its entries, but the voter's own calls still need them.
+    const isFed = this.role === "voter" && raft.leader !== undefined && !(isDiskStuck && !this.isLeader);
+    // Fetched entries would pile up in memory.
+    const hasRoom = refusal === undefined && !isOverfull;
+    this.#fetcher.update(hasRoom && !isFed && this.#leaderHints.mayFetch);
+  }
+
+  /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
+  get #isServed(): boolean {
+    const { leader } = this;
+    if (leader === undefined) return false;
+    const status = this.#c.bonds.get(leader)?.status;
+    if (status === undefined) return this.#c.isObserver && this.replica.establishedIndex !== undefined;
+    return status.isServing && status.incarnation === this.incarnation;
+  }
+
+  #onRaft(bond: Bond, frame: BondFrame & { type: "raft" }): void {
+    // Raft accepts messages from members that its log does not list as voters yet. A member that may not vote must not become the leader that way.
+    if (this.#c.roles.refuses("vote", bond.peer) && !this.voters.includes(bond.member)) return;
+    for (const message of frame.messages) {
+      if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
+      if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
+        this.#onlineAt = { term: message.term, index: message.commit };
+      }
+      if (message.type === "timeout-now") this.duties.chosen.onHandedOver(bond, message.term);
+      // The message is dropped, as if the network had lost it. The leader sends it again.
+      if (message.type === "append" && message.entries.length > 0 && this.driver.isOverfull) continue;
+      this.driver.enqueue({ type: "message", from: bond.member, message });
+      const isFromLeader = message.type === "append" && message.term >= this.driver.raft.term;
+      if (isFromLeader) this.#leaderHeardMs = this.#c.env.clock.monotonicUs() / 1_000;
+    }
+  }
+
+  #onRead(bond: Bond, request: number): void {
+    this.duties.read((index) => {
+      this.#delayedAppends.release(bond.member);
+      bond.send({ type: "read-reply", request, index });
+    }, bond);
+  }
+
+  /** Sets the clock by the last stamp in the log, committed or not, because that is where this member would continue as the leader. */
+  #followLog(): void {
+    const { raft } = this.driver;
+    for (let index = raft.last.index; index > Math.max(this.replica.index, raft.base.index); index--) {
+      const [entry] = raft.entriesFrom(index, index, Number.MAX_SAFE_INTEGER) as [Entry];
+      const timeMs = timeOf(entry);
+      if (timeMs > 0) return this.#clock.follow({ term: entry.term, timeMs });
+    }
+    this.#clock.follow(this.replica.stamp);
+  }
+
+  /** A member that has just started knows only the time of its last entry. A leader gets nothing, because one of version 0.2.0 would adopt it. */
+  #sendGroupTime(bond: Bond): void {
+    const { nowMs: timeMs, stamp } = this.#clock;
+    if (timeMs > 0 && bond.status.leader !== bond.peer)
+      bond.send({ type: "group-time", incarnation: this.incarnation, timeMs, stamp });
+  }
+
+  #onGroupTime(bond: Bond, { incarnation, timeMs, stamp }: BondFrame & { type: "group-time" }): void {
+    // A time in the log can never be revoked, so only voters are trusted.
+    if (incarnation !== this.incarnation || !this.voters.includes(bond.member)) return;
+    if (stamp !== undefined) return this.#clock.note(stamp, timeMs);
+    // Version 0.2.0 does not report what it counts from, so its time is safe only if it is the one that grants the leases.
+    const { isServing, term } = bond.status;
+    if (isServing && term >= this.term) this.#clock.note({ term: this.#clock.stamp.term, timeMs }, timeMs);
+  }
+
+  /** A member has one session at a time. It may open another once the last one has ended. */
+  #onOpenSession(bond: Bond, key: string): void {
+    if (!this.isServing || !this.#mayWrite(bond)) return;
+    const { sessionKey } = bond;
+    const isSecond = sessionKey !== undefined && sessionKey !== key && this.duties.hasSession(sessionKey);
+    if (isSecond) throw new DecodeError("a connection can have only one open session");
+    bond.sessionKey = key;
+    this.duties.openSession(key, bond.peer);
+  }
+
+  /** True if this leader accepts the member's request. Notifies the member of a rejection. */
+  #mayWrite(bond: Bond, batches?: readonly NumberedBatch[]): boolean {
+    const verdict = this.authors.judge(bond.peer, batches);
+    if (typeof verdict === "object") bond.send(verdict);
+    return verdict === "allowed";
+  }
+
+  #onRemoveVoter(bond: Bond, voter: MemberId): void {
+    const { type } = this.authors.standingToManage(bond.peer);
+    if (type === "undecided" || !this.isLeader) return;
+    const answer = type === "refused" ? ({ answer: "not-allowed", waitMs: 0 } as const) : this.duties.writeOff(voter);
+    if (answer !== undefined) bond.send({ type: "remove-voter-reply", voter, ...answer });
+  }
+
+  #answer(bond: Bond, answer: CommandsAnswer | undefined): void {
+    if (answer !== undefined) bond.send(answer);
+  }
+
+  #takeDrafts(firstIndex: Index): readonly Draft[] {
+    const drafts = this.duties.takeDrafts(firstIndex);
+    return this.#runner.hasDrafts && this.duties.hasRoom ? [...drafts, ...this.#runner.takeDrafts()] : drafts;
+  }
+
+  #onStep(hasTicked: boolean): void {
+    const { raft } = this.driver;
+    if (!this.replica.isOpen) this.#findOpenEntry();
+    this.duties.update();
+    const hasCommitted = raft.commit > this.#toldCommit;
+    if (hasCommitted) {
+      this.#toldCommit = raft.commit;
+      this.#logServer.onCommit();
+    }
+    const last = raft.last.index;
+    const hasMoved = hasCommitted || last !== this.#toldLast;
+    this.#toldLast = last;
+    if (hasMoved) this.#followLog();
+    const view = viewOf(this);
+    const hasChanged = this.#view === undefined || !isSameView(view, this.#view);
+    this.#view = view;
+    const hasRunDuties = hasTicked && this.#hasRunDuties;
+    if (hasTicked) this.#hasRunDuties = false;
+    // Fetched entries are in the log now, so the next request can be sent.
+    if (hasChanged || hasRunDuties || hasCommitted) this.#updateFetcher();
+    const { hasLease } = this.driver;
+    const isLeaseUnsteady = this.isLeader && !(hasLease && this.#hadLease);
+    this.#hadLease = hasLease;
+    this.#c.onStep({ hasChanged, hasMoved, hasRunDuties, isLeaseUnsteady });
+    this.hibernation.onStep();
+  }
+
+  /** Looks for the entry that opens the incarnation. It may be truncated until it is applied, and the log is short until then. */
+  #findOpenEntry(): void {
+    const { raft } = this.driver;
+    const entries = raft.entriesFrom(1, raft.last.index, Number.MAX_SAFE_INTEGER);
+    this.#hasOpenEntry = entries.some(({ kind }) => kind === ENTRY_OPEN);
+  }
+
+  #isPast(term: Term): boolean {
+    return this.#onlineAt !== undefined && this.#onlineAt.term === term && this.replica.index >= this.#onlineAt.index;
+  }
+}
+
+/** Entries of these kinds acknowledge nothing to the application. */
+const IDLE_KINDS: ReadonlySet<number> = new Set([ENTRY_NOOP, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION]);
+
+/**
+ * Tracks whether a log has more than a single initial member writes automatically: a session, a command or a second voter, committed or not.
+ * A used log stays used, because others may know of an entry that was truncated here. A log that starts with a snapshot counts as used.
+ */
+class LogUse {
+  #isUsed = false;
+  #seen: Index = 0;
+
+  isUsed(raft: Pick<Raft, "base" | "last" | "entriesFrom">): boolean {
+    this.#isUsed ||= raft.base.index > 0;
+    if (this.#isUsed) return true;
+    const { index } = raft.last;
+    const entries = raft.entriesFrom(this.#seen + 1, index, Number.MAX_SAFE_INTEGER);
+    this.#seen = index;
+    this.#isUsed = entries.some((entry) => !IDLE_KINDS.has(entry.kind) || (votersOf(entry)?.length ?? 1) !== 1);
+    return this.#isUsed;
+  }
+}

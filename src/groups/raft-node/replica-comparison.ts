@@ -1,0 +1,291 @@
+import type { PeerId } from "../../identity/index.ts";
+import { ENTRY_NOOP, type Entry, type Index } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
+import { isPeriodOver, TICK_MS } from "../driver/ticks.ts";
+import { peerOf } from "../log/member-id.ts";
+import { COMPARISON, isComparison } from "../log/no-op-records.ts";
+import type { Bond } from "../peers/bond.ts";
+import { DIGESTS_MAX } from "../peers/frame-codecs.ts";
+import { type ComparisonFrame, MAJORITY_MAX } from "../peers/frames.ts";
+import { digestOf } from "../replica/digest.ts";
+import type { AppliedBatch, AppliedRepeats, Replica } from "../replica/replica.ts";
+import { READING_MS_MAX, stateDigest } from "../replica/state-digest.ts";
+import { type Difference, DigestComparison, type OwnDigest } from "./digest-comparison.ts";
+import { Digests } from "./digests.ts";
+
+const REPORT_TICKS = 1_000 / TICK_MS;
+/** Digests are sampled in windows of group time, so that all members sample the same commands. */
+const WINDOW_MS = 64;
+/** Maximum digests per window, so that their cost does not grow with the number of commands. */
+const WINDOW_DIGESTS_MAX = 32;
+/** The full state is compared this often, if there were commands. */
+const STATE_EVERY_MS = 600_000;
+const DIFFERENCES_KEPT = 16;
+/** Maximum digests of results that wait for a state digest. Later ones are dropped, so that the state digest fits in the same report. */
+const LATER_MAX = DIGESTS_MAX / 4;
+const NOT_COMPARED = {
+  blocking:
+    `reading it would block commands for more than ${READING_MS_MAX} ms; ` +
+    "make the state smaller, split it across groups, or store large data in collections",
+  overtaken:
+    "its digest did not finish before the next comparison; give this node more CPU, or split the state across groups",
+  failed:
+    "it cannot be encoded; make sure that `snapshot` does not throw and that the state holds only supported values",
+} as const;
+
+/** A state digest that is being computed. */
+interface Reading {
+  readonly sinceUs: number;
+  /** Digests of later results, which must wait for it. */
+  readonly later: OwnDigest[];
+}
+
+export interface ReplicaComparisonOptions {
+  readonly context: MemberContext;
+  readonly incarnation: IncarnationId;
+  readonly driver: RaftDriver;
+  readonly replica: Replica;
+  readonly leader: () => PeerId | undefined;
+  /** The end of the stored log. Comparisons requested up to here have already run. */
+  readonly storedLast: Index;
+  /** False if a command failed here that may have taken effect elsewhere. Until that is decided, digests are meaningless. */
+  readonly isSure: () => boolean;
+  /** Pauses the replica until the returned function is called. */
+  readonly hold: () => () => void;
+  /** Copies the state from one of these members. */
+  readonly repair: (sources: ReadonlySet<PeerId>) => void;
+}
+
+/**
+ * Detects diverged replicas, which result from a command that depends on more than the state and its input.
+ * Each member computes digests of sampled results, and of its full state where the log requests one, and reports them to the leader once per second. A member
+ * that differs from a majority copies the majority's state, once. If it diverges again, another repair would not help, so it is only reported.
+ */
+export class ReplicaComparison {
+  readonly #o: ReplicaComparisonOptions;
+  readonly #own = new Digests<OwnDigest>();
+  readonly #differences: DigestComparison;
+  /** The latest differences that this member detected as the leader. Shown by `inspect()`. */
+  readonly found: Difference[] = [];
+  #reported = 0;
+  #window = 0;
+  #inWindow = 0;
+  #repairs = 0;
+  #reading: Reading | undefined;
+  #isLeader = false;
+  #tick = 0;
+  #stateTick = 0;
+  /** The position of the last full-state comparison. */
+  #statePosition = 0;
+  #isStateDue = false;
+  #hasWarned = false;
+
+  constructor(options: ReplicaComparisonOptions) {
+    this.#o = options;
+    const { context, driver } = options;
+    this.#differences = new DigestComparison({
+      self: context.selfId,
+      own: this.#own,
+      voters: () => driver.raft.voters.map(peerOf),
+      onDifference: (difference) => this.#onDifference(difference),
+    });
+  }
+
+  /** Called when the replica applied a batch. */
+  onBatch({ position, lastName, outcomes }: AppliedBatch): void {
+    const outcome = outcomes[outcomes.length - 1];
+    // Failed commands have a separate agreement protocol.
+    if (outcome === undefined || outcome.type === "failed" || !this.#isSampled()) return;
+    const digest = digestOf(outcome);
+    if (digest !== undefined) this.#add({ position, isState: false, digest, name: lastName });
+  }
+
+  onRepeats({ position, name, results }: AppliedRepeats): void {
+    for (let at = 0; at < results.length && this.#isSampled(); at++) {
+      const digest = digestOf({ type: "applied", result: results[at] });
+      if (digest !== undefined) this.#add({ position: position + at, isState: false, digest, name });
+    }
+  }
+
+  onApplied(entry: Entry): void {
+    if (isComparison(entry) && entry.index > this.#o.storedLast && this.#o.isSure()) this.#readState();
+  }
+
+  onFrame(bond: Bond, frame: ComparisonFrame): void {
+    const { incarnation, context, leader } = this.#o;
+    if (frame.incarnation !== incarnation) return;
+    if (frame.type === "digests") {
+      const isComparable = bond.machine?.version === context.runtime.version;
+      if (this.#isLeader && isComparable) this.#differences.onReport(bond.peer, frame.repairs, frame.digests);
+    } else if (bond.peer === leader()) {
+      this.#repair(frame.majority);
+    }
+  }
+
+  onBondDown({ peer }: Bond): void {
+    this.#differences.forget(peer);
+  }
+
+  /** The state was replaced. */
+  onRestored(): void {
+    this.#own.clear();
+    this.#reading = undefined;
+  }
+
+  tick(count: number): void {
+    this.#tick += count;
+    const { isLeader } = this.#o.driver;
+    if (isLeader !== this.#isLeader) this.#differences.clear();
+    this.#isLeader = isLeader;
+    this.#differences.tick(count);
+    if (!isPeriodOver(this.#tick, count, REPORT_TICKS)) return;
+    if (!isLeader) return this.#report();
+    this.#differences.compare();
+    this.#lookAtState();
+  }
+
+  get hasDrafts(): boolean {
+    return this.#isStateDue;
+  }
+
+  /** The leader's entry that makes all members compute a digest of their state. */
+  takeDrafts(): readonly Draft[] {
+    if (!this.#isStateDue) return [];
+    this.#isStateDue = false;
+    return [{ kind: ENTRY_NOOP, data: COMPARISON }];
+  }
+
+  /** True if the next result needs a digest. A group of one has nothing to compare with. */
+  #isSampled(): boolean {
+    const { context, replica } = this.#o;
+    if (context.bonds.all.length === 0) return false;
+    const window = Math.floor(replica.timeMs / WINDOW_MS);
+    if (window !== this.#window) {
+      this.#window = window;
+      this.#inWindow = 0;
+    }
+    return this.#inWindow++ < WINDOW_DIGESTS_MAX && this.#o.isSure();
+  }
+
+  #report(): void {
+    const { incarnation, context, leader } = this.#o;
+    const digests = this.#own.after(this.#reported).slice(-DIGESTS_MAX);
+    this.#reported = this.#own.count;
+    const to = leader();
+    const bond = to === undefined ? undefined : context.bonds.get(to);
+    if (digests.length > 0) bond?.send({ type: "digests", incarnation, repairs: this.#repairs, digests });
+  }
+
+  #lookAtState(): void {
+    const { context, replica } = this.#o;
+    const everyTicks = (context.compareEveryMs ?? STATE_EVERY_MS) / TICK_MS;
+    if (this.#tick - this.#stateTick < everyTicks || replica.position === this.#statePosition) return;
+    this.#compareStates();
+  }
+
+  #compareStates(): void {
+    const { context, driver, replica } = this.#o;
+    this.#stateTick = this.#tick;
+    this.#statePosition = replica.position;
+    if (context.bonds.all.length === 0 || !replica.hasSnapshots) return;
+    this.#isStateDue = true;
+    driver.wake();
+  }
+
+  /** Computes a digest of the full state in slices. The replica pauses meanwhile, unless its state machine captures the state in one step. */
+  #readState(): void {
+    const { context, replica, hold } = this.#o;
+    const { position } = replica;
+    const previousMs = this.#reading === undefined ? 0 : this.#msSince(this.#reading);
+    // A difference can also start a comparison early, which says nothing about this member's speed.
+    if (previousMs > (context.compareEveryMs ?? STATE_EVERY_MS) / 2) this.#onNotCompared("overtaken");
+    this.#endReading();
+    const reading: Reading = { sinceUs: context.env.clock.monotonicUs(), later: [] };
+    this.#reading = reading;
+    const resume = replica.capturesState ? undefined : hold();
+    context.scope.spawn(async () => {
+      try {
+        const digest = await stateDigest(context, replica, () => this.#reading === reading);
+        if (digest === undefined || this.#reading !== reading) return;
+        if (digest === "too-slow") return this.#onNotCompared("blocking");
+        this.#own.add({ position, isState: true, digest, name: "(state)", tookMs: this.#msSince(reading) });
+        this.#hasWarned = false;
+      } catch {
+        this.#onNotCompared("failed");
+      } finally {
+        if (this.#reading === reading) this.#endReading();
+        resume?.();
+      }
+    });
+  }
+
+  #msSince({ sinceUs }: Reading): number {
+    return (this.#o.context.env.clock.monotonicUs() - sinceUs) / 1_000;
+  }
+
+  /** Warns once, until a comparison succeeds. This is not a `Problem`, for the same reasons as `PairWarning`. */
+  #onNotCompared(reason: keyof typeof NOT_COMPARED): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const message = `this member's full state is not compared with the other replicas, because ${NOT_COMPARED[reason]}`;
+    this.#o.context.logger.warn({ group: this.#o.context.name }, message);
+  }
+
+  /** Digests are kept in log order. */
+  #add(digest: OwnDigest): void {
+    if (this.#reading === undefined) this.#own.add(digest);
+    else if (this.#reading.later.length < LATER_MAX) this.#reading.later.push(digest);
+  }
+
+  #endReading(): void {
+    const later = this.#reading?.later ?? [];
+    this.#reading = undefined;
+    for (const digest of later) this.#own.add(digest);
+  }
+
+  #onDifference(difference: Difference): void {
+    const { context, incarnation } = this.#o;
+    const { positions, commands, sides, hasMajority } = difference;
+    this.found.push(difference);
+    if (this.found.length > DIFFERENCES_KEPT) this.found.shift();
+    const fields = { group: context.name, positions, commands, sides };
+    const [majority = [], ...others] = sides;
+    const minority = hasMajority ? others.flat().filter((peer) => this.#repairsOf(peer) === 0) : [];
+    const text = `replicas differ, ${endOf(difference, minority)}`;
+    context.logger.error(fields, text);
+    const lastsMs = 2 * (context.compareEveryMs ?? STATE_EVERY_MS);
+    const fix = "see `differences` in `network.inspect()`, and make sure that commands are deterministic";
+    context.problems.begin("replicas-differ", "", `${text}; ${fix}`, { isLogged: true, lastsMs });
+    if (difference.isOpen && !difference.isState) this.#compareStates();
+    const frame: ComparisonFrame = { type: "state-differs", incarnation, majority: majority.slice(0, MAJORITY_MAX) };
+    for (const peer of minority) {
+      if (peer === context.selfId) this.#repair(majority);
+      else context.bonds.get(peer)?.send(frame);
+    }
+  }
+
+  #repairsOf(peer: PeerId): number {
+    return peer === this.#o.context.selfId ? this.#repairs : this.#differences.repairsOf(peer);
+  }
+
+  #repair(majority: readonly PeerId[]): void {
+    const { replica, repair } = this.#o;
+    if (this.#repairs > 0 || !replica.canTransferState || replica.failure !== undefined) return;
+    this.#repairs++;
+    this.#own.clear();
+    repair(new Set(majority));
+  }
+}
+
+function endOf({ hasMajority, isOpen, isState }: Difference, minority: readonly PeerId[]): string {
+  if (isOpen) {
+    const next = isState ? "the next comparison will check again" : "the full states will be compared next";
+    return `and too few voters have reported to decide which is correct: ${next}`;
+  }
+  if (!hasMajority) return "and no majority agrees, so none will be repaired";
+  return minority.length > 0
+    ? "so the minority will copy the majority's state"
+    : "even after a repair, so none will be repaired again";
+}

@@ -1,0 +1,423 @@
+import { MosaikError } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Entry, Index, LogPosition, SnapshotMark } from "../../raft/index.ts";
+import type { IncarnationId, Storage } from "../../storage/index.ts";
+import type { StoreContent } from "../catch-up/load-store.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { MonitorSource } from "../driver/group-monitor.ts";
+import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
+import { appliedIn, type CommandPlace } from "../log/no-op-records.ts";
+import type { MachineInstance } from "../machine/runtime.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import { Applier } from "../replica/applier.ts";
+import { FailedCommands } from "../replica/failed-commands.ts";
+import { type AppliedBatch, type FailedCommand, Replica, type ReplicaEvents } from "../replica/replica.ts";
+import type { ReplicaState } from "../replica/snapshot-format.ts";
+import { CommandsInDoubt } from "./commands-in-doubt.ts";
+import { FailureAgreement } from "./failure-agreement.ts";
+import { FailureLog } from "./failure-log.ts";
+import { HeldResults } from "./held-results.ts";
+import { copyState, rebuild, recordedIn } from "./replay.ts";
+import { ReplicaComparison } from "./replica-comparison.ts";
+import { Snapshots } from "./snapshots.ts";
+import { StateRepair } from "./state-repair.ts";
+
+/** A rebuild is retried this long after a failed disk read. */
+const REBUILD_AGAIN_MS = 1_000;
+/** After this many failed reads, the state is requested from another member. */
+const REFUSALS_MAX = 10;
+const BATCHES_UNSHARED =
+  "`applyBatch` called `Math.random`, so `batchAcrossCalls` is turned off: use `random` from each command's context instead";
+
+export interface ReplicaRunnerOptions {
+  readonly context: MemberContext;
+  readonly incarnation: IncarnationId;
+  readonly storage: Storage;
+  readonly driver: RaftDriver;
+  readonly stored: StoreContent;
+  readonly leader: () => PeerId | undefined;
+  /** The member that this one fetches entries from. */
+  readonly source: () => PeerId | undefined;
+  /** True while no snapshot may be taken. */
+  readonly keepsLog?: () => boolean;
+  /** Identifies this member to the probe. */
+  readonly probeSource: MonitorSource;
+}
+
+/**
+ * Maintains this member's replica. It applies committed entries, takes snapshots, rebuilds the state after a fault, and copies another member's state if this
+ * one has diverged.
+ */
+export class ReplicaRunner {
+  readonly replica: Replica;
+  readonly snapshots: Snapshots;
+  readonly failures = new FailedCommands();
+  readonly inDoubt: CommandsInDoubt;
+  readonly #o: ReplicaRunnerOptions;
+  readonly #applier: Applier;
+  readonly #agreement: FailureAgreement;
+  readonly comparison: ReplicaComparison;
+  readonly #repair: StateRepair;
+  readonly #log: FailureLog;
+  /** Stored snapshots before this index hold a previous state, which was wrong. */
+  #storedFrom: Index = 0;
+  /** Failures of entries before this index are forgotten. */
+  #base: Index = 0;
+  /** A command that an earlier build had applied, and for which this build throws. */
+  #lost: FailedCommand | undefined;
+  /** No other member could provide a state. */
+  #isHopeless = false;
+  /** Consecutive failed disk reads. */
+  #refusals = 0;
+  /** Resumes the replica after its damaged state is rebuilt. */
+  #resume: () => void = () => {};
+
+  constructor(options: ReplicaRunnerOptions) {
+    this.#o = options;
+    const { context, incarnation, driver, stored } = options;
+    const { runtime, groupId, networkId, compatibility } = context;
+    const storedLast = stored.entries.at(-1)?.index ?? stored.base.index;
+    const heldResults = new HeldResults();
+    this.replica = new Replica({
+      runtime,
+      groupId,
+      networkId,
+      format: compatibility.own.format,
+      failures: this.failures,
+      events: this.#eventsFor(heldResults),
+    });
+    // The log may record failures in uncommitted entries. That is all this member knows until there is a leader.
+    for (const place of recordedIn(stored.entries)) this.failures.add(place, "doubtful");
+    if (stored.snapshot !== undefined) this.replica.restore(stored.snapshot.mark, stored.snapshot.state);
+    this.snapshots = new Snapshots({
+      ...options,
+      self: options.probeSource.member,
+      replica: this.replica,
+      settled: (index) => this.#agreement.settled(index),
+      copyState: (signal) => this.#copyState(signal),
+    });
+    this.#applier = this.#makeApplier(options);
+    this.inDoubt = new CommandsInDoubt(context, driver.raft);
+    this.#log = new FailureLog(context.logger, context.name);
+    this.#agreement = new FailureAgreement({
+      context,
+      incarnation,
+      driver,
+      replica: this.replica,
+      failures: this.failures,
+      heldResults,
+      storedLast,
+      effectiveUpTo: appliedIn(stored.entries),
+      source: options.source,
+      isSound: () => this.isSound,
+      hold: () => this.#applier.pause(),
+      onRecorded: (failure) => this.#log.note(failure),
+      onWorseCode: (failure) => this.#onWorseCode(failure),
+      onOverruled: (failure) => this.#onOverruled(failure),
+      onDifference: ({ index }) =>
+        this.#onDifference(`a command in entry ${index} threw on some members but not on others`),
+    });
+    this.#repair = this.#makeRepair(options);
+    this.comparison = new ReplicaComparison({
+      ...options,
+      replica: this.replica,
+      storedLast,
+      isSure: () => this.#agreement.isSure(),
+      hold: () => this.#applier.pause(),
+      repair: (sources) =>
+        this.#onDifference("the leader detected that this replica differs from the majority", sources),
+    });
+  }
+
+  #makeApplier({ context, probeSource }: ReplicaRunnerOptions): Applier {
+    return new Applier({
+      clock: context.env.clock,
+      replica: this.replica,
+      scope: context.scope,
+      snapshotter: this.snapshots.snapshotter,
+      turns: context.figures.turns,
+      onApplied: (entry) => {
+        this.comparison.onApplied(entry);
+        context.probe?.onApply(probeSource, entry, this.replica.position);
+      },
+      onProgress: () => {
+        this.#agreement.update();
+        context.onApplied();
+      },
+      onDamage: (resume) => this.#rebuild(resume),
+    });
+  }
+
+  #copyState(signal: AbortSignal): Promise<MachineInstance> {
+    const { context, driver } = this.#o;
+    const { replica, failures } = this;
+    return copyState(context, { replica, failures, raft: driver.raft, hold: () => this.#applier.pause() }, signal);
+  }
+
+  #makeRepair(options: ReplicaRunnerOptions): StateRepair {
+    const { env, scope, runtime, bonds, probe } = options.context;
+    return new StateRepair({
+      ...options,
+      env,
+      scope,
+      runtime,
+      bonds: () => bonds.all,
+      replica: this.replica,
+      applier: this.#applier,
+      replace: (place, state, storedFrom) => {
+        probe?.onRepair(options.probeSource, place);
+        this.onRestored(place, state);
+        this.#storedFrom = storedFrom;
+      },
+      onHopeless: () => this.#goOn(),
+    });
+  }
+
+  /** Results wait behind failed commands that the log does not record yet. */
+  #eventsFor(heldResults: HeldResults): ReplicaEvents {
+    const { proposer, replicaEvents: events } = this.#o.context;
+    return {
+      ...events,
+      onBatch: (batch) => {
+        if (batch.failed !== undefined) this.#agreement.onFailed(batch);
+        this.comparison.onBatch(batch);
+        // Nearly all batches take this path, so it avoids allocating a closure.
+        if (heldResults.isEmpty && batch.failed === undefined) proposer.onBatch(batch);
+        else heldResults.tell(() => proposer.onBatch(this.#withThrown(batch)));
+      },
+      onRepeats: (repeats) => {
+        this.comparison.onRepeats(repeats);
+        heldResults.tell(() => proposer.onRepeats(repeats));
+      },
+      onBatchesUnshared: () => this.#o.context.logger.warn({ group: this.#o.context.name }, BATCHES_UNSHARED),
+      isAwaited: (session, number) => proposer.isAwaited(session, number),
+      onCommand: (command) => heldResults.tell(() => events.onCommand?.(command)),
+      onSession: (key, session) => heldResults.tell(() => proposer.onSession(key, session)),
+      onSessionEnd: (session, last) => heldResults.tell(() => proposer.onSessionEnd(session, last)),
+    };
+  }
+
+  /** Adds the errors of commands that threw on another member, and were skipped here. */
+  #withThrown(batch: AppliedBatch): AppliedBatch {
+    if (batch.failed === undefined) return batch;
+    const { failures } = this;
+    const outcomes = batch.outcomes.map((outcome) => {
+      if (outcome.type !== "failed") return outcome;
+      const thrown = outcome.failed.thrown ?? failures.of(outcome.failed)?.thrown;
+      return { ...outcome, failed: { ...outcome.failed, thrown } };
+    });
+    for (const place of batch.failed) failures.forgetThrown(place);
+    return { ...batch, outcomes };
+  }
+
+  /** The state can answer queries, and may be sent to others. */
+  get isSound(): boolean {
+    return this.replica.failure === undefined && this.replica.damage === undefined && !this.#repair.isUnderWay;
+  }
+
+  /**
+   * True if the results of all commands up to this position are final.
+   *
+   * @param isWeak - also true while the log does not record a failed command yet, if no member can have applied it
+   */
+  isFinal(position: number, isWeak = false): boolean {
+    return isWeak ? this.#agreement.isSure(position) : this.#agreement.isFinal(position);
+  }
+
+  onCommitted(entries: readonly Entry[]): void {
+    this.inDoubt.onCommitted(entries);
+    this.#agreement.beforeApply(entries);
+    this.#applier.push(entries);
+    this.#agreement.afterApply(entries);
+  }
+
+  /** A snapshot replaces the state. */
+  onRestored(place: SnapshotMark, state: ReplicaState): void {
+    this.#agreement.onRestored(place.index);
+    this.#storedFrom = place.index;
+    this.#lost = undefined;
+    this.#isHopeless = false;
+    this.#repair.onRestored();
+    this.comparison.onRestored();
+    this.#applier.restore(place, state);
+    this.#o.context.onRestored();
+  }
+
+  get hasDrafts(): boolean {
+    return this.#agreement.hasDrafts || this.comparison.hasDrafts;
+  }
+
+  takeDrafts(): readonly Draft[] {
+    return [...this.#agreement.takeDrafts(), ...this.comparison.takeDrafts()];
+  }
+
+  onFrame(bond: Bond, frame: BondFrame): void {
+    switch (frame.type) {
+      case "failures":
+      case "outcomes-ask":
+      case "outcomes":
+        return this.#agreement.onFrame(bond, frame);
+      case "digests":
+      case "state-differs":
+        return this.comparison.onFrame(bond, frame);
+      case "snapshot-wanted":
+        if (frame.incarnation === this.#o.incarnation) this.#onSnapshotWanted(frame.index);
+        return;
+      case "snapshot-ask":
+      case "snapshot-offer":
+      case "snapshot-fetch":
+      case "snapshot-chunk":
+        this.#repair.onFrame(bond, frame);
+        return this.snapshots.onFrame(bond, frame);
+    }
+  }
+
+  onBond(bond: Bond): void {
+    this.#agreement.onBond(bond);
+  }
+
+  noteApplied(): void {
+    this.#agreement.noteApplied();
+  }
+
+  /** Called before messages are sent. */
+  onSending(): void {
+    this.#agreement.onSending();
+  }
+
+  /** Called before this peer learns that entries are committed, because it must first learn which commands failed. */
+  onServing(bond: Bond, after: Index, upTo: Index): void {
+    this.#agreement.tell(bond, after, upTo);
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#agreement.onBondDown(bond);
+    this.#repair.onBondDown(bond);
+    this.comparison.onBondDown(bond);
+    this.snapshots.onBondDown(bond);
+  }
+
+  /** Advances time and runs the work that is due. */
+  tick(count: number): void {
+    const { index } = this.#o.driver.raft.base;
+    if (index > this.#base) this.failures.forget(index);
+    this.#base = index;
+    this.#log.tick(count);
+    this.#agreement.tick(count);
+    this.#repair.tick(count);
+    this.comparison.tick(count);
+    this.snapshots.tick();
+    const place = this.snapshots.snapshotter.isOverdue ? this.#soundPlace() : undefined;
+    if (place !== undefined) this.#applier.takeOverdueSnapshot(place);
+  }
+
+  stop(): void {
+    this.#applier.stop();
+    this.#agreement.stop();
+    this.#repair.stop();
+    this.snapshots.stop();
+  }
+
+  #onSnapshotWanted(from: Index): void {
+    const place = this.#soundPlace();
+    if (place !== undefined) this.#applier.takeSnapshot(from, place);
+  }
+
+  /** The log position of the state, if a snapshot of it may be taken. */
+  #soundPlace(): LogPosition | undefined {
+    const { index } = this.replica;
+    const term = this.#o.driver.raft.termAt(index);
+    return this.isSound && term !== undefined ? { index, term } : undefined;
+  }
+
+  /** Rebuilds the state after a command or `applyBatch` threw in the middle of its changes. */
+  #rebuild(resume: () => void): void {
+    this.#resume = resume;
+    const { context, storage, driver } = this.#o;
+    const { replica, failures } = this;
+    const { damage } = replica;
+    if (damage !== undefined) this.#agreement.onDamage(damage);
+    context.scope.spawn(async () => {
+      const parts = { storage, raft: driver.raft, storedFrom: this.#storedFrom };
+      const rebuilt = await rebuild(context, parts, replica, failures).catch((cause: unknown) => {
+        if (MosaikError.is(cause, "storage-full")) return "refused" as const;
+        throw cause;
+      });
+      // A snapshot may have replaced the damaged state meanwhile.
+      if (replica.damage !== damage) return;
+      if (rebuilt === "refused") return this.#rebuildLater(damage, resume);
+      this.#refusals = 0;
+      if (rebuilt === undefined)
+        return this.#onDifference("a previously applied command threw while the state was being rebuilt");
+      replica.adoptRebuilt(rebuilt);
+      resume();
+    });
+  }
+
+  #rebuildLater(damage: CommandPlace | undefined, resume: () => void): void {
+    const { context } = this.#o;
+    this.#refusals++;
+    if (this.#refusals === 1) {
+      const problem = "cannot rebuild the state because reading from disk failed; retrying";
+      context.logger.warn({ group: context.name }, problem);
+    }
+    // If no other member can provide a state, only the disk can.
+    const mayTakeOther = this.replica.canTransferState && this.#o.driver.raft.voters.length > 1;
+    if (mayTakeOther && this.#refusals % REFUSALS_MAX === 0)
+      return this.#onDifference("this member cannot read its stored state");
+    context.scope.after(REBUILD_AGAIN_MS, () => {
+      if (this.replica.damage === damage) this.#rebuild(resume);
+    });
+  }
+
+  /** Continues with the current state, because no member can provide another. It answers nothing while that state is in doubt. */
+  #goOn(): void {
+    this.#isHopeless = true;
+    if (this.#lost !== undefined) return this.#haltFor(this.#lost);
+    this.#o.context.logger.warn(
+      { group: this.#o.context.name },
+      "no other member could provide its state, so this member keeps its own",
+    );
+    this.#agreement.askAgain();
+    // The cause of the damage may be gone.
+    if (this.replica.damage !== undefined) this.#rebuild(this.#resume);
+  }
+
+  /** This build throws for a command that an earlier one had applied, for example after a deploy that must be rolled back. */
+  #onWorseCode(failure: FailedCommand): void {
+    const { context, driver } = this.#o;
+    this.#lost ??= failure;
+    const isAlone = driver.raft.voters.length === 1 && context.bonds.all.length === 0;
+    if (isAlone) this.#haltFor(failure);
+    else this.#onDifference(`\`${failure.command}\` succeeded in an earlier build, but throws in this build`);
+  }
+
+  #onOverruled(failure: FailedCommand): void {
+    // Others know of the effect, but no member has a state that includes it.
+    if (this.#isHopeless) this.#haltFor(failure);
+    else this.#onDifference(`a command in entry ${failure.index} threw on some members but not on others`);
+  }
+
+  /** Halts the replica. Without this command it would lack an effect that callers know of. */
+  #haltFor({ command, position, thrown }: FailedCommand): void {
+    const needed = `command \`${command}\` at position ${position} succeeded in an earlier build, but throws in this build: start a build that can apply it`;
+    this.replica.halt(thrown?.cause, command, needed);
+  }
+
+  /** Handles a wrong local state. @param sources - the members with the correct state. Default: any member */
+  #onDifference(reason: string, sources?: ReadonlySet<PeerId>): void {
+    const { context } = this.#o;
+    if (this.#repair.isUnderWay || this.replica.failure !== undefined) return;
+    const fields = { group: context.name, index: this.replica.index, reason };
+    if (!this.replica.canTransferState) {
+      const cause = new Error(
+        `${reason}, and a state machine without snapshots cannot copy the state from another member`,
+      );
+      return this.replica.halt(cause);
+    }
+    context.logger.warn(fields, "this member's state differs from the other members' state, so it is fetching theirs");
+    this.#repair.begin(sources);
+    context.onChange();
+  }
+}

@@ -1,0 +1,86 @@
+import type { Env, Scope } from "../../env/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { Bond } from "../peers/bond.ts";
+import { nextTurn } from "../replica/slices.ts";
+import type { WritingTurns } from "../replica/snapshotter.ts";
+
+/** A smaller snapshot is written within a few slices, which is not worth waiting for. */
+const TURN_BYTES_MIN = 1024 * 1024;
+/** The delay per rank. It must exceed the time in which a voter learns that another one has started. */
+const RANK_MS = 200;
+const CHECK_EVERY_MS = 50;
+/** Voters before 0.4.0 start immediately and do not report it. They are assumed to write this fast. */
+const UNREPORTED_BYTES_PER_MS = 50_000;
+/** A voter that never finishes must not keep the others from compacting their logs. */
+const WAIT_MS_MAX = 60_000;
+
+export interface SnapshotTurnsOptions {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly self: MemberId;
+  readonly voters: () => readonly MemberId[];
+  readonly bonds: () => readonly Pick<Bond, "member" | "status">[];
+  /** `isWriting` has changed, so the member's status must be sent. */
+  readonly onChange: () => void;
+  /** Default: 1 MiB. */
+  readonly bytesMin?: number | undefined;
+}
+
+/**
+ * Lets the voters write a snapshot in turn, so that a majority is free for commands. Each reports in its status whether it is writing, and starts once
+ * few enough others have been writing for a delay that grows with its rank. This is only a courtesy: if two overlap, nothing but latency suffers.
+ */
+export class SnapshotTurns implements WritingTurns {
+  readonly #o: SnapshotTurnsOptions;
+  #isWriting = false;
+
+  constructor(options: SnapshotTurnsOptions) {
+    this.#o = options;
+  }
+
+  get isWriting(): boolean {
+    return this.#isWriting;
+  }
+
+  isNeeded(bytes: number): boolean {
+    const { self, voters, bytesMin = TURN_BYTES_MIN } = this.#o;
+    return bytes >= bytesMin && voters().includes(self) && this.#others.length > 0;
+  }
+
+  async begin(bytes: number, isUrgent: () => boolean): Promise<void> {
+    const { self, voters, scope } = this.#o;
+    const startMs = this.#nowMs;
+    let freeSinceMs = startMs;
+    // The first check waits too, because the caller is in the middle of applying entries.
+    for (let pauseMs = 0; await nextTurn(scope, pauseMs); pauseMs = CHECK_EVERY_MS) {
+      if (isUrgent() || this.#nowMs - startMs >= WAIT_MS_MAX) break;
+      const others = this.#others;
+      const isEarly = this.#nowMs - startMs < bytes / UNREPORTED_BYTES_PER_MS;
+      const writers = others.filter(({ status }) => status.isWritingSnapshot ?? isEarly).length;
+      const rank = others.filter(({ member }) => member < self).length;
+      if (writers >= Math.max(1, Math.floor((voters().length - 1) / 2))) freeSinceMs = this.#nowMs;
+      else if (this.#nowMs - freeSinceMs >= rank * RANK_MS) break;
+    }
+    this.#set(true);
+  }
+
+  end(): void {
+    this.#set(false);
+  }
+
+  /** The other voters that are connected. */
+  get #others(): readonly Pick<Bond, "member" | "status">[] {
+    const voters = this.#o.voters();
+    return this.#o.bonds().filter(({ member }) => voters.includes(member));
+  }
+
+  get #nowMs(): number {
+    return this.#o.env.clock.monotonicMs();
+  }
+
+  #set(isWriting: boolean): void {
+    if (isWriting === this.#isWriting) return;
+    this.#isWriting = isWriting;
+    if (!this.#o.scope.isClosed) this.#o.onChange();
+  }
+}

@@ -1,0 +1,153 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { Index, MemberId } from "../../raft/index.ts";
+import type { IncarnationId, Storage } from "../../storage/index.ts";
+import { LeaderPin } from "../catch-up/leader-pin.ts";
+import { SnapshotFetcher } from "../catch-up/snapshot-fetcher.ts";
+import { SnapshotServer } from "../catch-up/snapshot-server.ts";
+import { StateSyncer } from "../catch-up/state-syncer.ts";
+import { SyncProvider } from "../catch-up/sync-provider.ts";
+import type { MemberContext } from "../driver/context.ts";
+import type { RaftDriver } from "../driver/raft-driver.ts";
+import type { MachineInstance } from "../machine/runtime.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { SnapshotFrame, SyncFrame } from "../peers/frames.ts";
+import type { Replica } from "../replica/replica.ts";
+import { Snapshotter } from "../replica/snapshotter.ts";
+import { SnapshotTurns } from "./snapshot-turns.ts";
+
+/** Takes snapshots of this member's state, sends them to others, and fetches one if this member needs it. */
+export class Snapshots {
+  readonly snapshotter: Snapshotter;
+  readonly turns: SnapshotTurns;
+  readonly #server: SnapshotServer;
+  readonly #fetcher: SnapshotFetcher;
+  readonly #provider: SyncProvider;
+  /** Undefined if the state machine has no custom sync. */
+  readonly #syncer: StateSyncer | undefined;
+  /** Undefined for an observer, which can get the log from any member. */
+  readonly #leaderPin: LeaderPin | undefined;
+  readonly #bonds: MemberContext["bonds"];
+  readonly #leader: () => Bond | undefined;
+  /** The store may be quarantined by now, so its failures do not matter. */
+  #isStopped = false;
+
+  constructor(options: {
+    context: MemberContext;
+    self: MemberId;
+    storage: Storage;
+    incarnation: IncarnationId;
+    replica: Replica;
+    driver: RaftDriver;
+    leader: () => PeerId | undefined;
+    keepsLog?: () => boolean;
+    settled: (index: Index) => Promise<void>;
+    copyState: (signal: AbortSignal) => Promise<MachineInstance>;
+  }) {
+    const { context, driver, leader } = options;
+    const onFailure = (cause: unknown): void => {
+      if (!this.#isStopped) context.onStorageFailure(cause);
+    };
+    const common = { ...options, env: context.env, scope: context.scope, onFailure };
+    this.#server = new SnapshotServer(common);
+    this.turns = new SnapshotTurns({
+      ...common,
+      voters: () => driver.raft.voters,
+      bonds: () => context.bonds.all,
+      onChange: () => context.onChange(),
+      bytesMin: context.snapshotTurnBytesMin,
+    });
+    this.snapshotter = new Snapshotter({
+      ...common,
+      turns: this.turns,
+      raft: driver.raft,
+      logger: context.logger,
+      name: context.name,
+      everyEntries: context.snapshotEveryEntries,
+      written: () => driver.written(),
+      pins: () => this.#server.pins,
+      onSaved: (snapshot, upTo) => driver.compact(snapshot, upTo),
+    });
+    const { runtime, logger, name } = context;
+    this.#provider = new SyncProvider({ ...common, runtime, logger, name, server: this.#server });
+    this.#syncer = runtime.sync && new StateSyncer({ ...common, runtime, logger, name, sync: runtime.sync });
+    this.#bonds = context.bonds;
+    this.#leader = () => {
+      const peer = leader();
+      return peer && context.bonds.get(peer);
+    };
+    const commit = (): Index => driver.raft.commit;
+    const progress = (): number => this.#fetcher.progress + (this.#syncer?.progress ?? 0);
+    this.#leaderPin = context.isObserver
+      ? undefined
+      : new LeaderPin({ ...common, leader: this.#leader, commit, progress });
+    this.#fetcher = new SnapshotFetcher({
+      ...common,
+      runtime,
+      syncer: this.#syncer,
+      bonds: () => context.bonds.all,
+      leader,
+      commit,
+      onFetched: (fetched) => driver.install(fetched),
+    });
+  }
+
+  /** Shown by `inspect()`. */
+  get counts(): object {
+    const { counts } = this.#fetcher;
+    return this.#syncer === undefined ? counts : { ...counts, ...this.#syncer.counts, ...this.#provider.counts };
+  }
+
+  /** See `SnapshotServer.isInUse`. */
+  get isServing(): boolean {
+    return this.#server.isInUse;
+  }
+
+  /** Fetches a snapshot of this index or a later one. */
+  want(index: Index): void {
+    this.#fetcher.want(index);
+  }
+
+  onFrame(bond: Bond, frame: SnapshotFrame): void {
+    switch (frame.type) {
+      case "snapshot-ask":
+        return this.#server.onAsk(bond, frame);
+      case "snapshot-fetch":
+        return this.#server.onFetch(bond, frame);
+      case "snapshot-offer":
+        this.#leaderPin?.onOffer(bond, frame.snapshot);
+        return this.#fetcher.onOffer(bond, frame);
+      case "snapshot-chunk":
+        return this.#fetcher.onChunk(bond, frame);
+    }
+  }
+
+  onSyncFrame(bond: Bond, frame: SyncFrame): void {
+    if (frame.type === "sync-reply" || frame.type === "sync-refused") this.#syncer?.onFrame(bond, frame);
+    else this.#provider.onFrame(bond, frame);
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#fetcher.onBondDown(bond);
+    this.#syncer?.onBondDown(bond);
+    this.#provider.onBondDown(bond);
+  }
+
+  tick(): void {
+    this.#fetcher.tick();
+    this.#leaderPin?.tick(this.#fetcher.arriving);
+    const leader = this.#fetcher.isFetching ? this.#leader() : undefined;
+    // Otherwise an observer would close this connection as idle.
+    if (leader !== undefined && (this.#syncer?.provider === leader || this.#fetcher.dependsOn(leader)))
+      this.#bonds.connectToLeader(leader.peer);
+    this.#provider.tick();
+    this.#server.tick();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#fetcher.stop();
+    this.#provider.stop();
+    this.#server.stop();
+    this.snapshotter.cancel();
+  }
+}

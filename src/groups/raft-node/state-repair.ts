@@ -1,0 +1,157 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { Index, SnapshotMark } from "../../raft/index.ts";
+import type { IncarnationId, SnapshotWriter, Storage } from "../../storage/index.ts";
+import { SnapshotFetcher, type SnapshotFetcherOptions } from "../catch-up/snapshot-fetcher.ts";
+import type { FetchedSnapshot } from "../catch-up/snapshot-transfer.ts";
+import type { RaftDriver } from "../driver/raft-driver.ts";
+import { TICK_MS } from "../driver/ticks.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { SnapshotFrame } from "../peers/frames.ts";
+import type { Applier } from "../replica/applier.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { ReplicaState } from "../replica/snapshot-format.ts";
+
+const ASK_TICKS = 1_000 / TICK_MS;
+/** The first repair starts immediately. Each further one within this time waits twice as long as the last, from a second up to a minute. */
+const CALM_TICKS = 600_000 / TICK_MS;
+/** A repair is abandoned after this long without a source, because the member with the correct state may be gone permanently. */
+const HOPELESS_TICKS = 30_000 / TICK_MS;
+const WAIT_TICKS = { first: 1_000 / TICK_MS, max: 60_000 / TICK_MS } as const;
+
+export interface StateRepairOptions
+  extends Omit<SnapshotFetcherOptions, "storage" | "commit" | "onFetched" | "onFailure"> {
+  readonly incarnation: IncarnationId;
+  readonly driver: RaftDriver;
+  readonly replica: Replica;
+  readonly applier: Applier;
+  readonly storage: Pick<Storage, "snapshot">;
+  /** Replaces the state. @param storedFrom - stored snapshots before this index hold the previous one */
+  readonly replace: (place: SnapshotMark, state: ReplicaState, storedFrom: Index) => void;
+  /** No member provided a state. The repair has stopped, and may be restarted. */
+  readonly onHopeless: () => void;
+}
+
+/**
+ * Copies another member's state after the local one has turned out to be wrong. The log is unchanged. Until the repair is done, this member answers no queries
+ * and avoids leadership.
+ */
+export class StateRepair {
+  readonly #o: StateRepairOptions;
+  readonly #fetcher: SnapshotFetcher;
+  #isUnderWay = false;
+  /** The members with the correct state. Undefined if all others have it. */
+  #sources: ReadonlySet<PeerId> | undefined;
+  #tick = 0;
+  #lastTick = Number.NEGATIVE_INFINITY;
+  #waitTicks = 0;
+  #askAtTick = 0;
+  #firstAskTick = 0;
+  /** The last tick at which a source was possible: no member had been asked yet or was connected, or one was sending its state. */
+  #hopefulTick = 0;
+  #goOn: (() => void) | undefined;
+
+  constructor(options: StateRepairOptions) {
+    this.#o = options;
+    this.#fetcher = new SnapshotFetcher({
+      ...options,
+      bonds: () => this.#bonds,
+      // The fetched state is not stored as it arrives. Only snapshots of the local log are stored.
+      storage: { createSnapshot: () => Promise.resolve(NOT_KEPT) },
+      commit: () => this.#o.replica.index - 1,
+      onFetched: (fetched) => this.#onFetched(fetched),
+      onFailure: () => {},
+    });
+  }
+
+  get isUnderWay(): boolean {
+    return this.#isUnderWay;
+  }
+
+  /** Pauses the replica and fetches another state. @param sources - the members with the correct state. Default: all */
+  begin(sources?: ReadonlySet<PeerId>): void {
+    if (this.#isUnderWay) return;
+    this.#sources = sources;
+    this.#isUnderWay = true;
+    this.#goOn = this.#o.applier.pause();
+    this.#hopefulTick = this.#tick;
+    const isCalm = this.#tick - this.#lastTick > CALM_TICKS;
+    this.#waitTicks = isCalm ? 0 : Math.min(Math.max(2 * this.#waitTicks, WAIT_TICKS.first), WAIT_TICKS.max);
+    this.#lastTick = this.#tick;
+    this.#askAtTick = this.#tick + this.#waitTicks;
+    this.#firstAskTick = this.#askAtTick;
+    this.#ask();
+  }
+
+  tick(count: number): void {
+    this.#tick += count;
+    if (!this.#isUnderWay) return;
+    if (this.#fetcher.isFetching || !this.#isAsking) this.#hopefulTick = this.#tick;
+    const isHopeless = this.#sources === undefined && this.#tick - this.#hopefulTick > HOPELESS_TICKS;
+    if (isHopeless) this.#giveUp();
+    else this.#ask();
+  }
+
+  onFrame(bond: Bond, frame: SnapshotFrame): void {
+    if (frame.type === "snapshot-offer" && this.#bonds.includes(bond)) this.#fetcher.onOffer(bond, frame);
+    if (frame.type === "snapshot-chunk") this.#fetcher.onChunk(bond, frame);
+  }
+
+  onBondDown(bond: Bond): void {
+    this.#fetcher.onBondDown(bond);
+  }
+
+  /** The state was replaced, by this repair or because Raft needed a snapshot. */
+  onRestored(): void {
+    this.#isUnderWay = false;
+    this.#fetcher.stop();
+  }
+
+  stop(): void {
+    this.#fetcher.stop();
+  }
+
+  #giveUp(): void {
+    this.onRestored();
+    this.#goOn?.();
+    this.#o.onHopeless();
+  }
+
+  get #bonds(): readonly Bond[] {
+    const bonds = this.#o.bonds();
+    const sources = this.#sources;
+    return sources === undefined ? bonds : bonds.filter(({ peer }) => sources.has(peer));
+  }
+
+  /** True while the timeout for finding a source is running. It also runs for a group's only voter, which has no other member to wait for. */
+  get #isAsking(): boolean {
+    const { incarnation, driver } = this.#o;
+    const isInReach = this.#bonds.some(({ status }) => status.incarnation === incarnation);
+    return this.#tick >= this.#firstAskTick && (isInReach || driver.raft.voters.length === 1);
+  }
+
+  /** Asks members to take a snapshot now, because their last one may be older than this state. */
+  #ask(): void {
+    if (this.#tick < this.#askAtTick) return;
+    this.#askAtTick = this.#tick + ASK_TICKS;
+    const { incarnation, replica } = this.#o;
+    const { index } = replica;
+    for (const bond of this.#bonds) {
+      if (bond.status.incarnation === incarnation) bond.send({ type: "snapshot-wanted", incarnation, index });
+    }
+    this.#fetcher.want(index);
+  }
+
+  #onFetched({ mark, state }: FetchedSnapshot): void {
+    const { applier, driver, storage } = this.#o;
+    if (!this.#isUnderWay) return;
+    // The stored snapshot does not lead to the new state, so neither a rebuild nor the next start may use it.
+    const from = Math.max(mark.index, (storage.snapshot?.index ?? 0) + 1);
+    this.#o.replace(mark, state, from);
+    const { raft } = driver;
+    applier.takeSnapshot(from, mark.index <= raft.commit ? mark : undefined);
+    applier.push(raft.entriesFrom(mark.index + 1, raft.commit, Number.MAX_SAFE_INTEGER));
+  }
+}
+
+const nothing = (): Promise<void> => Promise.resolve();
+const NOT_KEPT: SnapshotWriter = { write: nothing, seal: nothing, save: nothing, install: nothing, discard: nothing };
