@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Certificate } from "../test/access/authority.ts";
+import { Certificate } from "../test/support/access/authority.ts";
 import { type Case, isChosen, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 

@@ -2,7 +2,7 @@
  * The NATS baseline: a server with default settings over plain TCP, from the Debian package `nats-server`, and the npm client `nats`.
  */
 import type { ChildProcess } from "node:child_process";
-import { freePorts, kill } from "../test/children.ts";
+import { freePorts, kill } from "../test/support/children.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { debianProgram, npmPackage, startProgram } from "./installed.ts";
 

@@ -6,7 +6,7 @@ import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts, kill } from "../test/children.ts";
+import { freePorts, kill } from "../test/support/children.ts";
 import { nowUs } from "./cluster.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { debianProgram, npmPackage, type Program, startProgram } from "./installed.ts";

@@ -1,5 +1,5 @@
 import { type ChildProcess, fork } from "node:child_process";
-import { program } from "../test/program.ts";
+import { program } from "../test/support/program.ts";
 import type { News, Order } from "./protocol.ts";
 
 const STEP_TIMEOUT_MS = 30_000;

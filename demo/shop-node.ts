@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { program } from "../test/program.ts";
+import { program } from "../test/support/program.ts";
 import type { View } from "./protocol.ts";
 
 const MAIN = program("examples/shop/main.ts");

@@ -26,12 +26,12 @@ export class Compiled {
     return join(this.folder, relative(ROOT, source).replace(/\.ts$/, ".mjs"));
   }
 
-  /** Like `add`, and also compiles the programs that these files start through test/program.ts or test/children.ts. */
+  /** Like `add`, and also compiles the programs that these files start through test/support/program.ts or test/support/children.ts. */
   async addWithPrograms(sources) {
     const programs = new Set();
     await this.add(sources, (path) => {
       const text = readFileSync(path, "utf8");
-      if (!/from "[./]+(test\/)?program\.ts"|\b(fork|spawn)Program\(/.test(text)) return text;
+      if (!/from "[./]+(test\/)?(support\/)?program\.ts"|\b(fork|spawn)Program\(/.test(text)) return text;
       for (const [, name] of text.matchAll(/"((?:demo|examples|src|test)\/[\w/.-]+\.ts)"/g))
         if (existsSync(join(ROOT, name))) programs.add(join(ROOT, name));
       return text;

@@ -7,19 +7,19 @@ import { runMutations } from "./mutations.mjs";
 import { buildPackage, exitOnSignals, runCompiled, runTypeScript } from "./run.mjs";
 
 const COMMANDS = {
-  abuse: (args) => runCompiled("test/abuse/main.ts", args),
+  abuse: (args) => runCompiled("test/system/abuse/main.ts", args),
   demo,
-  deploys: (args) => runWithPackage("test/deploys/main.ts", args),
-  drill: (args) => runWithPackage("test/drill/main.ts", args),
-  fuzz: (args) => runCompiled("test/fuzz/main.ts", args),
-  screenshot: () => runCompiled("test/tools/screenshot.ts", []),
+  deploys: (args) => runWithPackage("test/system/deploys/main.ts", args),
+  drill: (args) => runWithPackage("test/system/drill/main.ts", args),
+  fuzz: (args) => runCompiled("test/system/fuzz/main.ts", args),
+  screenshot: () => runCompiled("test/system/tools/screenshot.ts", []),
   sim,
   soak: (args) => runWithPackage("bench/soak.ts", args),
-  "test:namespaces": (args) => runCompiled("test/namespaces/main.ts", args),
-  "test:package": (args) => runTypeScript("test/package/main.ts", args),
-  "test:tools": (args) => runTypeScript("test/tools/main.ts", args),
-  torture: (args) => runTypeScript("test/torture/main.ts", args),
-  upgrade: (args) => runTypeScript("test/upgrade/main.ts", args),
+  "test:namespaces": (args) => runCompiled("test/system/namespaces/main.ts", args),
+  "test:package": (args) => runTypeScript("test/compat/package/main.ts", args),
+  "test:tools": (args) => runTypeScript("test/system/tools/main.ts", args),
+  torture: (args) => runTypeScript("test/system/torture/main.ts", args),
+  upgrade: (args) => runTypeScript("test/compat/upgrade/main.ts", args),
 };
 
 const [name, ...given] = process.argv.slice(2);
@@ -35,7 +35,8 @@ function demo(args) {
 }
 
 async function sim(args) {
-  if (!args.some((argument) => /^--mutations?(=|$)/.test(argument))) return runCompiled("test/random/main.ts", args);
+  if (!args.some((argument) => /^--mutations?(=|$)/.test(argument)))
+    return runCompiled("test/sim/random/main.ts", args);
   ensureDependencies();
   exitOnSignals();
   process.exit(await runMutations(args));

@@ -11,7 +11,7 @@ import { Compiled } from "./compile.mjs";
 import { ROOT } from "./ensure-dependencies.mjs";
 import { MutationError, mutatedFiles, mutationNames, pinMutation, readMutation } from "./mutation-files.mjs";
 
-const SIMULATOR = join(ROOT, "test", "random", "main.ts");
+const SIMULATOR = join(ROOT, "test", "sim", "random", "main.ts");
 /** Unexpected errors. They break no promise of the system, so they do not count as catching a mutation. */
 const NAMELESS = new Set(["no-bug", "assertion"]);
 /** A mutation can cause an endless loop, which the simulator's own limits cannot interrupt. */
@@ -113,7 +113,7 @@ async function tryMutation(mutation, { base, seeds = mutation.seeds, usesPins },
 /** Runs seeds in order, in one process, and returns the first whose report matches. */
 function findRun(compiled, { name, story }, base, seeds, matches) {
   const args = [`--seed=${base}`, `--seeds=${seeds}`, ...(story === undefined ? [] : [`--story=${story}`])];
-  // See test/random/processes.ts: the process runs all these seeds itself, and sends a message for each.
+  // See test/sim/random/processes.ts: the process runs all these seeds itself, and sends a message for each.
   const env = { ...process.env, MOSAIK_SIM_SHARE: "0/1" };
   const child = fork(compiled.pathOf(SIMULATOR), args, { env, serialization: "advanced" });
   const stop = () => child.kill("SIGKILL");

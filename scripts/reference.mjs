@@ -1,4 +1,5 @@
-// Generates docs/reference/ from the doc comments of the public types. Run `npm test -- --update test/docs/reference.long.test.ts` to regenerate it.
+// Generates docs/reference/ from the doc comments of the public types. Run `npm test -- --update test/lint/docs/reference.long.test.ts` to regenerate
+// it.
 //
 // A page has two parts. The text above the mark is written by hand, and the text below it is generated. The mark stays, so the upper part can be
 // edited in the page.
@@ -8,7 +9,7 @@ import ts from "typescript";
 import { ROOT } from "./ensure-dependencies.mjs";
 
 const MARK =
-  "<!-- Generated from the doc comments in src/. To update, edit them and run: npm test -- --update test/docs/reference.long.test.ts -->";
+  "<!-- Generated from the doc comments in src/. To update, edit them and run: npm test -- --update test/lint/docs/reference.long.test.ts -->";
 const ENTRIES = {
   mosaik: "src/index.ts",
   "mosaik/adapters": "src/adapters/index.ts",

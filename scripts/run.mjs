@@ -33,7 +33,7 @@ export function runTypeScript(file, args) {
   runNode([join(ROOT, file), ...args]);
 }
 
-/** Like `runTypeScript`, but faster. The program must start other TypeScript files with `program()` of test/program.ts. */
+/** Like `runTypeScript`, but faster. The program must start other TypeScript files with `program()` of test/support/program.ts. */
 export async function runCompiled(file, args) {
   ensureDependencies();
   const source = join(ROOT, file);

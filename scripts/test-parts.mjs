@@ -16,7 +16,7 @@ const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", 
 /** The part that runs a `*.full.test.ts` file. */
 function partOf(path) {
   if (path.endsWith("/mixed.full.test.ts")) return "mixed-model";
-  if (!/^(src|test)\/tdx\//.test(path)) return "models";
+  if (!/^(src|test\/features)\/tdx\//.test(path)) return "models";
   if (/\/boot[^/]*$/.test(path)) return "tdx-boot";
   return /\/samples\.ts"|MOSAIK_TDX_SAMPLES/.test(readFileSync(join(ROOT, path), "utf8")) ? "tdx-samples" : "tdx";
 }

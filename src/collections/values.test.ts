@@ -1,6 +1,6 @@
 import { equal, throws } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { decodeMessagePack, encodeMessagePackText } from "../wire/index.ts";
 import { bytesOf, smallIntegerIn, textOfValue, Values } from "./values.ts";
 

@@ -10,8 +10,8 @@ import {
   range,
   signedAt,
   type TestNode,
-} from "../../test/discovery/fixtures.ts";
-import { underSeeds } from "../../test/discovery/under-seeds.ts";
+} from "../../test/features/discovery/fixtures.ts";
+import { underSeeds } from "../../test/features/discovery/under-seeds.ts";
 import { LIMITS } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { encodeNews, FRAME, GOSSIP_FRAMES } from "./gossip/messages.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Bench, event, found, range, type TestNode } from "../../test/discovery/fixtures.ts";
+import { Bench, event, found, range, type TestNode } from "../../test/features/discovery/fixtures.ts";
 import { CLOSE } from "../wire/index.ts";
 
 /** The number of nodes. The default is small enough for CI; `MOSAIK_TEST_NODES=1000` sets a larger one. */

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { LinkedList, type ListNode } from "./linked-list.ts";
 
 test("a linked list behaves like a `Set`, even if an item is removed twice", () => {

@@ -2,7 +2,7 @@ import { deepEqual, equal, notEqual, throws } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { hash, ID_BYTES, Identity, type PeerId, Secret, UniqueId, verifySignature } from "./index.ts";
 
 interface KnownAnswer {
@@ -13,7 +13,7 @@ interface KnownAnswer {
   readonly peer_id_of_secret_id: string;
 }
 const known = JSON.parse(
-  readFileSync(new URL("../../test/vectors/ids.json", import.meta.url), "utf8"),
+  readFileSync(new URL("../../test/compat/vectors/ids.json", import.meta.url), "utf8"),
 ) as readonly KnownAnswer[];
 
 describe("ids are those of the reference", () => {

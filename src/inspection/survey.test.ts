@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { FakeSearch } from "../../test/inspection/fake-search.ts";
+import { FakeSearch } from "../../test/features/inspection/fake-search.ts";
 import { type Env, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, MemoryNetwork } from "../transport/index.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import fc from "../../test/property.ts";
-import { candidate, NAMES, type Name, nameOf } from "../../test/streams/matching-kit.ts";
+import { candidate, NAMES, type Name, nameOf } from "../../test/features/streams/matching-kit.ts";
+import fc from "../../test/support/property.ts";
 import { ConsumerAdmission } from "./admission.ts";
 
 /** The limit for a validator. It is longer than the five seconds for a round trip. */

@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { AdmissionBench, judgementLine, NAMES } from "../../test/streams/matching-kit.ts";
+import { AdmissionBench, judgementLine, NAMES } from "../../test/features/streams/matching-kit.ts";
 
 const forever = { validUntilMs: undefined };
 

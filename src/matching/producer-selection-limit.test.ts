@@ -1,6 +1,6 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { candidate, type Name, SourcesBench, scoreOf } from "../../test/streams/matching-kit.ts";
+import { candidate, type Name, SourcesBench, scoreOf } from "../../test/features/streams/matching-kit.ts";
 import { SeededRandom } from "../env/index.ts";
 import { CLOSE } from "../wire/index.ts";
 

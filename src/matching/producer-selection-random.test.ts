@@ -1,7 +1,7 @@
 import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../test/property.ts";
-import { happening, SourcesWorld } from "../../test/streams/matching-world.ts";
+import { happening, SourcesWorld } from "../../test/features/streams/matching-world.ts";
+import fc from "../../test/support/property.ts";
 
 /** The longest wait after a refusal, one more check of refused tickets, a validator that hangs, and three moves. */
 const SETTLED_AFTER_MS = 60_000 + 30_000 + 20_000 + 30_000;

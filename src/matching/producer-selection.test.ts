@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../test/property.ts";
-import { candidate, idOf, NAMES, SourcesBench } from "../../test/streams/matching-kit.ts";
+import { candidate, idOf, NAMES, SourcesBench } from "../../test/features/streams/matching-kit.ts";
+import fc from "../../test/support/property.ts";
 import { CLOSE } from "../wire/index.ts";
 import { compareRanks, isClearlyBetter } from "./producer-selection.ts";
 

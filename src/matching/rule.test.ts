@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { candidate, idOf, NAMES } from "../../test/streams/matching-kit.ts";
+import { candidate, idOf, NAMES } from "../../test/features/streams/matching-kit.ts";
 import { RuleCheck } from "./rule.ts";
 
 const INFINITE = Number.POSITIVE_INFINITY;

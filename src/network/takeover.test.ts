@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { freePortRange } from "../../test/children.ts";
+import { freePortRange } from "../../test/support/children.ts";
 import { silentLogger } from "../env/index.ts";
 import { Network } from "./network.ts";
 import type { NetworkOptions } from "./options.ts";

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
-import { freePortRange } from "../../test/children.ts";
+import { freePortRange } from "../../test/support/children.ts";
 import { defineMap } from "../collections/index.ts";
 import { silentLogger } from "../env/index.ts";
 import { Network } from "./network.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { LIMITS } from "../env/index.ts";
 import { realFileSystem } from "../storage/index.ts";
 import { fileNameOf, RestoreFolder } from "./restore-folder.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { planAppend } from "./append.ts";
 import { bytesOf, isBehind, Log } from "./log.ts";
 import type { AppendRequest, Entry } from "./types.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { Progress, Window } from "./progress.ts";
 import type { MemberId } from "./types.ts";
 

@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { ballotResult, isSingleChange, majority, reachedByMajority } from "./quorum.ts";
 
 const values = fc.array(fc.nat(20), { minLength: 1, maxLength: 9 });

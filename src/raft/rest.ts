@@ -1,5 +1,5 @@
 /**
- * One heartbeat between two nodes, which replaces the heartbeats of all their hibernating groups. It is pure, and `test/model` explores it.
+ * One heartbeat between two nodes, which replaces the heartbeats of all their hibernating groups. It is pure, and `test/sim/model` explores it.
  *
  * A *seat* is an agreement between a leader and one follower: neither will take a Raft step without ending the seat first. Each beat repeats all changes to
  * the seats that the peer has not acknowledged. So a beat is complete in itself, however many others are lost or overtaken, and it means "every seat that I

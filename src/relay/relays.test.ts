@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { never, newIdentity } from "../../test/transport/conformance-kit.ts";
+import { never, newIdentity } from "../../test/features/transport/conformance-kit.ts";
 import type { DirectoryChange, PeerDirectory, PeerEntry } from "../discovery/index.ts";
 import { type Env, LIMITS, silentLogger, VirtualWorld } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import type { MemberId } from "../raft/index.ts";
 import { doMajoritiesMeet, type EntryFact, type InvariantName, RaftInvariants } from "./raft-invariants.ts";
 

@@ -118,7 +118,7 @@ export async function runScenario(
   return { report: simulation.report(verdictOf(hasFailed, cause), director.operations), cause };
 }
 
-/** Implements the methods that a scenario calls. `test/stories` adds more. */
+/** Implements the methods that a scenario calls. `test/sim/stories` adds more. */
 export class Director implements Sim {
   readonly simulation: Simulation;
   readonly #cuts = new Set<NetworkFault>();

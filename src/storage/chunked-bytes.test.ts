@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { ChunkedBytes } from "./chunked-bytes.ts";
 
 const chunks = fc.array(fc.uint8Array({ maxLength: 9 }), { maxLength: 12 });

@@ -5,7 +5,7 @@
  * cannot vote a second time in the same term.
  *
  * `MemoryStorage` lasts as long as its process, and the stores in `file/` as long as their disk. In the simulator,
- * each node has a `NodeDisk`: `FileDisk` in `test/disks` runs the file stores on simulated files that lose unsynced
+ * each node has a `NodeDisk`: `FileDisk` in `test/sim/disks` runs the file stores on simulated files that lose unsynced
  * data; `SimDisk` is simpler and faster.
  */
 export { CustomCalls } from "./custom-calls.ts";

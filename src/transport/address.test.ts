@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { addressBucket, formatAddress, parseAddress, parsePeerAddress } from "./address.ts";
 import { Admission, transportLimits } from "./admission.ts";
 

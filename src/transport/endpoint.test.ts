@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { never, newIdentity } from "../../test/transport/conformance-kit.ts";
+import { never, newIdentity } from "../../test/features/transport/conformance-kit.ts";
 import { type Env, LIMITS, type Logger, realEnv, silentLogger, VirtualWorld } from "../env/index.ts";
 import { type Identity, type PeerId, Secret, UniqueId } from "../identity/index.ts";
 import { CLOSE, DecodeError, encodeFrame, type Link, type LinkClose, KIND as WIRE_KIND } from "../wire/index.ts";

@@ -1,6 +1,6 @@
-import { choppy, makeTlsBench, memoryBench } from "../../test/transport/benches.ts";
-import { throughRelay } from "../../test/transport/circuit-conformance.ts";
-import { connectionConformance } from "../../test/transport/conformance.ts";
+import { choppy, makeTlsBench, memoryBench } from "../../test/features/transport/benches.ts";
+import { throughRelay } from "../../test/features/transport/circuit-conformance.ts";
+import { connectionConformance } from "../../test/features/transport/conformance.ts";
 import { VirtualWorld } from "../env/index.ts";
 
 connectionConformance("tls, through a relay", () => throughRelay(makeTlsBench()));

@@ -1,6 +1,6 @@
 import { deepEqual, equal, notEqual, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { AssertionError } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";

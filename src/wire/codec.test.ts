@@ -1,7 +1,7 @@
 import { deepStrictEqual, equal, notEqual, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Packr } from "msgpackr/pack";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { encodeMessagePack, encodeMessagePackText, messagePack } from "./codec.ts";

@@ -229,7 +229,7 @@ export function converted<T, Inner>(
 /**
  * A hand-written encoding, for the hot path or for parts that depend on each other.
  *
- * @param name - selects the function in test/fuzz that generates valid values
+ * @param name - selects the function in test/system/fuzz that generates valid values
  */
 export function custom<T>(
   name: string,

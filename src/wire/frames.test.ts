@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { LIMITS } from "../env/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";

@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../test/property.ts";
+import fc from "../../test/support/property.ts";
 import { HashFloodGuard, hashOf } from "./hash-flood-guard.ts";
 
 const MASK = 2n ** 64n - 1n;

@@ -1,8 +1,8 @@
 import { deepStrictEqual, doesNotMatch, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
-import fc from "../../test/property.ts";
-import { SEEDS } from "../../test/seeds.ts";
+import fc from "../../test/support/property.ts";
+import { SEEDS } from "../../test/support/seeds.ts";
 import { LIMITS, MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";

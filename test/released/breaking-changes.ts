@@ -1,9 +1,9 @@
-// Compares two snapshots of the public types (test/house/public-types.txt). Plain assignability cannot do this: it misses a removed option, and it
-// rejects additions such as a new error code, or a new method on a handle that applications pass back to mosaik.
+// Compares two snapshots of the public types (test/lint/house/public-types.txt). Plain assignability cannot do this: it misses a removed option, and
+// it rejects additions such as a new error code, or a new method on a handle that applications pass back to mosaik.
 import { join } from "node:path";
 import ts from "typescript";
-import { ROOT } from "../builds/releases.ts";
-import { createProgram, diagnose } from "../house/compiler.ts";
+import { ROOT } from "../compat/builds/releases.ts";
+import { createProgram, diagnose } from "../lint/house/compiler.ts";
 
 /** Who creates values of a type: the application (`input`) or mosaik (`output`). `names` checks only that nothing was removed. */
 type Direction = "input" | "output" | "names";

@@ -1,9 +1,9 @@
-// test/house checks that its snapshot matches the source. This test checks that the snapshot is compatible with the frozen one of each release.
+// test/lint/house checks that its snapshot matches the source. This test checks that the snapshot is compatible with the frozen one of each release.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ROOT, releases } from "../builds/releases.ts";
+import { ROOT, releases } from "../compat/builds/releases.ts";
 import { breakingChanges } from "./breaking-changes.ts";
 
 const frozen = (version: string): string =>
@@ -12,7 +12,10 @@ const frozen = (version: string): string =>
 // Version 0.1.0 has no frozen types. Its programs and the types of 0.2.0 cover it.
 for (const version of [...releases().keys()].filter((version) => version !== "0.1.0")) {
   test(`the public types are compatible with those of ${version}`, () => {
-    deepEqual(breakingChanges(frozen(version), readFileSync(join(ROOT, "test/house/public-types.txt"), "utf8")), []);
+    deepEqual(
+      breakingChanges(frozen(version), readFileSync(join(ROOT, "test/lint/house/public-types.txt"), "utf8")),
+      [],
+    );
   });
 }
 

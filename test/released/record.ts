@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { withSource } from "../builds/releases.ts";
+import { withSource } from "../compat/builds/releases.ts";
 
 const version = process.argv[2] ?? "";
 await withSource(version, async (source) => {
@@ -15,7 +15,9 @@ await withSource(version, async (source) => {
   mkdirSync(output);
   const recorder = join(copy, version, "record.ts");
   execFileSync(process.execPath, ["--import", "tsx", recorder, output], { cwd: source, stdio: "inherit" });
-  cpSync(join(source, "test", "house", "public-types.txt"), join(output, "public-types.txt"));
+  // Releases up to 0.3.0 have the house rules in another folder.
+  const house = join(source, "test", existsSync(join(source, "test", "lint")) ? "lint/house" : "house");
+  cpSync(join(house, "public-types.txt"), join(output, "public-types.txt"));
   for (const name of readdirSync(output)) {
     const target = join(import.meta.dirname, version, name);
     console.log(`${name}: ${existsSync(target) ? "exists, left unchanged" : "recorded"}`);

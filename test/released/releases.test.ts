@@ -1,7 +1,7 @@
 import { deepEqual, rejects } from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { buildOf, releases, releasesIn } from "../builds/releases.ts";
+import { buildOf, releases, releasesIn } from "../compat/builds/releases.ts";
 
 test("every release in the compatibility table has a folder of recordings", () => {
   const folders = readdirSync(import.meta.dirname, { withFileTypes: true }).filter((entry) => entry.isDirectory());

@@ -2,8 +2,8 @@
 import { posix } from "node:path";
 import { VirtualWorld } from "../../src/env/index.ts";
 import type { Group, Network } from "../../src/index.ts";
-import { FileDisk } from "../disks/file-disk.ts";
-import { Nodes } from "../groups/nodes.ts";
+import { FileDisk } from "../sim/disks/file-disk.ts";
+import { Nodes } from "../support/groups/nodes.ts";
 import { fromHex, hex } from "./recordings.ts";
 
 export interface StoredNode {

@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import { Replicas } from "../../../test/collections/replicas.ts";
+import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { ConditionWaits, realEnv } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";

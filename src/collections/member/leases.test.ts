@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Replicas } from "../../../test/collections/replicas.ts";
+import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { realEnv } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
 import { type Acquire, expire, KIND, type LockCollection, type Operation } from "../state/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { encoded } from "../../../test/collections/replicas.ts";
+import { encoded } from "../../../test/features/collections/replicas.ts";
 import { mosaikError, type Receipt, VirtualWorld } from "../../env/index.ts";
 import { CollectionsState, KIND, OPERATION_TYPES, type Write } from "../state/index.ts";
 import { Sender, type SenderOptions } from "./sender.ts";

@@ -1,8 +1,8 @@
 import { test } from "node:test";
-import { encoded, Replicas } from "../../../test/collections/replicas.ts";
-import { peer } from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
-import { SEEDS } from "../../../test/seeds.ts";
+import { encoded, Replicas } from "../../../test/features/collections/replicas.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
+import { SEEDS } from "../../../test/support/seeds.ts";
 import type { Operation } from "./command.ts";
 import { expire, forgetClient, setBound } from "./duties.ts";
 import { KIND } from "./kind-codes.ts";

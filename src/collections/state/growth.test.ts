@@ -1,6 +1,6 @@
 import { equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { encoded, Replicas } from "../../../test/collections/replicas.ts";
+import { encoded, Replicas } from "../../../test/features/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Operation } from "./command.ts";
 import { setBound } from "./duties.ts";

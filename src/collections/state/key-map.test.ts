@@ -1,6 +1,6 @@
 import { deepEqual, equal, fail, ok } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import type { Key } from "../keys.ts";
 import { KeyMap, SMALL_SIZE_MAX, textOfKey } from "./key-map.ts";
 

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
-import fc from "../../../test/property.ts";
-import { SEEDS } from "../../../test/seeds.ts";
+import { decoded, encoded, Replicas } from "../../../test/features/collections/replicas.ts";
+import fc from "../../../test/support/property.ts";
+import { SEEDS } from "../../../test/support/seeds.ts";
 import { KIND } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
 import type { ListSplice, TakeItem } from "./list-operations.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { Replicas } from "../../../test/collections/replicas.ts";
-import { peer } from "../../../test/groups/kit.ts";
+import { Replicas } from "../../../test/features/collections/replicas.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Operation, WriteAnswer } from "./command.ts";
 import { KIND } from "./kind-codes.ts";

@@ -4,7 +4,7 @@ import type { Operation } from "./command.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
 // What counts toward `maxBytes`. All members must count alike, so a figure changes only with the version of the state machine. Those of version 2 were
-// measured on Node 20, and test/collections/heap-kit.ts compares them with the heap.
+// measured on Node 20, and test/features/collections/heap-kit.ts compares them with the heap.
 
 /** An entry costs the same with and without a lifetime, so that `touch` never needs room. */
 export const ENTRY_BYTES = 170;

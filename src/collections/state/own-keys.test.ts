@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { Replicas } from "../../../test/collections/replicas.ts";
-import { peer } from "../../../test/groups/kit.ts";
+import { Replicas } from "../../../test/features/collections/replicas.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
 import { runtimeOf } from "../../groups/index.ts";
 import { ByteReader } from "../../wire/index.ts";
 import { expire } from "./duties.ts";

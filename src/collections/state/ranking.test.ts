@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
-import fc from "../../../test/property.ts";
+import { decoded, encoded, Replicas } from "../../../test/features/collections/replicas.ts";
+import fc from "../../../test/support/property.ts";
 import type { Key } from "../keys.ts";
 import { KIND } from "./kind-codes.ts";
 import type { RankingCollection } from "./ranking.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import { Sequence } from "./sequence.ts";
 
 test("a sequence does what an array does, and its copies stay as they were", () => {

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { Replicas } from "../../../test/collections/replicas.ts";
+import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Operation } from "./command.ts";
 import { setBound, stayInLine } from "./duties.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { Replicas } from "../../../test/collections/replicas.ts";
+import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { ItemChange } from "../state/index.ts";
 import { EntryChanges } from "./entry-changes.ts";

@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
-import fc from "../../../test/property.ts";
-import { SEEDS } from "../../../test/seeds.ts";
+import { decoded, encoded, Replicas } from "../../../test/features/collections/replicas.ts";
+import fc from "../../../test/support/property.ts";
+import { SEEDS } from "../../../test/support/seeds.ts";
 import { KIND, type ListCollection, type ListSplice, type Operation } from "../state/index.ts";
 import type { ListChange } from "./list.ts";
 import { ListChanges } from "./list-changes.ts";

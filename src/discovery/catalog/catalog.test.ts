@@ -8,8 +8,8 @@ import {
   NETWORK,
   signedAt,
   signedOf,
-} from "../../../test/discovery/fixtures.ts";
-import fc from "../../../test/property.ts";
+} from "../../../test/features/discovery/fixtures.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { Catalog, type MergeResult, type Now } from "./catalog.ts";

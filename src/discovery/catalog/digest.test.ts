@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { identityOf, NETWORK, signedAt, signedOf } from "../../../test/discovery/fixtures.ts";
-import fc from "../../../test/property.ts";
+import { identityOf, NETWORK, signedAt, signedOf } from "../../../test/features/discovery/fixtures.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryOf, identityOf, NETWORK, signedOf } from "../../../test/discovery/fixtures.ts";
-import fc from "../../../test/property.ts";
+import { entryOf, identityOf, NETWORK, signedOf } from "../../../test/features/discovery/fixtures.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { hashBytes, type PeerId, UniqueId } from "../../identity/index.ts";
 import { ByteWriter, DecodeError } from "../../wire/index.ts";

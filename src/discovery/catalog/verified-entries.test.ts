@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { departureOf, NETWORK, signedAt } from "../../../test/discovery/fixtures.ts";
+import { departureOf, NETWORK, signedAt } from "../../../test/features/discovery/fixtures.ts";
 import { realEnv, VirtualWorld } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";

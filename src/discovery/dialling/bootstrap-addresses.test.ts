@@ -1,6 +1,6 @@
 import { equal, fail, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { idOf } from "../../../test/discovery/fixtures.ts";
+import { idOf } from "../../../test/features/discovery/fixtures.ts";
 import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryOf, idOf, range } from "../../../test/discovery/fixtures.ts";
+import { entryOf, idOf, range } from "../../../test/features/discovery/fixtures.ts";
 import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { Dialer, type DialerInit } from "./dialer.ts";
 

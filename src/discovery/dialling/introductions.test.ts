@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryOf, idOf, range } from "../../../test/discovery/fixtures.ts";
-import { underSeeds } from "../../../test/discovery/under-seeds.ts";
+import { entryOf, idOf, range } from "../../../test/features/discovery/fixtures.ts";
+import { underSeeds } from "../../../test/features/discovery/under-seeds.ts";
 import { LIMITS, Scope, silentLogger } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DialError } from "../../transport/index.ts";

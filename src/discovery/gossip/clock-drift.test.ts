@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { entryOf, idOf } from "../../../test/discovery/fixtures.ts";
+import { entryOf, idOf } from "../../../test/features/discovery/fixtures.ts";
 import { clockOf, Problems, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/types.ts";

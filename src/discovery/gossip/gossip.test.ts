@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { departureOf, identityOf, idOf, NETWORK, signedAt } from "../../../test/discovery/fixtures.ts";
+import { departureOf, identityOf, idOf, NETWORK, signedAt } from "../../../test/features/discovery/fixtures.ts";
 import { Catalog, type Now } from "../catalog/catalog.ts";
 import { LocalEntry } from "../catalog/local-entry.ts";
 import type { Departure, SignedEntry } from "../catalog/types.ts";

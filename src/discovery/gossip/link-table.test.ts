@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { idOf, signedOf } from "../../../test/discovery/fixtures.ts";
+import { idOf, signedOf } from "../../../test/features/discovery/fixtures.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { Link, LinkHandlers } from "../../wire/index.ts";
 import { LinkTable } from "./link-table.ts";

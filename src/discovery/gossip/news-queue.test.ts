@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { departureOf, idOf } from "../../../test/discovery/fixtures.ts";
+import { departureOf, idOf } from "../../../test/features/discovery/fixtures.ts";
 import { LIMITS, Scope, VirtualWorld } from "../../env/index.ts";
 import { DecodeError, type Link } from "../../wire/index.ts";
 import type { NewsVerdict } from "./gossip.ts";

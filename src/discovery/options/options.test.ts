@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryOf, identityOf } from "../../../test/discovery/fixtures.ts";
+import { entryOf, identityOf } from "../../../test/features/discovery/fixtures.ts";
 import { LIMITS, MosaikError, silentLogger } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { checkAdvertisement, checkAttributes, checkBootstrap, checkPeerRule, checkTags } from "./options.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { idOf, range } from "../../../test/discovery/fixtures.ts";
+import { idOf, range } from "../../../test/features/discovery/fixtures.ts";
 import { Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { idOf, range } from "../../../test/discovery/fixtures.ts";
+import { idOf, range } from "../../../test/features/discovery/fixtures.ts";
 import { LIMITS, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { isNewRoundTrip, ProbePlan } from "./probe-plan.ts";

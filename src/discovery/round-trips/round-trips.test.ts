@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Bench, found, range, type TestNode } from "../../../test/discovery/fixtures.ts";
-import { underSeeds } from "../../../test/discovery/under-seeds.ts";
+import { Bench, found, range, type TestNode } from "../../../test/features/discovery/fixtures.ts";
+import { underSeeds } from "../../../test/features/discovery/under-seeds.ts";
 import { LIMITS } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
-import { incarnation, memoryStore, peer, store } from "../../../test/groups/kit.ts";
+import { incarnation, memoryStore, peer, store } from "../../../test/support/groups/kit.ts";
 import { LIMITS, VirtualWorld } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { encodeConfiguration } from "../log/entries.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, peer, statusOf } from "../../../test/groups/kit.ts";
+import { incarnation, peer, statusOf } from "../../../test/support/groups/kit.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, Index, LogPosition } from "../../raft/index.ts";

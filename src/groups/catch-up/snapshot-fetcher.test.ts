@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, memoryStore, peer, store } from "../../../test/groups/kit.ts";
+import { incarnation, memoryStore, peer, store } from "../../../test/support/groups/kit.ts";
 import { LIMITS, Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Storage } from "../../storage/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
-import { incarnation } from "../../../test/groups/kit.ts";
+import { incarnation } from "../../../test/support/groups/kit.ts";
 import { LIMITS, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { SnapshotReader } from "../../storage/index.ts";
 import { SessionTable } from "../log/session-table.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { peer } from "../../../test/groups/kit.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
 import type { MosaikError } from "../../env/index.ts";
 import { CallPack } from "./call-pack.ts";
 import { MemberFigures } from "./member-figures.ts";

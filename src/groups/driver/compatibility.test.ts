@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer, store } from "../../../test/groups/kit.ts";
+import { peer, store } from "../../../test/support/groups/kit.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Support } from "../log/versions.ts";
 import type { Bond } from "../peers/bond.ts";

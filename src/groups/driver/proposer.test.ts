@@ -1,9 +1,9 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
-import { batchOf } from "../../../test/groups/fixtures.ts";
-import { peer } from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+import { batchOf } from "../../../test/support/groups/fixtures.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { NumberedBatch } from "../log/batches.ts";
 import { decodeReceipt } from "../log/receipts.ts";

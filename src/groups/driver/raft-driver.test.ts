@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { peer, store } from "../../../test/groups/kit.ts";
+import { peer, store } from "../../../test/support/groups/kit.ts";
 import { clockOf, type Env, mosaikError } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import type { Envelope, MemberId, RaftMessage } from "../../raft/index.ts";

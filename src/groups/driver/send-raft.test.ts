@@ -1,6 +1,6 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { incarnation, peer, sharedLinks, store } from "../../../test/groups/kit.ts";
+import { incarnation, peer, sharedLinks, store } from "../../../test/support/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Envelope, MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import { SentBatches } from "./sent-batches.ts";
 
 test("sent batches keep their numbers while earlier ones are deleted", () => {

@@ -1,7 +1,7 @@
 import { equal, ok } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { it } from "node:test";
-import { incarnation } from "../../../test/groups/kit.ts";
+import { incarnation } from "../../../test/support/groups/kit.ts";
 import { clockOf, Scope, VirtualWorld } from "../../env/index.ts";
 import { SessionTable } from "../log/session-table.ts";
 import { ChunkList } from "../machine/plain/plain-chunks.ts";

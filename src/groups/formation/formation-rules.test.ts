@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, peer, statusOf, store } from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+import { incarnation, peer, statusOf, store } from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { LogPosition, MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer, statusOf, store } from "../../../test/groups/kit.ts";
+import { peer, statusOf, store } from "../../../test/support/groups/kit.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { DialError, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";

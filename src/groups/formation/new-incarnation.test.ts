@@ -1,6 +1,6 @@
 import { equal, rejects } from "node:assert/strict";
 import { it } from "node:test";
-import { incarnation, memoryStore, peer } from "../../../test/groups/kit.ts";
+import { incarnation, memoryStore, peer } from "../../../test/support/groups/kit.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { MemberContext } from "../driver/context.ts";
 import { Pause } from "../replica/slices.ts";

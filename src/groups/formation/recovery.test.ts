@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
-import { incarnation, memoryStore, NO_ROLES, peer, statusOf, store } from "../../../test/groups/kit.ts";
+import { batchOf, encodeCommand } from "../../../test/support/groups/fixtures.ts";
+import { incarnation, memoryStore, NO_ROLES, peer, statusOf, store } from "../../../test/support/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";

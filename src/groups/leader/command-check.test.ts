@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer } from "../../../test/groups/kit.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
 import { encodeBatch, type NumberedBatch } from "../log/batches.ts";
 import { type CommandSupport, type Support, valueFormOf } from "../log/versions.ts";
 import { defineMachine } from "../machine/define.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { decideMembership, type MembershipView, votersTarget } from "./membership.ts";

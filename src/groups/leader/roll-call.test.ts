@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { peer, store } from "../../../test/groups/kit.ts";
+import { peer, store } from "../../../test/support/groups/kit.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";

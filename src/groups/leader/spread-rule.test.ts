@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { movesOf } from "./spread-rule.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer, statusOf, store } from "../../../test/groups/kit.ts";
+import { peer, statusOf, store } from "../../../test/support/groups/kit.ts";
 import type { MemberId, ProgressStatus } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";

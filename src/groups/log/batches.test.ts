@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
-import fc from "../../../test/property.ts";
+import { batchOf, commandsOf } from "../../../test/support/groups/fixtures.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type CommandBatch, encodeBatch, readBatch, writeBatch, writeBatches } from "./batches.ts";

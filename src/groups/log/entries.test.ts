@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
+import { batchOf, commandsOf } from "../../../test/support/groups/fixtures.ts";
 import {
   arbitraryCommands,
   arbitraryIncarnation,
@@ -15,8 +15,8 @@ import {
   peer,
   record,
   store,
-} from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+} from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import {

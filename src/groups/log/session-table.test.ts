@@ -1,9 +1,9 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { decodeSessions } from "../../../test/groups/decode-sessions.ts";
-import { batchOf } from "../../../test/groups/fixtures.ts";
-import { decodesOrRefuses, mutationsOf, peer } from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+import { decodeSessions } from "../../../test/features/groups/decode-sessions.ts";
+import { batchOf } from "../../../test/support/groups/fixtures.ts";
+import { decodesOrRefuses, mutationsOf, peer } from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";

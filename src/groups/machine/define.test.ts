@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { z } from "zod";
-import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
+import { decodeCommand, encodeCommand } from "../../../test/support/groups/fixtures.ts";
 import { isRejection, LIMITS, MosaikError, Rejection } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { DecodeError, messagePack } from "../../wire/index.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { describe, mock, test } from "node:test";
-import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
+import { decodeCommand, encodeCommand } from "../../../test/support/groups/fixtures.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { defineMachine } from "./define.ts";
 import { enterCommand, type GroupValues, leaveCommand, outsideCommand, whileCommandsRun } from "./determinism.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
-import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
+import { decodeCommand, encodeCommand } from "../../../test/support/groups/fixtures.ts";
 import { Rejection } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { defineMachine } from "./define.ts";

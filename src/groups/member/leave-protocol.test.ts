@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, NO_ROLES, peer, statusOf } from "../../../test/groups/kit.ts";
+import { incarnation, NO_ROLES, peer, statusOf } from "../../../test/support/groups/kit.ts";
 import { ConditionWaits, Scope, VirtualWorld } from "../../env/index.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { Bonds } from "../peers/bonds.ts";

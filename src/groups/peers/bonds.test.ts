@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { NO_ROLES, peer, sharedLinks, statusOf, store } from "../../../test/groups/kit.ts";
+import { NO_ROLES, peer, sharedLinks, statusOf, store } from "../../../test/support/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";

@@ -1,9 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { FuzzRandom } from "../../../test/fuzz/fuzz-random.ts";
-import { BOND_VALUES } from "../../../test/fuzz/group-targets.ts";
-import { rowsOf, validPayload } from "../../../test/fuzz/table-targets.ts";
-import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
+import { batchOf, commandsOf } from "../../../test/support/groups/fixtures.ts";
 import {
   arbitraryCommands,
   arbitraryEntry,
@@ -22,8 +19,11 @@ import {
   mutationsOf,
   record,
   statusOf,
-} from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+} from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
+import { FuzzRandom } from "../../../test/system/fuzz/fuzz-random.ts";
+import { BOND_VALUES } from "../../../test/system/fuzz/group-targets.ts";
+import { rowsOf, validPayload } from "../../../test/system/fuzz/table-targets.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { memberId } from "../log/member-id.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer } from "../../../test/groups/kit.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Support } from "../log/versions.ts";
 import { MemberVersions } from "./member-versions.ts";

@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, peer, statusOf } from "../../../test/groups/kit.ts";
+import { incarnation, peer, statusOf } from "../../../test/support/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { VirtualWorld } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";

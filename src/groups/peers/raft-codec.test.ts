@@ -7,8 +7,8 @@ import {
   contiguous,
   decodesOrRefuses,
   mutationsOf,
-} from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+} from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, RaftMessage } from "../../raft/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";

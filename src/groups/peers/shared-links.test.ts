@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { peer, sharedLinks } from "../../../test/groups/kit.ts";
+import { peer, sharedLinks } from "../../../test/support/groups/kit.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond } from "./bond.ts";
 import type { BondFrame } from "./frames.ts";

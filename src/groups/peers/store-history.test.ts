@@ -1,6 +1,6 @@
 import { equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer, store } from "../../../test/groups/kit.ts";
+import { peer, store } from "../../../test/support/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
 import { NO_STORE } from "./status.ts";
 import { KnownStores, STORE_HISTORY_IDS_MAX, type StoreHistory } from "./store-history.ts";

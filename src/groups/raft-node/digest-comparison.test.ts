@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer } from "../../../test/groups/kit.ts";
+import { peer } from "../../../test/support/groups/kit.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { type Difference, DigestComparison, type OwnDigest } from "./digest-comparison.ts";

@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { incarnation, peer } from "../../../test/groups/kit.ts";
+import { incarnation, peer } from "../../../test/support/groups/kit.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
 import { FailedCommands } from "../replica/failed-commands.ts";

@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { it } from "node:test";
-import { incarnation, memoryStore } from "../../../test/groups/kit.ts";
+import { incarnation, memoryStore } from "../../../test/support/groups/kit.ts";
 import { mosaikError, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { SnapshotWriter } from "../../storage/index.ts";

@@ -1,8 +1,8 @@
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
-import { incarnation, peer, store } from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+import { batchOf, encodeCommand } from "../../../test/support/groups/fixtures.ts";
+import { incarnation, peer, store } from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import { clockOf, LIMITS, Rejection, type Scope } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { Durations } from "../../metrics/index.ts";

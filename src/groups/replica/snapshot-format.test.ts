@@ -1,7 +1,7 @@
 import { deepEqual, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, peer } from "../../../test/groups/kit.ts";
-import fc from "../../../test/property.ts";
+import { incarnation, peer } from "../../../test/support/groups/kit.ts";
+import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { SessionTable } from "../log/session-table.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
-import { incarnation, memoryStore, peer, store } from "../../../test/groups/kit.ts";
+import { batchOf, encodeCommand } from "../../../test/support/groups/fixtures.ts";
+import { incarnation, memoryStore, peer, store } from "../../../test/support/groups/kit.ts";
 import { type Logger, mosaikError, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { Durations } from "../../metrics/index.ts";
 import type { Entry, Raft } from "../../raft/index.ts";

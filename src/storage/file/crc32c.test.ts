@@ -1,6 +1,6 @@
 import { equal, notEqual } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import { crc32c } from "./crc32c.ts";
 
 test("known answers of RFC 3720, and the check value of the catalogue of CRCs", () => {

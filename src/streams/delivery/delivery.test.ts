@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../../test/property.ts";
+import fc from "../../../test/support/property.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
 import {
   ByteWriter,

@@ -1,6 +1,6 @@
 import { equal, notEqual } from "node:assert/strict";
 import { it } from "node:test";
-import { Certificate } from "../../../test/access/authority.ts";
+import { Certificate } from "../../../test/support/access/authority.ts";
 import { Intermediates } from "./intermediates.ts";
 
 it("the 16 intermediates that were read last are kept, and no more", async () => {

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { Certificate, type CertificateInit, x509 } from "../../../test/access/authority.ts";
-import { isBadOption, isRefusal, isUndecided, OTHER_PEER, PEER } from "../../../test/access/verdicts.ts";
+import { Certificate, type CertificateInit, x509 } from "../../../test/support/access/authority.ts";
+import { isBadOption, isRefusal, isUndecided, OTHER_PEER, PEER } from "../../../test/support/access/verdicts.ts";
 import type { Ticket } from "../../discovery/index.ts";
 import { certificateTicket, certificateValidator, decodeProof, encodeProof } from "./index.ts";
 import { CERTIFICATE_CLASS, signProof } from "./proof.ts";
@@ -59,7 +59,7 @@ describe("a certificate is accepted", () => {
 
   it("in the bytes of the first version of its ticket", () => {
     const old = JSON.parse(
-      readFileSync(new URL("../../../test/vectors/certificate-ticket.json", import.meta.url), "utf8"),
+      readFileSync(new URL("../../../test/compat/vectors/certificate-ticket.json", import.meta.url), "utf8"),
     );
     const byOldRoot = certificateValidator({ roots: old.root });
     equal(byOldRoot.class, old.class);

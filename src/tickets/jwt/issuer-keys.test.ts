@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
-import { isRefusal, isUndecided, PEER } from "../../../test/access/verdicts.ts";
+import { isRefusal, isUndecided, PEER } from "../../../test/support/access/verdicts.ts";
 import type { Ticket } from "../../discovery/index.ts";
 import { type Env, VirtualWorld } from "../../env/index.ts";
 import { issueJwt, jwtValidatorWith } from "./index.ts";

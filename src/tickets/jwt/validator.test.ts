@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
 import { generateKeyPair, jwtVerify, SignJWT } from "jose";
-import { isBadOption, isRefusal, isUndecided, OTHER_PEER, PEER } from "../../../test/access/verdicts.ts";
+import { isBadOption, isRefusal, isUndecided, OTHER_PEER, PEER } from "../../../test/support/access/verdicts.ts";
 import type { Ticket } from "../../discovery/index.ts";
 import { signWith } from "./algorithms.ts";
 import { audienceOf, issueJwt, JWT_CLASS, jwtTicket, jwtValidator, jwtValidatorWith } from "./index.ts";
@@ -50,7 +50,7 @@ function refuses(ticket: Ticket, reason: RegExp, rule: Rule = {}): void {
 describe("known answers", () => {
   type Vector = { source: string; key: { k?: string; d?: string }; jws: string };
   const vectors: Vector[] = JSON.parse(
-    readFileSync(new URL("../../../test/vectors/jws.json", import.meta.url), "utf8"),
+    readFileSync(new URL("../../../test/compat/vectors/jws.json", import.meta.url), "utf8"),
   );
   for (const { source, key, jws } of vectors) {
     it(source, () => {

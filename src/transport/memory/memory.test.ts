@@ -1,15 +1,15 @@
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { suite, test } from "node:test";
-import { choppy, type MemoryBench, memoryBench } from "../../../test/transport/benches.ts";
+import { choppy, type MemoryBench, memoryBench } from "../../../test/features/transport/benches.ts";
 import {
   assertCarries,
   circuitAt,
   circuitConformance,
   openCircuit,
   startTrio,
-} from "../../../test/transport/circuit-conformance.ts";
-import { transportConformance } from "../../../test/transport/conformance.ts";
+} from "../../../test/features/transport/circuit-conformance.ts";
+import { transportConformance } from "../../../test/features/transport/conformance.ts";
 import {
   connect,
   never,
@@ -21,7 +21,7 @@ import {
   sizesUpTo,
   TransportNode,
   Writer,
-} from "../../../test/transport/conformance-kit.ts";
+} from "../../../test/features/transport/conformance-kit.ts";
 import { LIMITS, realEnv, VirtualWorld } from "../../env/index.ts";
 import { DialError, type DialFailure } from "../types.ts";
 import type { NetworkConditions } from "./network-conditions.ts";

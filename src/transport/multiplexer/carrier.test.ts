@@ -1,7 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { SEEDS } from "../../../test/seeds.ts";
-import { connectionConformance } from "../../../test/transport/conformance.ts";
+import { connectionConformance } from "../../../test/features/transport/conformance.ts";
 import {
   never,
   newIdentity,
@@ -9,7 +8,8 @@ import {
   Reader,
   sequence,
   type TransportBench,
-} from "../../../test/transport/conformance-kit.ts";
+} from "../../../test/features/transport/conformance-kit.ts";
+import { SEEDS } from "../../../test/support/seeds.ts";
 import { type Env, LIMITS, type Random, VirtualWorld } from "../../env/index.ts";
 import { type Identity, UniqueId } from "../../identity/index.ts";
 import {

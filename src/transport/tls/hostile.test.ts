@@ -9,7 +9,7 @@ import {
   createServer as createTlsServer,
   type TLSSocket,
 } from "node:tls";
-import { never, newIdentity, PROTOCOL } from "../../../test/transport/conformance-kit.ts";
+import { never, newIdentity, PROTOCOL } from "../../../test/features/transport/conformance-kit.ts";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
 import type { TransportLimits } from "../admission.ts";

@@ -1,8 +1,8 @@
 import { equal } from "node:assert/strict";
 import { setImmediate as nextTick } from "node:timers/promises";
-import { makeTlsBench } from "../../../test/transport/benches.ts";
-import { checkOn } from "../../../test/transport/conformance.ts";
-import { connect, Reader, sequence } from "../../../test/transport/conformance-kit.ts";
+import { makeTlsBench } from "../../../test/features/transport/benches.ts";
+import { checkOn } from "../../../test/features/transport/conformance.ts";
+import { connect, Reader, sequence } from "../../../test/features/transport/conformance-kit.ts";
 
 checkOn(makeTlsBench)("the peer's last bytes arrive, even if a write fails before they are read", async (bench) => {
   for (const isDialer of [true, false]) {

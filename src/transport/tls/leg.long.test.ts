@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setImmediate as tick } from "node:timers/promises";
-import { newIdentity, PROTOCOL } from "../../../test/transport/conformance-kit.ts";
+import { newIdentity, PROTOCOL } from "../../../test/features/transport/conformance-kit.ts";
 import { realEnv } from "../../env/index.ts";
 import { parseAddress } from "../address.ts";
 import type { TransportLimits } from "../admission.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { mock, test } from "node:test";
-import { newIdentity } from "../../../test/transport/conformance-kit.ts";
+import { newIdentity } from "../../../test/features/transport/conformance-kit.ts";
 import { realEnv } from "../../env/index.ts";
 import { tlsTransport } from "./transport.ts";
 

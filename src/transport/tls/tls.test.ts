@@ -1,6 +1,6 @@
-import { makeTlsBench } from "../../../test/transport/benches.ts";
-import { circuitConformance } from "../../../test/transport/circuit-conformance.ts";
-import { transportConformance } from "../../../test/transport/conformance.ts";
+import { makeTlsBench } from "../../../test/features/transport/benches.ts";
+import { circuitConformance } from "../../../test/features/transport/circuit-conformance.ts";
+import { transportConformance } from "../../../test/features/transport/conformance.ts";
 
 transportConformance("tls", makeTlsBench);
 circuitConformance("tls", makeTlsBench);

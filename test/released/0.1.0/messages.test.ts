@@ -7,7 +7,7 @@ import * as sessions from "../../../src/groups/log/session-table.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../../src/groups/peers/frames.ts";
 import * as format from "../../../src/groups/replica/snapshot-format.ts";
-import { commandsOf } from "../../groups/fixtures.ts";
+import { commandsOf } from "../../support/groups/fixtures.ts";
 import { ENTRIES, FRAMES, HELLO, SNAPSHOT, snapshotOf } from "./samples.ts";
 
 /** Hex digits, as 0.1.0 wrote them (`record.ts`). */

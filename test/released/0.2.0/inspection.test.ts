@@ -4,7 +4,7 @@ import { pictureOf, readReport, storedValue } from "../../../src/inspection/inde
 import { readCollection } from "../../../src/inspection/read-collection.ts";
 import { readEvents } from "../../../src/inspection/reported-events.ts";
 import { readHistory } from "../../../src/inspection/reported-history.ts";
-import { scenario } from "../../groups/nodes.ts";
+import { scenario } from "../../support/groups/nodes.ts";
 import { missingIn, recording } from "../recordings.ts";
 import { inspect } from "./inspection.ts";
 

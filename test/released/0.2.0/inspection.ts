@@ -3,7 +3,7 @@ import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src
 import { defineLocks, defineMap, defineStream, type PeerId } from "../../../src/index.ts";
 import { TOPIC, Visitor } from "../../../src/inspection/index.ts";
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
-import type { Nodes } from "../../groups/nodes.ts";
+import type { Nodes } from "../../support/groups/nodes.ts";
 
 const NETWORK = UniqueId.from("test");
 const ADDRESS = "10.0.0.1:7000";

@@ -1,7 +1,7 @@
 // The application whose stores were recorded: a group with every kind of collection, and a group with a custom state machine.
 import { rejects } from "node:assert/strict";
 import * as mosaik from "../../../src/index.ts";
-import type { Nodes } from "../../groups/nodes.ts";
+import type { Nodes } from "../../support/groups/nodes.ts";
 import { FORM_2_VALUES } from "./messages.ts";
 
 /** Lifetimes of the keys and the lock that still exist when the recording ends. */

@@ -4,7 +4,7 @@ import { collectionsMachine } from "../../../src/collections/state/index.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
 import type { CollectionGroup, Group } from "../../../src/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
-import { type Nodes, scenario } from "../../groups/nodes.ts";
+import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { fromHex, hex, recording } from "../recordings.ts";
 import { restart } from "../stored-nodes.ts";
 import { FORM_2_VALUES } from "./messages.ts";
@@ -96,7 +96,7 @@ scenario(
   SEEDS,
 );
 
-// A frozen copy of test/collections/formats.json, which `--update` rewrites.
+// A frozen copy of test/features/collections/formats.json, which `--update` rewrites.
 const OPERATIONS = recording<Record<"commands" | "snapshot", string[]>>("0.2.0", "operations");
 
 test("every operation of collections is encoded as 0.2.0 reads it", () => {

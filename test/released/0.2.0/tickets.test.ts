@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { isRefusal, OTHER_PEER, PEER } from "../../access/verdicts.ts";
+import { isRefusal, OTHER_PEER, PEER } from "../../support/access/verdicts.ts";
 import { fromHex, recording } from "../recordings.ts";
 import { type Credentials, issueTickets, onVirtualTime, validatorsOf } from "./tickets.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { VirtualWorld } from "../../../src/env/index.ts";
 import { hashBytes } from "../../../src/identity/index.ts";
 import { certificateTicket, certificateValidator, issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
-import { PEER } from "../../access/verdicts.ts";
+import { PEER } from "../../support/access/verdicts.ts";
 import { fromHex, hex } from "../recordings.ts";
 
 /** Generated for the recording and used nowhere else. The key is Ed25519, whose signatures are deterministic. */

@@ -2,7 +2,7 @@ import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { pictureOf, readReport } from "../../../src/inspection/index.ts";
 import { readCollection } from "../../../src/inspection/read-collection.ts";
-import { scenario } from "../../groups/nodes.ts";
+import { scenario } from "../../support/groups/nodes.ts";
 import { missingIn, recording } from "../recordings.ts";
 import { inspect } from "./inspection.ts";
 

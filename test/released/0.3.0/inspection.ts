@@ -2,7 +2,7 @@ import { silentLogger } from "../../../src/env/index.ts";
 import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineService } from "../../../src/index.ts";
 import { TOPIC, Visitor } from "../../../src/inspection/index.ts";
-import type { Nodes } from "../../groups/nodes.ts";
+import type { Nodes } from "../../support/groups/nodes.ts";
 import { fillOffice, secret } from "./office.ts";
 
 const network = UniqueId.from("test");

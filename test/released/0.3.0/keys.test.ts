@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { isRefusal, OTHER_PEER, PEER } from "../../access/verdicts.ts";
-import { guestScenario } from "../../tdx/guests.ts";
+import { guestScenario } from "../../features/tdx/guests.ts";
+import { isRefusal, OTHER_PEER, PEER } from "../../support/access/verdicts.ts";
 import { fromHex, recording } from "../recordings.ts";
 import { issueTdxTicket, rendezvousKey } from "./keys.ts";
 import type { RecordedKeys } from "./record.ts";

@@ -3,7 +3,7 @@ import { UniqueId } from "../../../src/identity/index.ts";
 import { REAL_HOST } from "../../../src/rendezvous/real-host.ts";
 import { keyOf } from "../../../src/rendezvous/searches.ts";
 import { tdxTicket } from "../../../src/tdx/index.ts";
-import { PEER } from "../../access/verdicts.ts";
+import { PEER } from "../../support/access/verdicts.ts";
 import { onVirtualTime } from "../0.2.0/tickets.ts";
 import { hex } from "../recordings.ts";
 

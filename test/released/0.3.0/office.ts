@@ -2,7 +2,7 @@
 import { rejects } from "node:assert/strict";
 import { keyvStore } from "../../../src/adapters/index.ts";
 import * as mosaik from "../../../src/index.ts";
-import type { Nodes } from "../../groups/nodes.ts";
+import type { Nodes } from "../../support/groups/nodes.ts";
 
 /** The lease of the worker, and the distance of every deadline that is still ahead when the recording ends. */
 export const LEASE_MS = 15_000;

@@ -4,7 +4,7 @@ import { collectionsMachine } from "../../../src/collections/state/index.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
 import { type CollectionGroup, UniqueId } from "../../../src/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
-import { type Nodes, scenario } from "../../groups/nodes.ts";
+import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { fromHex, hex, recording } from "../recordings.ts";
 import { restart } from "../stored-nodes.ts";
 import { AHEAD_MS, collectionsOf, LEASE_MS, mailOf, TICK_MS } from "./office.ts";
@@ -74,7 +74,7 @@ scenario(
   SEEDS,
 );
 
-// A frozen copy of test/collections/formats-queues.json, which `--update` rewrites.
+// A frozen copy of test/features/collections/formats-queues.json, which `--update` rewrites.
 const OPERATIONS = recording<Record<"commands" | "snapshot", string[]>>("0.3.0", "operations");
 
 test("every operation of job queues is encoded and applied as in 0.3.0", () => {

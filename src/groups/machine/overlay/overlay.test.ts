@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { inspect, isDeepStrictEqual, types } from "node:util";
-import fc from "../../../../test/property.ts";
+import fc from "../../../../test/support/property.ts";
 import { copyOf } from "../plain/plain-copy.ts";
 import { Overlay } from "./overlay.ts";
 

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
-import fc from "../../../../test/property.ts";
-import { SEEDS } from "../../../../test/seeds.ts";
+import fc from "../../../../test/support/property.ts";
+import { SEEDS } from "../../../../test/support/seeds.ts";
 import { MosaikError } from "../../../env/index.ts";
 import { DecodeError, decodeMessagePack, encodeMessagePack, type ValueForm } from "../../../wire/index.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain-chunks.ts";

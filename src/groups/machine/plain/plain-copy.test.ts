@@ -1,7 +1,7 @@
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { runInNewContext } from "node:vm";
-import fc from "../../../../test/property.ts";
+import fc from "../../../../test/support/property.ts";
 import { copyOf } from "./plain-copy.ts";
 
 class Thing {

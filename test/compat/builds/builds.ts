@@ -1,0 +1,102 @@
+// Runs the real code of a release in the simulator, next to today's code. The release gets today's virtual time, network, disks and invariants.
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as collections from "../../../src/collections/index.ts";
+import { captureState, collectionsMachine } from "../../../src/collections/state/index.ts";
+import type { GroupCode } from "../../../src/groups/index.ts";
+import { createNode } from "../../../src/network/index.ts";
+import { memoryStorageFactory } from "../../../src/storage/index.ts";
+import { DialError } from "../../../src/transport/index.ts";
+import { buildOf, releases } from "./releases.ts";
+
+type Definers = Pick<typeof collections, Extract<keyof typeof collections, `define${string}`>>;
+type Definition = collections.CollectionDefinition<unknown>;
+
+/** The code that a simulated node runs. */
+export interface Build {
+  readonly version: string;
+  readonly createNode: typeof createNode;
+  readonly memoryStorageFactory: typeof memoryStorageFactory;
+  readonly collectionsMachine: typeof collectionsMachine;
+  readonly captureState: typeof captureState;
+}
+
+export const CURRENT: Build = { version: "main", createNode, memoryStorageFactory, collectionsMachine, captureState };
+
+const ENTRY = `
+  export * from "./src/collections/api/index.ts";
+  export { captureState, collectionsMachine } from "./src/collections/state/index.ts";
+  export { THIS_CODE } from "./src/groups/index.ts";
+  export { createNode } from "./src/network/index.ts";
+  export { memoryStorageFactory } from "./src/storage/index.ts";
+  export { DialError } from "./src/transport/index.ts";
+`;
+type Released = Omit<Build, "version"> & Definers & { THIS_CODE: GroupCode; DialError: typeof DialError };
+
+/** A definition holds the code of its collection, so a node of a release needs one that the release has made. */
+const redefinitions = new WeakMap<Definition, (definers: Definers) => Definition>();
+
+function portable<Name extends keyof Definers>(name: Name): Definers[Name] {
+  const define = (...input: unknown[]): Definition => {
+    const redefine = (definers: Definers): Definition => Reflect.apply(definers[name], undefined, input);
+    const definition = redefine(collections);
+    redefinitions.set(definition, redefine);
+    return definition;
+  };
+  return define as Definers[Name];
+}
+
+/** Today's `define…` functions. A node of a release opens their results with its own code. */
+export const defineCell = portable("defineCell");
+export const defineList = portable("defineList");
+export const defineLocks = portable("defineLocks");
+export const defineMap = portable("defineMap");
+export const defineOnce = portable("defineOnce");
+export const definePriorityQueue = portable("definePriorityQueue");
+export const defineQueue = portable("defineQueue");
+export const defineSet = portable("defineSet");
+
+let latest: Promise<Build> | undefined;
+
+/** Builds the latest release from the git history. Call it outside a virtual world. @throws MissingRelease */
+export function latestRelease(): Promise<Build> {
+  latest ??= load([...releases().keys()].at(-1) as string);
+  return latest;
+}
+
+async function load(version: string): Promise<Build> {
+  const file = join(await buildOf(version, ENTRY), "dist", "index.js");
+  const released: Released = await import(pathToFileURL(file).href);
+  // The simulated network is today's code, so a failed dial throws today's class.
+  Object.defineProperty(released.DialError, Symbol.hasInstance, {
+    value(this: unknown, error: unknown): boolean {
+      const isOwn = Function.prototype[Symbol.hasInstance].call(this, error);
+      return isOwn || (this === released.DialError && error instanceof DialError);
+    },
+  });
+  return {
+    ...released,
+    version,
+    async createNode(name, options, world) {
+      // The release announces its own features, whatever today's code has added.
+      const { compareEveryMs } = world.groupCode ?? released.THIS_CODE;
+      const node = await released.createNode(name, options, {
+        ...world,
+        groupCode: { ...released.THIS_CODE, ...(compareEveryMs !== undefined && { compareEveryMs }) },
+      });
+      const join = node.collections.join.bind(node.collections);
+      node.collections.join = (...input) => withDefinitionsOf(released, join(...input));
+      return node;
+    },
+  };
+}
+
+function withDefinitionsOf(definers: Definers, group: collections.CollectionGroup): collections.CollectionGroup {
+  const open = group.collection;
+  const collection = (definition: Definition, ...rest: unknown[]): unknown => {
+    const redefine = redefinitions.get(definition);
+    if (redefine === undefined) throw new Error(`define "${definition.name}" with a function from builds.ts`);
+    return Reflect.apply(open, group, [redefine(definers), ...rest]);
+  };
+  return Object.assign(group, { collection });
+}

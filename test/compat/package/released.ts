@@ -1,0 +1,47 @@
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "../../support/root.ts";
+import { copyProject, installWithNpm } from "./project.ts";
+import { run } from "./run.ts";
+import type { Trial } from "./trial.ts";
+
+/** Programs that were written against a release, by their folder in the project. All of them must compile. */
+const FOLDERS: Readonly<Record<string, string>> = {
+  "0.1.0": "test/released/0.1.0/programs",
+  "0.2.0": "test/released/0.2.0/programs",
+  "0.3.0": "test/released/0.3.0/programs",
+  types: "test/compat/types/programs",
+};
+/** The output of the programs that run without a second process. */
+const PRINTED: Readonly<Record<string, RegExp>> = {
+  "0.1.0/visits": /^visit 1, at position 1; now 1\n$/,
+  "0.1.0/seats": /^$/,
+  "0.1.0/prices": /^1200 from \S+, 0 missed before it\n$/,
+  "0.1.0/backup": /^$/,
+  "0.1.0/simulation": /^$/,
+  "0.2.0/access": /^3 2\n$/,
+  "0.2.0/adapters": /^ada\n$/,
+  "0.2.0/collections": /^fresh daily ada ada\n$/,
+  "0.2.0/health": /^200 200 200 418\n$/,
+  "0.2.0/locks": /^shipped 2\n$/,
+  "0.2.0/testing": /^5 0\n$/,
+  "0.3.0/jobs": /^sent to ada, 2 attempts, 1 failed, total 5\n$/,
+  "0.3.0/schedules": /^3 reports, indexed a b\n$/,
+  "0.3.0/services": /^6 unknown-item\n$/,
+  "0.3.0/expiry": /^ada <p>\n$/,
+};
+
+export const RELEASED: Trial = {
+  name: "programs for released versions",
+  async run({ folder, pack }) {
+    const project = await copyProject("released", folder);
+    await installWithNpm(project, pack);
+    for (const [name, path] of Object.entries(FOLDERS))
+      cpSync(join(ROOT, path), join(project, name), { recursive: true });
+    await run(project, process.execPath, [join("node_modules", "typescript", "bin", "tsc"), "-p", "."]);
+    for (const [name, printed] of Object.entries(PRINTED)) {
+      const { stdout } = await run(project, process.execPath, [`${name}.js`]);
+      if (!printed.test(stdout)) throw new Error(`${name}.js printed ${JSON.stringify(stdout)}`);
+    }
+  },
+};

@@ -1,0 +1,223 @@
+// `bullBoardAdapter`, through the HTTP routes of Bull Board.
+import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
+import { test } from "node:test";
+import { BaseAdapter } from "@bull-board/api/dist/queueAdapters/base.js";
+import { bullBoardAdapter } from "../../../src/adapters/index.ts";
+import { defineQueue, Network, Rejection } from "../../../src/index.ts";
+import { type LocalCollections, localCollections } from "../../../src/testing/index.ts";
+import { type Board, jobInEachState, type Mails, openBoard } from "./board.ts";
+
+const MAILS = defineQueue<unknown, unknown>("mails");
+
+function local(title: string, play: (shop: LocalCollections) => Promise<void>): void {
+  test(title, async () => {
+    const shop = localCollections();
+    await play(shop).finally(() => shop.close());
+  });
+}
+
+async function listed(board: Board, status: string, page = 1, jobsPerPage = 10) {
+  const { body } = await board.ask(
+    "GET",
+    `queues?activeQueue=mails&status=${status}&page=${page}&jobsPerPage=${jobsPerPage}`,
+  );
+  ok(body.queues, JSON.stringify(body));
+  return body.queues[0];
+}
+
+const idsOf = ({ jobs }: { jobs: { id: string }[] }): string[] => jobs.map(({ id }) => id);
+const jobOf = async (board: Board, id: string) => (await board.ask("GET", `queues/mails/${id}`)).body.job;
+const statesOf = (mails: Mails): string[] =>
+  Object.entries(mails.counts)
+    .flatMap(([state, count]) => (count > 0 ? [state] : []))
+    .sort();
+
+async function press(board: Board, path: string, body?: object): Promise<void> {
+  const response = await board.ask("PUT", `queues/mails/${path}`, body);
+  ok(response.status < 300, `${path}: ${JSON.stringify(response)}`);
+}
+
+local("each state has a tab, and a job shows its details", async (shop) => {
+  const mails = await jobInEachState(shop);
+  await using board = await openBoard(mails, { nameOf: (value) => (value as { to: string }).to });
+  const latest = await listed(board, "latest");
+  deepEqual(idsOf(latest), ["running", "waiting", "blocked", "done", "cancelled", "failed", "delayed"]);
+  const counts = { active: 1, waiting: 1, "waiting-children": 1, completed: 2, failed: 1, delayed: 1 };
+  deepEqual([latest.counts, latest.hasWorkers], [{ ...counts, paused: 0, prioritized: 0 }, true]);
+  const [running, waiting, , done, cancelled, failed, delayed] = latest.jobs;
+  deepEqual([running.name, running.data, running.progress], ["running@example.com", { to: "running@example.com" }, 40]);
+  deepEqual(waiting.opts, { key: "ada", priority: 2 });
+  deepEqual([done.returnValue, done.isFailed], [{ bytes: { $bigint: "5" } }, false]);
+  equal(cancelled.name, "eve@example.com (cancelled)");
+  match(failed.stacktrace[0], /^data: {"code":550}\nRejection: the handler rejected the job: no-mailbox\n +at /);
+  deepEqual([delayed.attempts, delayed.failedReason, delayed.delay], [1, "the mail server is down", 60_000]);
+  match(delayed.stacktrace[0], /^Error: the mail server is down\n {4}at /);
+  equal((await board.ask("GET", "queues/mails/blocked")).body.status, "waiting-children");
+  equal((await board.ask("GET", "queues/mails/unknown")).status, 404);
+  const reads = [
+    "metrics",
+    "default-job-options",
+    "workers",
+    "rate-limit",
+    "job-data-schema",
+    "done/logs",
+    "done/flow",
+  ];
+  for (const path of ["job-schedulers", ...reads.map((read) => `queues/mails/${read}`)])
+    equal((await board.ask("GET", path)).status, 200, path);
+});
+
+local("the buttons change the queue, and none of them revives a cancelled job", async (shop) => {
+  const mails = await jobInEachState(shop);
+  await using board = await openBoard(mails);
+  await press(board, "pause");
+  deepEqual([mails.isPaused, (await listed(board, "latest")).isPaused], [true, true]);
+  for (const path of ["cancelled/retry", "cancelled/promote", "retry/completed"])
+    match((await board.ask("PUT", `queues/mails/${path}`)).body.message, /must be \w+, but /);
+  await press(board, "failed/retry");
+  await press(board, "delayed/promote");
+  deepEqual(statesOf(mails), ["blocked", "cancelled", "done", "running", "waiting"]);
+  await press(board, "failed/clean");
+  equal(mails.get("failed"), undefined);
+  await mails.add("later", { delayMs: 1_000 });
+  await press(board, "empty");
+  await press(board, "clean/completed");
+  deepEqual(statesOf(mails), ["delayed", "running"]);
+  equal((await board.ask("PUT", "queues/mails/obliterate")).status, 409);
+  await press(board, "obliterate", { force: true });
+  await press(board, "resume");
+  deepEqual([statesOf(mails), mails.isPaused], [[], false]);
+});
+
+local("what the board cannot do fails with a reason, and `readOnly` rejects changes", async (shop) => {
+  const mails = await jobInEachState(shop);
+  await using board = await openBoard(mails);
+  for (const [method, path, body, reason] of [
+    ["GET", "redis/stats", undefined, /hideRedisDetails/],
+    ["GET", "queues?activeQueue=mails&jobsPerPage=1000000", undefined, /from 1 to 1000, got 1000000/],
+    ["PUT", "queues/mails/concurrency", { concurrency: 2 }, /pass `limit`/],
+    ["PUT", "queues/mails/rate-limit", { max: 1, duration: 1 }, /NOT_SUPPORTED/],
+    ["PUT", "queues/mails/clean/paused", {}, /must be one of active/],
+    ["PATCH", "queues/mails/waiting/update-data", { jobData: 1 }, /duplicate the job/],
+    ["PATCH", "queues/mails/delayed/delay", { runAt: 1 }, /NOT_SUPPORTED/],
+    ["POST", "queues/mails/add", { data: 1, options: { attempts: 3 } }, /`attempts` is unknown/],
+    ["POST", "queues/mails/add", { data: 1, options: { jobId: "waiting" } }, /has not ended/],
+  ] as const) {
+    const response = await board.ask(method, path, body);
+    ok(response.status >= 400, path);
+    match(JSON.stringify(response.body), reason);
+  }
+  await using readOnly = await openBoard(mails, { readOnly: true });
+  const { position } = shop;
+  for (const path of ["pause", "empty", "clean/failed", "retry/failed", "failed/retry", "failed/clean"])
+    equal((await readOnly.ask("PUT", `queues/mails/${path}`)).status, 405);
+  await readOnly.ask("PUT", "queues/pause");
+  deepEqual([shop.position, (await listed(readOnly, "latest")).jobs.length], [position, 7]);
+  throws(() => bullBoardAdapter(BaseAdapter, MAILS as never), /`queue` must be a queue/);
+  throws(() => bullBoardAdapter(Object, mails), /must be the class `BaseAdapter`/);
+  throws(() => bullBoardAdapter(BaseAdapter, mails, { readOnlyMode: true } as never), /use `readOnly`/);
+});
+
+local("a duplicate keeps the values that JSON cannot hold", async (shop) => {
+  const mails = shop.collection(MAILS);
+  const value = {
+    big: 2n ** 60n,
+    map: new Map([[1, new Date(5)]]),
+    set: new Set([1]),
+    bytes: Uint8Array.of(0, 255),
+    nan: Number.NaN,
+    lookalikes: [{ $date: "2020-01-01" }, { $set: { at: new Date(5) } }, { $$map: 1 }, { $set: 1, $inc: 2 }],
+  };
+  await mails.add(value, { id: "first", key: "ada", delayMs: 500 });
+  await using board = await openBoard(mails);
+  const { data, opts } = await jobOf(board, "first");
+  const { body } = await board.ask("POST", "queues/mails/add", { name: "", data, options: opts });
+  deepEqual(mails.get(body.job.id), { ...mails.get("first"), id: body.job.id });
+  for (const data of [
+    { $date: "tomorrow" },
+    { $set: {} },
+    { $map: [1] },
+    { $bigint: "" },
+    { $number: "x" },
+    { $bytes: "?" },
+  ])
+    match((await board.ask("POST", "queues/mails/add", { data })).body.message, /must be .*, got .*write `\$\$/);
+});
+
+local('"Retry all" keeps the order of a key, and skips unreadable jobs, which can be removed', async (shop) => {
+  let isBroken = false;
+  const decode = (bytes: Uint8Array): unknown => JSON.parse(isBroken && bytes[0] === 0 ? "{" : "1");
+  const codec = { name: "test", encode: (value: unknown) => Uint8Array.of(value as number), decode };
+  const mails = shop.collection(defineQueue<unknown, unknown>("mails", { codec }));
+  const ids = Array.from({ length: 110 }, (_, at) => `${at}`);
+  await mails.addMany(ids.map((id) => ({ value: 0, id: `bad${id}`, key: "ada" })));
+  await mails.addMany(ids.map((id) => ({ value: 1, id, key: "ada" })));
+  const failAll = async (): Promise<string[]> => {
+    const started: string[] = [];
+    const worker = mails.work(({ id }) => Promise.reject(new Rejection("no", started.push(id))));
+    await shop.when.matches(() => mails.counts.failed === 220);
+    await worker.close();
+    return started;
+  };
+  await failAll();
+  isBroken = true;
+  await using board = await openBoard(mails);
+  deepEqual(idsOf(await listed(board, "failed", 38, 3)), ["1", "2", "3"]);
+  deepEqual((await board.ask("PUT", "queues/mails/retry/failed")).body, { retried: 110, skipped: 110 });
+  deepEqual(await failAll(), ids);
+  // Bull Board 5 and 6 ask for all jobs at once.
+  for (const job of await bullBoardAdapter(BaseAdapter, mails).getJobs(["failed"])) await job.retry();
+  deepEqual(await failAll(), ids);
+  await press(board, "bad0/clean");
+  equal(mails.get("bad0"), undefined);
+});
+
+local("a job that the codec or `nameOf` cannot read does not hide the others", async (shop) => {
+  const decode = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString());
+  const mails = shop.collection(
+    defineQueue<unknown, unknown>("mails", {
+      codec: { name: "test", encode: (text) => Buffer.from(text as string), decode },
+    }),
+  );
+  for (const value of ['{"to":"ada"}', "{", "null"]) await mails.add(value);
+  await using board = await openBoard(mails, { nameOf: (value) => (value as { to: string }).to });
+  const { jobs } = await listed(board, "waiting");
+  deepEqual(
+    jobs.map(({ name }: { name: string }) => name),
+    ["ada", "(unreadable)", "mails"],
+  );
+  match(jobs[1].failedReason, /cannot read the job: .*JSON/);
+});
+
+local("a page reads only its own jobs, and bulk actions reach all of a backlog", async (shop) => {
+  let decoded = 0;
+  const codec = { name: "test", encode: () => Uint8Array.of(1), decode: () => ++decoded };
+  const mails = shop.collection(defineQueue<unknown, unknown>("mails", { codec }));
+  await mails.addMany(Array.from({ length: 250 }, (_, at) => ({ value: 1, id: `${at}`, delayMs: 1_000 })));
+  await using board = await openBoard(mails);
+  decoded = 0;
+  const page = await listed(board, "delayed", 70, 3);
+  deepEqual([idsOf(page), page.pagination.pageCount, decoded], [["207", "208", "209"], 84, 3]);
+  await press(board, "promote");
+  equal(mails.counts.waiting, 250);
+  for (const id of ["10", "11", "12"]) await mails.cancel(id);
+  const worker = mails.work(({ id }) => (Number(id) < 3 ? id : Promise.reject(new Rejection("no"))), {
+    concurrency: 250,
+  });
+  await shop.when.matches(() => mails.counts.failed === 244);
+  await worker.close();
+  const completed = [];
+  for (const number of [1, 2, 3]) completed.push(...idsOf(await listed(board, "completed", number, 2)));
+  deepEqual(completed, ["2", "1", "0", "12", "11", "10"]);
+  await press(board, "retry/failed");
+  deepEqual([mails.counts.waiting, mails.counts.cancelled], [244, 3]);
+});
+
+test("a member that is not ready says so, instead of failing the whole board", async () => {
+  await using network = await Network.create("board", { listen: "127.0.0.1:0", logger: false });
+  await using board = await openBoard(network.collections.join("web", { expect: 3 }).collection(MAILS));
+  const { displayName, description, jobs, hasWorkers } = await listed(board, "latest");
+  deepEqual([displayName, jobs, hasWorkers], ["mails (not ready)", [], null]);
+  match(description, /no copy of the queue yet/);
+  equal((await board.ask("GET", "queues/mails/1")).status, 500);
+});

@@ -1,0 +1,31 @@
+import { deepEqual, equal, rejects } from "node:assert/strict";
+import { type CollectionGroup, defineLocks, defineMap } from "../../../src/collections/index.ts";
+import { LIMITS } from "../../../src/env/index.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { three } from "./members.ts";
+
+const Orders = defineLocks("orders");
+const Workers = defineMap<string, string>("workers");
+
+scenario(
+  "a process with a full window renews and releases its locks, and expires entries as the leader",
+  async (nodes) => {
+    const leader = (await three(nodes)).find((group) => group.isLeader) as CollectionGroup;
+    const [orders, workers] = [leader.collection(Orders), leader.collection(Workers)];
+    const [kept, released] = [await orders.acquire("kept", { leaseMs: 5_000 }), await orders.acquire("released")];
+    await workers.set("brief", "", { ttlMs: 1_000 });
+    // A round trip now takes 0.8 s, so a few rounds keep the window full for longer than the lease.
+    nodes.slownessUs = 400_000;
+    let isBusy = true;
+    const writers = Array.from({ length: LIMITS.windowEntriesMax + 10 }, async () => {
+      while (isBusy) await workers.set("busy", "").catch(() => nodes.sleep(1));
+    });
+    await rejects(workers.set("one more", ""), { code: "overloaded" });
+    await released.release();
+    equal(orders.holders("released").length, 0);
+    await nodes.sleep(4_000);
+    deepEqual([kept.isHeld, workers.has("brief")], [true, false]);
+    isBusy = false;
+    await Promise.all(writers);
+  },
+);

@@ -1,0 +1,54 @@
+import { equal, ok } from "node:assert/strict";
+import { defineMap } from "../../../src/collections/index.ts";
+import { MosaikError } from "../../../src/env/index.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { three } from "./members.ts";
+
+const Counts = defineMap<string, number>("counts");
+const CALLERS = 12;
+const ROUND_MS = 10_000;
+/** As between continents: three commands a second, one after the other. */
+const SLOWNESS_US = 100_000;
+
+scenario("where more calls want a key than their time allows, some go on succeeding", async (nodes) => {
+  const groups = await three(nodes);
+  nodes.slownessUs = SLOWNESS_US;
+  let done = 0;
+  let isOver = false;
+  const call = async (number: number): Promise<void> => {
+    const group = groups[number % groups.length] as (typeof groups)[0];
+    const counts = group.collection(Counts);
+    while (!isOver) {
+      try {
+        await counts.update("all", (count = 0) => count + 1, { timeoutMs: 3_000 });
+        done++;
+      } catch (error) {
+        if (!MosaikError.is(error, "overloaded", "outcome-unknown")) throw error;
+      }
+    }
+  };
+  const callers = Promise.all(Array.from({ length: CALLERS }, (_, number) => call(number)));
+  // The first round starts with an empty queue. In later rounds, calls that gave up must not block others.
+  for (let round = 0; round < 3; round++) {
+    const before = done;
+    await nodes.sleep(ROUND_MS);
+    ok(done - before >= 5, `${done - before} calls succeeded in round ${round}`);
+  }
+  isOver = true;
+  await callers;
+});
+
+scenario("where there is time for all calls that want a key, each succeeds", async (nodes) => {
+  const groups = await three(nodes);
+  nodes.slownessUs = SLOWNESS_US;
+  const callers = Array.from({ length: 6 }, async (_, number) => {
+    const counts = (groups[number % groups.length] as (typeof groups)[0]).collection(Counts);
+    // The first round begins without a line, which takes longer.
+    for (let call = 0; call < 10; call++) {
+      await counts.update("all", (count = 0) => count + 1, { timeoutMs: call === 0 ? 10_000 : 3_000 });
+    }
+  });
+  await Promise.all(callers);
+  await groups[0].sync();
+  equal(groups[0].collection(Counts).get("all"), 60);
+});

@@ -1,0 +1,162 @@
+// The bytes of job queues, as 0.3.0 writes them. Logs and snapshots on disks hold them, so they must stay readable.
+import { deepEqual, equal } from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  type CollectionsState,
+  collectionsMachine,
+  KIND,
+  OPERATIONS,
+  type Operation,
+} from "../../../src/collections/state/index.ts";
+import * as q from "../../../src/collections/state/queue/index.ts";
+import { runtimeOf } from "../../../src/groups/index.ts";
+import { type PeerId, UniqueId } from "../../../src/identity/index.ts";
+import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
+
+const FILE = join(import.meta.dirname, "formats-queues.json");
+const ID = UniqueId.from("test");
+const VALUE = "\xa3tea";
+const NOW_MS = 1_767_225_600_000;
+const KEEP = { keepDoneMs: 3_600_000, keepFailedMs: 86_400_000, bytesMax: 1_000_000 };
+const FAILURE = { reason: "error", detail: "\x81\xa7message\xa4oops" };
+const WORKER: q.Enlistment = {
+  ...KEEP,
+  id: 2 ** 40,
+  peer: ID as PeerId,
+  leaseMs: 15_000,
+  concurrency: 10,
+  attempts: 5,
+  limit: { running: 20, rate: { count: 100, perMs: 1_000 } },
+  limitPerKey: { running: 1, rate: { count: 1, perMs: 60_000 } },
+};
+/** The position of the command that takes the jobs. */
+const TOKEN = 4;
+
+function job(id: string, more: Partial<q.JobSpec> = {}, replaces = false): q.NewJob {
+  return { job: { id, value: VALUE, lane: undefined, priority: 0, dueAtMs: 0, after: [], ...more }, replaces };
+}
+const add = (added: q.NewJob, caller = ""): Operation => q.addToQueue("jobs", added, caller, KEEP.bytesMax);
+const work = (step: q.Work["step"], ...reports: readonly q.SlotReport[]): Operation =>
+  q.workInQueue("jobs", { worker: WORKER.id, step, slotsMax: 10, reports });
+const report = (index: number, outcome: q.AttemptOutcome | undefined, keepsSlot = false): q.SlotReport => ({
+  token: TOKEN,
+  index,
+  outcome,
+  keepsSlot,
+});
+const push = { code: 10, kind: KIND.list, collection: "list", value: VALUE, lengthMax: 100 };
+const expire = (key: string | number) => ({ code: 60, kind: KIND.queue, collection: "jobs", key });
+const parents = ["done", "running"].map((id) => ({ queue: "jobs", id }));
+
+/** The operations of each command. Together they leave every kind of record, and jobs in every state. */
+const COMMANDS: readonly (readonly Operation[])[] = [
+  [add(job("done"), "caller-1"), add(job("failed"), "caller-2")],
+  [
+    q.addManyToQueue(
+      "jobs",
+      [...["retried", "postponed", "finished"].map((id) => job(id)), job("running", { lane: "k" }, true)],
+      0,
+    ),
+  ],
+  [q.enlistWorker("jobs", WORKER)],
+  [work("take")],
+  [
+    work(
+      "renew",
+      report(0, { type: "done", result: VALUE }),
+      report(1, { type: "failed", failure: FAILURE, delayMs: 0, isFinal: true }),
+      report(2, { type: "failed", failure: FAILURE, delayMs: 1_000, isFinal: false }, true),
+      report(3, { type: "postponed", delayMs: 30_000 }),
+      report(99, { type: "returned" }),
+    ),
+  ],
+  [q.finishJob("jobs", "finished", TOKEN, VALUE)],
+  [q.saveJob("jobs", "running", TOKEN, "\x32")],
+  [work("renew", report(4, undefined))],
+  [add(job("running", { value: "\x02" }, true), "caller-3")],
+  [add(job("blocked", { lane: "clé", priority: -1.5, dueAtMs: NOW_MS + 60_000, after: parents }))],
+  [add(job("cancelled")), q.cancelInQueue("jobs", "cancelled", KEEP)],
+  [q.retryInQueue("jobs", "postponed")],
+  [add(job("deleted"), "caller-4"), q.deleteInQueue("jobs", "deleted"), q.endWait("jobs", "deleted", "caller-4")],
+  [q.clearQueue("other", "failed"), q.clearQueue("other", undefined), q.clearMarks("other")],
+  [q.workInQueue("other", { worker: 1, step: "leave", slotsMax: 0, reports: [] })],
+  [q.takeTime("jobs", job("tick", { dueAtMs: NOW_MS - 1_000 }).job, true, 9)],
+  [q.takeTime("jobs", job("tick", { dueAtMs: NOW_MS }).job, false, 9)],
+  [push, push, push, push, q.startFollowing("jobs", "list", 3, 9)],
+  [
+    q.takeItems("jobs", {
+      list: "list",
+      version: 18,
+      owner: 9,
+      lengthMax: 100,
+      prefix: "item",
+      keep: KEEP,
+      picks: [undefined, { lane: "k", failure: undefined }, { lane: undefined, failure: FAILURE }],
+    }),
+  ],
+  [expire("wall"), expire("group"), expire(WORKER.id)],
+  [q.pauseQueue("jobs", true)],
+];
+
+const runtime = runtimeOf(collectionsMachine());
+const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
+
+function encoded(): readonly string[] {
+  return COMMANDS.map((operations, at) => {
+    const writer = new ByteWriter();
+    const call = { client: 77, call: at + 1, settled: at, doubtful: [], first: at + 1, isRepeated: false };
+    runtime.writeCommand(writer, { ...call, notes: [], operations });
+    return hexOf(writer.finish());
+  });
+}
+
+function applied(commands: readonly string[]): ReturnType<typeof runtime.create> {
+  const machine = runtime.create();
+  for (const [at, bytes] of commands.map(bytesOf).entries()) {
+    const place = { position: at + 1, index: at + 1, term: 1, timeMs: NOW_MS + at };
+    const context = { ...place, version: 2, groupId: ID, networkId: ID, random: () => 0 };
+    equal(machine.apply(runtime.readCommand(new ByteReader(bytes), bytes.length), context).type, "applied");
+  }
+  return machine;
+}
+
+const snapshotOf = (machine: ReturnType<typeof runtime.create>): readonly string[] =>
+  ([...(machine.snapshot?.(2) ?? [])] as Uint8Array[]).map(hexOf);
+
+test("the commands and snapshots of job queues keep the bytes that 0.3.0 gave them", () => {
+  if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") {
+    const commands = encoded();
+    writeFileSync(FILE, `${JSON.stringify({ commands, snapshot: snapshotOf(applied(commands)) }, undefined, 2)}\n`);
+  }
+  const recorded = JSON.parse(readFileSync(FILE, "utf8")) as Record<"commands" | "snapshot", readonly string[]>;
+  deepEqual(encoded(), recorded.commands);
+  const original = applied(recorded.commands);
+  deepEqual(snapshotOf(original), recorded.snapshot);
+  const restored = runtime.create();
+  restored.restore?.(recorded.snapshot.map(bytesOf), 2);
+  deepEqual(snapshotOf(restored), recorded.snapshot);
+  const [state, expected] = [restored, original].map((one) => one.query("state")) as [
+    CollectionsState,
+    CollectionsState,
+  ];
+  equal(state.bytes, expected.bytes);
+  deepEqual([...(state.find("jobs")?.items() ?? [])], [...(expected.find("jobs")?.items() ?? [])]);
+});
+
+test("the recorded bytes cover every operation, record and state of job queues", () => {
+  const codes = new Set(COMMANDS.flat().map(({ code }) => code));
+  deepEqual(
+    OPERATIONS.filter(({ kinds, code }) => kinds.length === 1 && kinds[0] === KIND.queue && !codes.has(code)),
+    [],
+  );
+  const state = applied(encoded()).query("state") as CollectionsState;
+  const records = [...(q.queueIn(state, "jobs")?.items() ?? [])];
+  deepEqual(
+    [...new Set(records.map((record) => (record.type === "job" ? record.state : record.type)))],
+    ["facts", ...q.JOB_STATES, "lane", "worker", "slot", "waiter", "edge", "mark"],
+  );
+  equal(q.queueIn(state, "jobs")?.entries.get("item-2")?.state, "failed");
+});

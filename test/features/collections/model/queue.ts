@@ -1,0 +1,295 @@
+/** A job queue as one array, following the doc comments of `Queue`. It is slow on purpose: every question is answered by a scan. */
+import type { JobOptions, JobState, Limit } from "../../../../src/index.ts";
+
+export interface Settings {
+  readonly limit: Limit;
+  readonly limitPerKey: Limit;
+  readonly keepDoneMs: number;
+  readonly keepFailedMs: number;
+  readonly attempts: number;
+  readonly backoffMs: number;
+}
+
+export interface ModelJob {
+  id: string;
+  value: number;
+  key: string | undefined;
+  priority: number;
+  state: JobState;
+  attempts: number;
+  progress: number | undefined;
+  reason: string | undefined;
+  result: number | undefined;
+  addedAtMs: number;
+  dueAtMs: number;
+  startedAtMs: number | undefined;
+  endedAtMs: number | undefined;
+  /** When its delay ends. */
+  wakeAtMs: number;
+  /** The tick at which it was added, became due, or ended. */
+  tick: number;
+  after: readonly string[];
+  /** The jobs of `after` that it keeps from being dropped, and those that it still waits for. */
+  keeps: string[];
+  awaits: string[];
+  replacement: readonly [number, JobOptions] | undefined;
+}
+
+/** A running handler. */
+export interface Slot {
+  readonly job: ModelJob;
+  readonly key: string | undefined;
+  /** Its outcome still decides about the job. */
+  counts: boolean;
+  abortedAtMs?: number;
+  abortCode?: string;
+}
+
+export type Outcome = { readonly result: number | undefined } | { readonly reason: string };
+
+const hasEnded = (job: ModelJob): boolean => job.endedAtMs !== undefined;
+const holdsPlace = (job: ModelJob): boolean =>
+  job.state === "waiting" || (job.state === "delayed" && job.startedAtMs !== undefined && job.key !== undefined);
+
+export class QueueModel {
+  jobs: ModelJob[] = [];
+  slots: Slot[] = [];
+  isPaused = false;
+  /** The calls of `run`. */
+  readonly runs: { readonly id: string; outcome?: Outcome }[] = [];
+  readonly #starts: { readonly key: string | undefined; readonly atMs: number; readonly tick: number }[] = [];
+  /** For each key whose first job can start, the tick since which that has been so. */
+  #readySince = new Map<string, number>();
+  #tick = 0;
+
+  constructor(
+    readonly settings: Settings,
+    public nowMs: number,
+  ) {}
+
+  get hasRate(): boolean {
+    return (this.settings.limit.rate ?? this.settings.limitPerKey.rate) !== undefined;
+  }
+
+  get(id: string): ModelJob | undefined {
+    return this.jobs.find((job) => job.id === id);
+  }
+
+  inState(state: JobState): ModelJob[] {
+    const jobs = this.jobs.filter((job) => job.state === state).sort((a, b) => a.tick - b.tick);
+    if (state === "delayed") return jobs.sort((a, b) => a.wakeAtMs - b.wakeAtMs);
+    return jobs.some(hasEnded) ? jobs.reverse() : jobs;
+  }
+
+  add(id: string, value: number, options: JobOptions): boolean {
+    const at = options.delayMs ? new Date(this.nowMs + options.delayMs) : options.at;
+    const known = this.get(id);
+    if (known === undefined || hasEnded(known)) {
+      this.#enter(id, value, { ...options, at });
+      return true;
+    }
+    if (options.replace && known.state === "running") known.replacement = [value, { ...options, at }];
+    else if (options.replace) this.#replace(known, value, { ...options, at });
+    return false;
+  }
+
+  cancel(id: string): boolean {
+    const job = this.get(id);
+    if (job === undefined || hasEnded(job)) return false;
+    for (const slot of this.slots) if (slot.job === job && slot.counts) this.abort(slot, "job-failed");
+    const [value, options] = job.replacement ?? [];
+    job.replacement = undefined;
+    this.#end(job, "cancelled", { reason: "cancelled" });
+    if (options === undefined) return true;
+    const dueAtMs = Math.min(options.at?.getTime() ?? this.nowMs, this.nowMs);
+    Object.assign(job, { value, key: options.key, priority: options.priority ?? 0, dueAtMs, progress: undefined });
+    return true;
+  }
+
+  retry(id: string): boolean {
+    const job = this.get(id);
+    if (job?.state === "delayed") {
+      if (job.startedAtMs === undefined) job.dueAtMs = Math.min(job.dueAtMs, this.nowMs);
+      this.#makeDue(job);
+    } else if (job?.state === "failed" || job?.state === "cancelled") {
+      const after = job.after.map((one) => ({ queue: "", id: one }));
+      const at = new Date(job.startedAtMs === undefined ? Math.min(job.dueAtMs, this.nowMs) : job.dueAtMs);
+      this.#enter(id, job.value, { key: job.key, priority: job.priority, after, at }).progress = job.progress;
+    } else return false;
+    return true;
+  }
+
+  delete(id: string): boolean {
+    const existed = this.get(id) !== undefined;
+    this.cancel(id);
+    this.jobs = this.jobs.filter((job) => job.id !== id);
+    for (const job of this.jobs) job.keeps = job.keeps.filter((one) => one !== id);
+    return existed;
+  }
+
+  clear(state: JobState | undefined): number {
+    const jobs = state === undefined ? this.jobs : this.inState(state);
+    return jobs.filter(({ id }) => this.delete(id)).length;
+  }
+
+  pause(isPaused: boolean): boolean {
+    const was = this.isPaused;
+    this.isPaused = isPaused;
+    return was !== isPaused;
+  }
+
+  dueIn(ms: number): ModelJob[] {
+    return this.inState("delayed").filter((job) => job.wakeAtMs <= this.nowMs + ms);
+  }
+
+  advance(ms: number): void {
+    this.nowMs += ms;
+    for (const job of this.dueIn(0)) this.#makeDue(job);
+  }
+
+  dropExpired(spares: (id: string) => boolean): void {
+    const { keepDoneMs, keepFailedMs } = this.settings;
+    this.jobs = this.jobs.filter(
+      ({ id, state, endedAtMs = Number.POSITIVE_INFINITY }) =>
+        endedAtMs + (state === "failed" ? keepFailedMs : keepDoneMs) > this.nowMs ||
+        spares(id) ||
+        this.jobs.some((other) => other.keeps.includes(id)),
+    );
+  }
+
+  /** The jobs that the limits allow to start now. */
+  startable(): ModelJob[] {
+    const ready = this.jobs.filter((job) => job.state === "waiting" && this.#keyAllows(job));
+    const since = ({ key }: ModelJob) => [key as string, this.#readySince.get(key as string) ?? ++this.#tick] as const;
+    this.#readySince = new Map(ready.filter(({ key }) => key !== undefined).map(since));
+    return !this.isPaused && this.#allows(this.settings.limit, () => true) ? ready : [];
+  }
+
+  /** The jobs of which one must start next. There can be several, because the docs do not say exactly when it is a key's turn. */
+  next(): ModelJob[] {
+    const startable = this.startable();
+    const priority = Math.min(...startable.map((job) => job.priority));
+    const tied = startable.filter((job) => job.priority === priority);
+    const latestTurn = ({ key, tick }: ModelJob) => (key === undefined ? tick : (this.#readySince.get(key) as number));
+    const earliestTurn = ({ key, tick }: ModelJob) =>
+      key === undefined ? tick : (this.#starts.findLast((start) => start.key === key)?.tick ?? 0);
+    return tied.filter((job) => tied.every((other) => latestTurn(other) >= earliestTurn(job)));
+  }
+
+  /** @param hasRace - it is not known which jobs became due before this start */
+  start(job: ModelJob, hasRace: boolean): Slot {
+    Object.assign(job, { state: "running", attempts: job.attempts + 1, startedAtMs: this.nowMs });
+    this.#starts.push({ key: job.key, atMs: this.nowMs, tick: hasRace ? 0 : ++this.#tick });
+    if (job.key !== undefined) this.#readySince.delete(job.key);
+    const slot = { job, key: job.key, counts: true };
+    this.slots.push(slot);
+    return slot;
+  }
+
+  succeed(slot: Slot, result: number): void {
+    if (this.#decides(slot)) this.#end(slot.job, "done", { result });
+  }
+
+  fail(slot: Slot, reason: string, isFinal = false): void {
+    const { job } = slot;
+    if (!this.#decides(slot)) return;
+    job.reason = reason;
+    if (isFinal || job.attempts >= this.settings.attempts) this.#end(job, "failed", { reason });
+    else this.#putBack(job, this.settings.backoffMs);
+  }
+
+  /** @param delayMs - undefined if the job is handed back */
+  postpone(slot: Slot, delayMs: number | undefined): void {
+    if (!this.#decides(slot)) return;
+    slot.job.attempts--;
+    this.#putBack(slot.job, delayMs);
+  }
+
+  abort(slot: Slot, code: string): void {
+    slot.counts = false;
+    slot.abortCode ??= code;
+    slot.abortedAtMs ??= this.nowMs;
+  }
+
+  release(slot: Slot): void {
+    this.slots = this.slots.filter((one) => one !== slot);
+  }
+
+  #decides(slot: Slot): boolean {
+    const { counts } = slot;
+    slot.counts = false;
+    return counts;
+  }
+
+  #keyAllows(job: ModelJob): boolean {
+    const isAhead = (other: ModelJob) => other.key === job.key && holdsPlace(other) && other.tick < job.tick;
+    const limit = { running: 1, ...this.settings.limitPerKey };
+    return job.key === undefined || (!this.jobs.some(isAhead) && this.#allows(limit, ({ key }) => key === job.key));
+  }
+
+  #allows({ running, rate }: Limit, counts: (one: { key: string | undefined }) => boolean): boolean {
+    if (running !== undefined && this.slots.filter(counts).length >= running) return false;
+    return !rate || this.#starts.filter((one) => counts(one) && one.atMs > this.nowMs - rate.perMs).length < rate.count;
+  }
+
+  #fresh(value: number, { key, priority = 0, at }: JobOptions) {
+    const times = { addedAtMs: this.nowMs, dueAtMs: at?.getTime() ?? this.nowMs, wakeAtMs: 0 };
+    const none = { progress: undefined, reason: undefined, result: undefined, replacement: undefined };
+    return { value, key, priority, attempts: 0, ...times, ...none, startedAtMs: undefined, endedAtMs: undefined };
+  }
+
+  #enter(id: string, value: number, options: JobOptions): ModelJob {
+    const after = options.after?.map((name) => name.id) ?? [];
+    const keeps = after.filter((one) => this.get(one) !== undefined);
+    const awaits = keeps.filter((one) => !hasEnded(this.get(one) as ModelJob));
+    const job: ModelJob = { id, state: "waiting", tick: 0, after, keeps, awaits, ...this.#fresh(value, options) };
+    this.jobs = [...this.jobs.filter((other) => other.id !== id), job];
+    this.#place(job);
+    return job;
+  }
+
+  /** A job that is already in line stays there, unless it gets a delay or a different key. */
+  #replace(job: ModelJob, value: number, options: JobOptions): void {
+    const [tick, keepsPlace] = [job.tick, holdsPlace(job) && job.key === options.key];
+    this.#place(Object.assign(job, this.#fresh(value, options)));
+    if (keepsPlace && job.state === "waiting") job.tick = tick;
+  }
+
+  /** A delay always ends by a timer, even if it has passed while the job was blocked. */
+  #place(job: ModelJob): void {
+    job.state = job.awaits.length > 0 ? "blocked" : job.dueAtMs > job.addedAtMs ? "delayed" : "waiting";
+    job.wakeAtMs = job.dueAtMs;
+    job.tick = ++this.#tick;
+    this.#noteKeys();
+  }
+
+  #makeDue(job: ModelJob): void {
+    if (!holdsPlace(job)) job.tick = ++this.#tick;
+    job.state = "waiting";
+  }
+
+  #putBack(job: ModelJob, delayMs: number | undefined): void {
+    if (job.replacement !== undefined) return this.#replace(job, ...job.replacement);
+    Object.assign(job, { state: delayMs ? "delayed" : "waiting", wakeAtMs: this.nowMs + (delayMs ?? 0) });
+    if (delayMs === 0 && job.key === undefined) job.tick = ++this.#tick;
+  }
+
+  #end(job: ModelJob, state: JobState, outcome: Outcome): void {
+    Object.assign(job, { state, endedAtMs: this.nowMs, tick: ++this.#tick, keeps: [], awaits: [] }, outcome);
+    this.#noteKeys();
+    for (const run of this.runs) if (run.id === job.id) run.outcome ??= outcome;
+    for (const child of this.inState("blocked")) {
+      child.awaits = child.awaits.filter((id) => id !== job.id);
+      if (child.awaits.length === 0) this.#place(child);
+    }
+    if (job.replacement !== undefined) this.#enter(job.id, ...job.replacement);
+  }
+
+  /** A key loses its turn even if it has no job to start for only a moment. */
+  #noteKeys(): void {
+    for (const key of this.#readySince.keys()) {
+      const canStart = (job: ModelJob) => job.key === key && job.state === "waiting" && this.#keyAllows(job);
+      if (!this.jobs.some(canStart)) this.#readySince.delete(key);
+    }
+  }
+}

@@ -1,0 +1,94 @@
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { test } from "node:test";
+import { type CollectionGroup, defineMap, type ReplicatedMap } from "../../../src/collections/index.ts";
+import { localCollections } from "../../../src/testing/index.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { three, withoutAnswers } from "./members.ts";
+
+type Counts = ReplicatedMap<string, number>;
+
+function withSchema<In>(name: string, parse: (input: In) => number | undefined) {
+  const validate = (input: unknown) => {
+    const value = parse(input as In);
+    return value === undefined ? { issues: [{ message: "no" }] } : { value };
+  };
+  return defineMap<string, number>(name, { schema: { "~standard": { version: 1, vendor: "test", validate } } });
+}
+const Stock = withSchema("stock", (count: number) => (count >= 0 ? count : undefined));
+
+const LATER: Record<string, (counts: Counts, group: CollectionGroup) => Promise<{ position: number }>> = {
+  clear: (counts) => counts.clear(),
+  setMany: (counts) => counts.setMany(Object.entries({ other: 0, k: -1 })),
+  transaction: (counts, group) => group.transaction((on) => void on(counts).set("k", -1)),
+  update: (counts) => counts.update("k", () => -1),
+};
+
+scenario("a write to a busy key applies before the later writes of its process", async (nodes) => {
+  const [own, other] = (await three(nodes)).filter((group) => !group.isLeader) as [CollectionGroup, CollectionGroup];
+  nodes.slownessUs = 1_000;
+  for (const [name, later] of Object.entries(LATER)) {
+    const definition = defineMap<string, number>(name);
+    const counts = own.collection(definition);
+    const busy = Array.from({ length: 8 }, () => other.collection(definition).update("k", (count = 0) => count + 1));
+    await nodes.sleep(20);
+    const early = counts.set("k", 50);
+    await nodes.sleep(8);
+    const [first, second] = await Promise.all([counts.set("k", 1_000), later(counts, own)]);
+    ok(first.position < second.position, `${name} overtook a set`);
+    await Promise.all([early, ...busy]);
+  }
+});
+
+scenario("increments with a schema keep their order, and a stale replica rejects none", async (nodes) => {
+  const groups = await three(nodes);
+  const stock = (groups.find((group) => !group.isLeader) as CollectionGroup).collection(Stock);
+  await Promise.all([stock.increment("a"), stock.increment("a"), stock.set("a", 100)]);
+  await Promise.all([1, -1, 1, -1, 1].map((by) => stock.increment("b", by)));
+  await Promise.all(Array.from({ length: 600 }, () => stock.increment("c", 1, { timeoutMs: 1_000 })));
+  deepEqual(Object.fromEntries(stock), { a: 100, b: 1, c: 600 });
+  const leader = (groups.find((group) => group.isLeader) as CollectionGroup).collection(Stock);
+  nodes.slownessUs = 10_000;
+  await leader.set("d", 5);
+  equal(stock.get("d"), undefined);
+  equal((await stock.increment("d", -2)).result, 3);
+  await leader.set("e", 5);
+  await Promise.all([rejects(stock.increment("e", -2), { code: "schema-rejected" }), stock.set("e", 100)]);
+  equal(stock.get("e"), 100);
+});
+
+test("`increment` stores the plain sum if the schema transforms its input", async () => {
+  const shop = localCollections();
+  const cents = shop.collection(withSchema("cents", (euros: number) => (euros <= 10 ? euros * 100 : undefined)));
+  await cents.set("a", 5);
+  deepEqual([(await cents.increment("a")).result, (await cents.increment("b", 50)).result], [501, 50]);
+  const parsed = shop.collection(withSchema("parsed", (text) => (typeof text === "string" ? Number(text) : undefined)));
+  equal((await parsed.increment("a")).result, 1);
+});
+
+scenario(
+  "a leased key that lapsed returns with its last value, even if the owner never saw that write",
+  async (nodes) => {
+    const groups = await three(nodes);
+    const Workers = defineMap<string, string>("workers");
+    const options = { leaseMs: 5_000, timeoutMs: 60_000 };
+    const owner = groups.find((group) => !group.isLeader) as CollectionGroup;
+    const workers = owner.collection(Workers);
+    await workers.setMany(Object.entries({ set: "old", updated: "old" }), options);
+    const { name, other, calls } = await withoutAnswers(nodes, groups, () => [
+      workers.set("set", "new", options),
+      workers.set("added", "new", options),
+      workers.update("updated", () => "new", { timeoutMs: 60_000 }),
+    ]);
+    equal(other.collection(Workers).size, 0);
+    // Only a snapshot that was taken after the lapse hides the writes from the owner.
+    nodes.cut(
+      [name],
+      ["ada", "bob", "cyd"].filter((one) => one !== name),
+    );
+    for (let at = 0; at < 80; at++) await other.collection(Stock).set("x", at);
+    nodes.heal();
+    await Promise.all(calls);
+    await nodes.sleep(5_000);
+    deepEqual(Object.fromEntries(other.collection(Workers)), { set: "new", added: "new", updated: "new" });
+  },
+);

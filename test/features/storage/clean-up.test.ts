@@ -1,0 +1,79 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTick } from "node:timers/promises";
+import { fileStorageFactory } from "../../../src/storage/file/data-directory.ts";
+import type { FileSystem, Storage } from "../../../src/storage/index.ts";
+import { contentOf, GROUP, SMALL_SEGMENTS, seededEnv, simFiles } from "./bench.ts";
+
+/** A store whose deletions hang until `release`. So does closing a snapshot, which frees its blocks if it was deleted. */
+async function storeWithHeldDeletions() {
+  const disk = simFiles(1);
+  disk.furnish("/data");
+  const open = (files: FileSystem) =>
+    fileStorageFactory(seededEnv(1), files, "/data", { sizes: SMALL_SEGMENTS }).open(GROUP);
+  let release = (): void => {};
+  const held = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const files = disk.ofProcess();
+  const store = await open({
+    ...files,
+    remove: (path) => held.then(() => files.remove(path)),
+    open: async (path, mode) => {
+      const file = await files.open(path, mode);
+      const { close } = file;
+      if (path.includes("/snapshot-")) file.close = () => held.then(close);
+      return file;
+    },
+  });
+  const count = (kind: string): number => disk.paths().filter((path) => path.includes(`/${kind}-`)).length;
+  return { disk, store, release, count, reopen: () => open(disk.ofProcess()) };
+}
+
+/** Makes segments and snapshots obsolete in every way, and writes after each. */
+async function churn(store: Storage): Promise<void> {
+  const configuration = new Uint8Array(0);
+  const append = async (term: number): Promise<void> => {
+    for (let i = 0; i < 3; i++) {
+      await store.append([{ index: store.last.index + 1, term, kind: 1, data: new Uint8Array(20_000).fill(term) }]);
+    }
+  };
+  for (let term = 1; term <= 2; term++) {
+    await append(term);
+    await (await store.createSnapshot({ ...store.last, configuration })).save();
+    await store.prunePrefix(store.last.index);
+    await append(term);
+    await store.truncate(store.last.index - 2);
+    await store.write({ hardState: { term, votedFor: undefined } });
+    await store.resetTo({ index: store.last.index + 10, term, configuration, data: Uint8Array.of(term) });
+    await store.write({});
+  }
+  await append(3);
+}
+
+test("no write waits for a deletion, but `close` does, because the next store may reuse the names", async () => {
+  const { store, release, count, reopen } = await storeWithHeldDeletions();
+  await churn(store);
+  const content = await contentOf(store);
+  equal(count("snapshot"), 4);
+  const closing = store.close().then(() => "closed");
+  equal(await Promise.race([closing, nextTick("open")]), "open");
+  release();
+  await closing;
+  equal(count("snapshot"), 1);
+  ok(count("log") <= 4, `${count("log")} segments`);
+  deepEqual(await contentOf(await reopen()), content);
+});
+
+test("a power loss before the deletions loses nothing", async () => {
+  const { disk, store, count, reopen } = await storeWithHeldDeletions();
+  await churn(store);
+  const content = await contentOf(store);
+  disk.crash();
+  const reopened = await reopen();
+  deepEqual([reopened.storeId, await contentOf(reopened)], [store.storeId, content]);
+  await reopened.prunePrefix(reopened.last.index - 1);
+  await reopened.close();
+  equal(count("snapshot"), 1);
+  ok(count("log") <= 2, `${count("log")} segments`);
+});

@@ -1,0 +1,35 @@
+// The reference is generated from the comments of the public types. `npm test -- --update test/lint/docs/reference.long.test.ts` regenerates it.
+import { deepEqual, match } from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+// @ts-expect-error: a plain script has no types
+import { referencePages } from "../../../scripts/reference.mjs";
+import { ROOT } from "../../support/root.ts";
+import { createProgram } from "../house/compiler.ts";
+
+const pages: ReadonlyMap<string, string> = referencePages(createProgram);
+
+describe("docs/reference", () => {
+  for (const [path, text] of pages) {
+    it(`${path} says what the source says`, () => {
+      if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(join(ROOT, path), text);
+      deepEqual(text.split("\n"), readFileSync(join(ROOT, path), "utf8").split("\n"));
+    });
+  }
+
+  it("has a comment for each option and each error", () => {
+    const without = [...pages].flatMap(([path, text]) => {
+      const fields = path.endsWith("options.md") ? (text.match(/^- \*\*`\w+`\*\* `[^`]*`$/gm) ?? []) : [];
+      const errors = path.endsWith("errors.md") ? (text.match(/^## .*\n\n- /gm) ?? []) : [];
+      return [...fields, ...errors];
+    });
+    deepEqual(without, []);
+  });
+
+  it("has the exports of all entries", () => {
+    const text = pages.get("docs/reference/api.md") ?? "";
+    for (const name of ["Network", "defineMachine", "simulate", "localMachine"])
+      match(text, new RegExp(`^### ${name}$`, "m"));
+  });
+});

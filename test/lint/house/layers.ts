@@ -1,0 +1,88 @@
+import { posix } from "node:path";
+import { type Finding, finding, type Import, importsOf, isTest, type Source } from "./source.ts";
+
+/**
+ * The layer of each folder or file. A lower layer may be imported, an equal one may not. `env` and `identity` serve the others of layer 0, so they
+ * are below them.
+ */
+const LAYERS: Readonly<Record<string, number>> = {
+  env: 0,
+  identity: 0.1,
+  wire: 0.2,
+  metrics: 0.2,
+  tracing: 0.2,
+  raft: 1,
+  transport: 1,
+  storage: 2,
+  discovery: 2,
+  matching: 2.5,
+  rendezvous: 2.5,
+  relay: 2.5,
+  streams: 3,
+  groups: 3,
+  services: 3,
+  collections: 4,
+  inspection: 4,
+  operate: 4,
+  tickets: 4,
+  tdx: 4.2,
+  settings: 4.5,
+  network: 5,
+  "index.ts": 5.1,
+  adapters: 6,
+  http: 6,
+  sim: 6,
+  testing: 6,
+  cli: 6,
+  // These are not part of the package: the checker of histories, released code, simulated files, our own invariants, the stories and the random runs.
+  "test/sim/linearizability": 0.1,
+  "test/compat/builds": 6.5,
+  "test/sim/disks": 6.5,
+  "test/sim/invariants": 6.5,
+  "test/sim/stories": 7,
+  "test/sim/random": 8,
+};
+
+/** The folders whose files have a layer. */
+export const LAYERED = ["src", ...Object.keys(LAYERS).filter((name) => name.startsWith("test/"))];
+
+/** Finds imports that do not go to a lower layer, or do not go through an `index.ts`. */
+export function layerFindings(source: Source): readonly Finding[] {
+  const own = topOf(source.path);
+  if (own === undefined) return [];
+  const layer = LAYERS[own];
+  if (layer === undefined) return [finding(source, source.tree, `\`${own}\` has no layer: add it to the list`)];
+  return importsOf(source).flatMap((one) => judge(source, own, layer, one));
+}
+
+function judge(source: Source, own: string, layer: number, one: Import): readonly Finding[] {
+  const bad = (message: string): readonly Finding[] => [finding(source, one.node, message)];
+  if (one.from === "mosaik" || one.from.startsWith("mosaik/")) return bad("imports the package by its own name");
+  if (!one.from.startsWith(".")) return [];
+  if (!one.from.endsWith(".ts")) return bad(`\`${one.from}\` must end in .ts`);
+  const target = posix.join(posix.dirname(source.path), one.from);
+  const other = topOf(target);
+  // Tests may share their helpers, which are never part of the package.
+  if (isTest(source.path) && target.startsWith("test/")) return [];
+  if (other === undefined || (other.startsWith("test/") && !own.startsWith("test/"))) {
+    return bad(`\`${one.from}\` is outside src/`);
+  }
+  if (other === own) return [];
+  const otherLayer = LAYERS[other];
+  if (otherLayer === undefined) return bad(`\`${other}\` has no layer`);
+  if (otherLayer >= layer) return bad(`\`${own}\` (${layer}) may not import \`${other}\` (${otherLayer})`);
+  if (other.endsWith(".ts") || target.endsWith("/index.ts")) return [];
+  // The simulator's index has only what users get. Our own runs use the classes below it.
+  if (own.startsWith("test/") && (other === "sim" || other.startsWith("test/"))) return [];
+  // `STORAGE_CONFORMANCE` is not part of the code that it tests, and only `testing` loads it.
+  if (own === "testing" && target === "src/storage/conformance.ts") return [];
+  return bad(`\`${other}\` may be imported through an index.ts only, not \`${one.from}\``);
+}
+
+/** The folder or file right under src/, or a folder of test/ that has a layer. The test of a file is in the layer of that file. */
+function topOf(path: string): string | undefined {
+  const [first, second, third] = path.split("/");
+  if (first === "src") return second?.replace(/\.test\.ts$/, ".ts");
+  const folder = `${first}/${second}/${third}`;
+  return folder in LAYERS ? folder : undefined;
+}

@@ -1,0 +1,86 @@
+// The alert rules, the dashboard and their page: all name metrics and alerts that there are.
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+// @ts-expect-error: a plain script has no types
+import { dashboard, dashboardText } from "../../../observability/grafana.mjs";
+import { METRICS } from "../../../src/metrics/index.ts";
+import { ROOT } from "../../support/root.ts";
+
+const RULES = "observability/mosaik.rules.yml";
+const DASHBOARD = "observability/grafana.json";
+const SCOPE = ["cluster", "namespace", "job", "network"];
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+/** The series of each metric, as a query names them. */
+const SERIES = new Map(
+  Object.values(METRICS).flatMap(({ name, kind, labels }) => {
+    const names = kind === "histogram" ? ["_bucket", "_sum", "_count"].map((end) => `${name}${end}`) : [name];
+    return names.map((each) => [each, kind === "histogram" ? [...labels, "le"] : labels] as const);
+  }),
+);
+
+/** What is wrong with the metrics of a query, and with the labels that it filters them by. */
+function findingsIn(query: string): readonly string[] {
+  return [...query.matchAll(/\b(mosaik_\w+)(?:\{([^}]*)\})?/g)].flatMap(([, name = "", filter = ""]) => {
+    const labels = SERIES.get(name);
+    if (labels === undefined) return [`${name} is not exported`];
+    const asked = [...filter.matchAll(/(\w+)=/g)].map(([, label = ""]) => label);
+    return asked.filter((label) => ![...labels, ...SCOPE].includes(label)).map((label) => `${name} has no ${label}`);
+  });
+}
+
+describe("alerts and dashboard", () => {
+  it("use exported metrics alone", () => {
+    const rules = [...read(RULES).matchAll(/^ +expr: (.*)$/gm)].map(([, query = ""]) => query);
+    const { panels, templating } = dashboard();
+    const panelQueries = panels.flatMap(({ targets = [] }: { targets?: { expr: string }[] }) =>
+      targets.map(({ expr }) => expr),
+    );
+    const variables = templating.list.flatMap(({ query }: { query: string | { query: string } }) =>
+      typeof query === "string" ? [] : [query.query],
+    );
+    ok(rules.length >= 8 && panelQueries.length >= 16 && variables.length === 5);
+    deepEqual([...rules, ...panelQueries, ...variables].flatMap(findingsIn), []);
+    deepEqual(findingsIn('mosaik_groups{} + mosaik_peers{group="a"}'), [
+      "mosaik_groups is not exported",
+      "mosaik_peers has no group",
+    ]);
+  });
+
+  it("show no count of unavailable groups while no node reports", () => {
+    const [{ expr, instant }] = dashboard().panels.find(
+      ({ title }: { title: string }) => title === "Unavailable groups",
+    ).targets;
+    ok(instant && !expr.includes("vector("));
+  });
+
+  it("keep deployments apart in every grouping and every match", () => {
+    const lists = [...`${read(RULES)}${dashboardText()}`.matchAll(/\b(?:by|on) \(([^)]*)\)/g)].map(
+      ([, list = ""]) => list,
+    );
+    ok(lists.length > 30);
+    deepEqual(
+      lists.filter((list) => !list.startsWith(SCOPE.join(", "))),
+      [],
+    );
+  });
+
+  it(`${DASHBOARD} is what its script makes`, () => {
+    if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(join(ROOT, DASHBOARD), dashboardText());
+    equal(read(DASHBOARD), dashboardText());
+  });
+
+  it("docs/operating/monitoring.md has a section for each alert, in their order, and for no other", () => {
+    const alerts = [...read(RULES).matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name);
+    const page = read("docs/operating/monitoring.md");
+    deepEqual(
+      [...page.matchAll(/^### (Mosaik\w+)$/gm)].map(([, name]) => name),
+      alerts,
+    );
+    for (const section of page.split(/^### (?=Mosaik)/m).slice(1)) {
+      ok(section.includes("**Cause**: ") && section.includes("**What to do**: "), section.split("\n")[0]);
+    }
+  });
+});

@@ -1,0 +1,67 @@
+import { deepEqual, ok } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import ts from "typescript";
+import { ROOT } from "../../support/root.ts";
+import { readSources, walk } from "./source.ts";
+
+const rows = readFileSync(join(ROOT, "docs/operating/problems.md"), "utf8")
+  .split("\n")
+  .filter((line) => line.startsWith("### "));
+const codeOf = (row: string): string => row.slice("### ".length);
+
+function knownCodes(): readonly string[] {
+  const codes: string[] = [];
+  for (const { tree } of readSources("src/env")) {
+    walk(tree, (node) => {
+      if (!ts.isTypeAliasDeclaration(node) || node.name.text !== "ProblemCode") return;
+      walk(node.type, (part) => {
+        if (ts.isStringLiteral(part)) codes.push(part.text);
+      });
+    });
+  }
+  ok(codes.length > 10);
+  return codes;
+}
+
+test("docs/operating/problems.md has all codes of problems, in one order", () => {
+  deepEqual(rows.map(codeOf), knownCodes());
+});
+
+test("every code of a problem is reported somewhere", () => {
+  const reported = new Set<string>();
+  for (const { path, tree } of readSources("src")) {
+    if (path.endsWith(".test.ts")) continue;
+    walk(tree, (node) => {
+      if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return;
+      const [code] = node.arguments;
+      if (node.expression.name.text === "begin" && code !== undefined && ts.isStringLiteral(code))
+        reported.add(code.text);
+    });
+  }
+  deepEqual(
+    knownCodes().filter((code) => !reported.has(code)),
+    [],
+  );
+});
+
+test("every code of a problem has a test that reads its sentence, and one that sees its end", () => {
+  const tested = { told: new Set<string>(), over: new Set<string>() };
+  for (const { tree } of [
+    ...readSources("test/features/groups", "test/support/groups"),
+    ...readSources("test/features/collections"),
+    ...readSources("test/features/access"),
+    ...readSources("test/features/queues"),
+  ]) {
+    walk(tree, (node) => {
+      if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;
+      const code = node.arguments[2];
+      const name = node.expression.text;
+      if ((name === "told" || name === "over") && code !== undefined && ts.isStringLiteral(code))
+        tested[name].add(code.text);
+    });
+  }
+  const missing = (codes: ReadonlySet<string>): string[] => knownCodes().filter((code) => !codes.has(code));
+  deepEqual({ told: missing(tested.told), over: missing(tested.over) }, { told: [], over: [] });
+});

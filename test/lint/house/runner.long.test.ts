@@ -1,0 +1,191 @@
+import { deepEqual, equal, match, notEqual } from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, watch, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ROOT } from "../../support/root.ts";
+
+const FILES = {
+  "src/place.ts": "export const place: string = import.meta.filename;\n",
+  "src/passes.test.ts": `import { equal } from "node:assert/strict";
+import { test } from "node:test";
+import { place } from "./place.ts";
+interface Place { path: string }
+const here: Place = { path: import.meta.dirname };
+test("a source finds its neighbours", () => equal(place.slice(here.path.length + 1), "place.ts"));
+`,
+  "src/fails.test.ts": `import { test } from "node:test";
+interface Unused { a: string }
+
+test("a test that fails", () => {
+  throw new Error("as it should");
+});
+`,
+  "src/throws.test.ts": "interface Unused { a: string }\nthrow new Error('outside a test');\n",
+  "src/exits.test.ts": `import { test } from "node:test";
+test("a test that ends its process", () => process.exit(0));
+`,
+  "src/hook.test.ts": `import { after, test } from "node:test";
+after(() => Promise.reject(new Error("in a hook")));
+test("a test that passes", () => {});
+`,
+  "src/leaks.test.ts": "Math.random = performance.now = () => 0;\n",
+  "src/slow.long.test.ts": `import { test } from "node:test";
+test("a long test", () => {});
+`,
+  "src/first.long.test.ts": `import { test } from "node:test";
+test("a test that marks its process", () => void (process.title = "first"));
+`,
+  "src/after.long.test.ts": `import { equal } from "node:assert/strict";
+import { test } from "node:test";
+test("a test in the same process", () => equal(process.title, "first"));
+`,
+  "scripts/test-schedule.mjs": `export const UNTIMED_BATCHES = [["src/first.long.test.ts", "src/after.long.test.ts"]];
+export const SLOW_FILES = ["src/slow.long.test.ts"];
+`,
+  "src/quick.long.test.ts": `import { test } from "node:test";
+test("another long test", () => {});
+`,
+  "src/broken.test.ts": "const = 1;\n",
+  "src/endless.test.ts": `import { writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+test("a test that takes long", () => {
+  writeFileSync(join(tmpdir(), "begun"), "");
+  return new Promise((resolve) => setTimeout(resolve, 20_000));
+});
+`,
+};
+
+interface Outcome {
+  readonly status: number | null;
+  readonly output: string;
+  /** Folders of compiled tests that the run left in its temporary folder. */
+  readonly left: readonly string[];
+}
+
+interface RunOptions {
+  /** Default: an empty folder. */
+  readonly temporaryFolder?: string;
+  /** Default: the folder `src`. */
+  readonly args?: readonly string[];
+  /** Interrupts the run once its temporary folder has a file whose name begins with `at`. */
+  readonly interrupt?: { readonly signal: NodeJS.Signals; readonly at: string };
+}
+
+/** Runs `scripts/test.mjs` in a repository of these files. */
+async function run(names: readonly (keyof typeof FILES)[], options: RunOptions = {}): Promise<Outcome> {
+  const folder = mkdtempSync(join(tmpdir(), "mosaik-runner-"));
+  try {
+    for (const name of ["src", "test", "temporary"]) mkdirSync(join(folder, name));
+    for (const name of ["scripts", "package.json", "package-lock.json", "tsconfig.json"]) {
+      cpSync(join(ROOT, name), join(folder, name), { recursive: true });
+    }
+    for (const name of ["src/place.ts", ...names] as const) writeFileSync(join(folder, name), FILES[name]);
+    symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+    const temporary = join(folder, "temporary");
+    const watcher = watch(temporary);
+    const child = spawn(process.execPath, ["scripts/test.mjs", ...(options.args ?? ["src"])], {
+      cwd: folder,
+      env: { ...env, TMPDIR: options.temporaryFolder ?? temporary },
+    });
+    const { interrupt } = options;
+    watcher.on("change", (_, name) => {
+      if (interrupt !== undefined && String(name).startsWith(interrupt.at)) child.kill(interrupt.signal);
+    });
+    const output: Buffer[] = [];
+    for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes: Buffer) => output.push(bytes));
+    const [status] = (await once(child, "close")) as [number | null];
+    watcher.close();
+    const left = readdirSync(temporary).filter((name) => name.startsWith("mosaik-compiled-"));
+    return { status, output: Buffer.concat(output).toString(), left };
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+const ran = ({ output }: Outcome): string[] => output.match(/(?<=^▶ )src\/\S+/gm) ?? [];
+
+test("failures name the lines of the sources", async () => {
+  const { status, output } = await run(["src/passes.test.ts", "src/fails.test.ts", "src/throws.test.ts"]);
+  equal(status, 1);
+  match(output, /^ℹ pass 1$/m);
+  match(output, /^ℹ fail 2$/m);
+  match(output, /^test at src\/fails\.test\.ts:4:1$/m);
+  match(output, /at .*src\/fails\.test\.ts:5:9\)/);
+  match(output, /^test at src\/throws\.test\.ts:/m);
+  match(output, /at .*src\/throws\.test\.ts:2:7\b/);
+});
+
+test("the suffix of a file decides its tier, and the slowest files are listed before the count", async () => {
+  const files = ["src/passes.test.ts", "src/slow.long.test.ts"] as const;
+  const [quick, long, both] = await Promise.all([
+    run(files, { args: [] }),
+    run(files, { args: ["--long"] }),
+    run(files),
+  ]);
+  deepEqual([quick, long, both].map(ran), [[files[0]], [files[1]], files]);
+  match(both.output, /^Slowest files:\n( +\d+\.\d s {2}src\/\S+\n){2}\nℹ tests 2$/m);
+});
+
+test("the schedule starts slow files first, and divides the long tests into timed ones and batches", async () => {
+  const timed = ["src/slow.long.test.ts", "src/quick.long.test.ts"] as const;
+  const untimed = ["src/first.long.test.ts", "src/after.long.test.ts"] as const;
+  for (const [flag, wanted] of Object.entries({ "--timed": timed, "--untimed": untimed })) {
+    const outcome = await run([...timed, ...untimed, "scripts/test-schedule.mjs"], { args: ["--long", flag] });
+    deepEqual([outcome.status, ran(outcome)], [0, wanted]);
+  }
+});
+
+test("a file fails if it exits early, if its hook throws, or if it changes a shared process", async () => {
+  const hooked = await run(["src/hook.test.ts"]);
+  equal(hooked.status, 1);
+  match(hooked.output, /^ℹ fail 1$.*in a hook/ms);
+  const exited = await run(["src/exits.test.ts"]);
+  equal(exited.status, 1);
+  match(exited.output, /^✖ src\/exits\.test\.ts did not finish$/m);
+  const leaked = await run(["src/leaks.test.ts"]);
+  equal(leaked.status, 1);
+  match(leaked.output, /src\/leaks\.test\.ts did not restore Math\.random, performance\.now/);
+});
+
+test("a filter of Node does not hide a file that fails to load, and an unknown option is wrong usage", async () => {
+  const files = ["src/passes.test.ts", "src/throws.test.ts"] as const;
+  const [filtered, misspelled] = await Promise.all([
+    run(files, { args: ["--test-name-pattern=neighbours"] }),
+    run(files, { args: ["--lnog"] }),
+  ]);
+  deepEqual([filtered.status, misspelled.status], [1, 2]);
+  match(filtered.output, /outside a test/);
+});
+
+test("a file that does not compile fails alone", async () => {
+  const { status, output } = await run(["src/passes.test.ts", "src/broken.test.ts"]);
+  equal(status, 1);
+  match(output, /^ℹ pass 1$/m);
+  match(output, /^ℹ fail 1$/m);
+  match(output, /src\/broken\.test\.ts:1:6/);
+});
+
+for (const [signal, at, when] of [
+  ["SIGINT", "mosaik-compiled-", "while it compiles"],
+  ["SIGTERM", "mosaik-compiled-", "while it compiles"],
+  ["SIGHUP", "mosaik-compiled-", "while it compiles"],
+  ["SIGTERM", "begun", "while a test runs"],
+  ["SIGHUP", "begun", "while a test runs"],
+] as const) {
+  test(`${signal} ${when} ends the run and leaves no compiled files`, async () => {
+    const { status, left } = await run(["src/endless.test.ts"], { interrupt: { signal, at } });
+    notEqual(status, 0);
+    deepEqual(left, []);
+  });
+}
+
+test("a temporary folder that cannot be written to is named", async () => {
+  const { output } = await run(["src/passes.test.ts"], { temporaryFolder: join(ROOT, "package.json", "none") });
+  match(output, /^tests run from their sources, because compiling them failed: ENOTDIR: .*package\.json/m);
+});

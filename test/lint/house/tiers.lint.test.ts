@@ -1,0 +1,143 @@
+// Every test runs in some tier: its file has a name that a command picks up, and `.ci/run` or `npm run test:full` calls that command.
+import { deepEqual, equal, ok, throws } from "node:assert/strict";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join, posix } from "node:path";
+import { test } from "node:test";
+// @ts-expect-error: a plain script has no types
+import { filesOfTier, tierOf } from "../../../scripts/test-files.mjs";
+// @ts-expect-error: a plain script has no types
+import { minutesOf, PARTS, selectParts } from "../../../scripts/test-parts.mjs";
+// @ts-expect-error: a plain script has no types
+import { SLOW_FILES, UNTIMED_BATCHES } from "../../../scripts/test-schedule.mjs";
+import { TRIALS } from "../../compat/package/trials.ts";
+import { ROOT } from "../../support/root.ts";
+import { TOOLS } from "../../system/tools/programs.ts";
+import { importsOf, parse, readSources, type Source } from "./source.ts";
+
+interface Part {
+  readonly name: string;
+  readonly script: string;
+  readonly args: readonly string[];
+}
+
+const parts: readonly Part[] = PARTS;
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+const ci = read(".ci/run").replace(/#.*/g, "");
+/** The test runners of other projects run these, in `npm run test:package`. */
+const isInOtherProject = (path: string): boolean => path.startsWith("test/compat/package/projects/");
+
+/** Files that look like tests or define tests, but that are neither run nor imported by a file that is. */
+function filesLeftOut(sources: readonly Source[], run: readonly string[]): readonly string[] {
+  const imports = new Map(sources.map((source) => [source.path, importsOf(source)]));
+  const loaded = new Set(run);
+  for (const path of loaded)
+    for (const { from } of imports.get(path) ?? []) loaded.add(posix.join(posix.dirname(path), from));
+  const definesTests = (path: string): boolean =>
+    /\.(test|spec|tools)\./.test(path) ||
+    (imports.get(path) ?? []).some(({ from, names }) => from === "node:test" && `${names}` !== "mock");
+  return [...imports.keys()].filter((path) => definesTests(path) && !loaded.has(path) && !isInOtherProject(path));
+}
+
+test("every test file is in a tier", () => {
+  const run = [
+    ...["quick", "lint", "long", "full"].flatMap(filesOfTier).map((path) => posix.relative(ROOT, `${path}`)),
+    ...TOOLS.map(({ tests }) => tests),
+  ];
+  deepEqual(filesLeftOut(readSources("src", "test", "bench", "demo", "examples"), run), []);
+  const named = allFiles("").filter(
+    (path) => /\.(test|spec|tools)\.[cm]?[jt]sx?$/.test(path) && !isInOtherProject(path),
+  );
+  deepEqual(named.sort(), run.sort());
+});
+
+/** Every file of the checkout, in any language and any folder. */
+function allFiles(folder: string): readonly string[] {
+  return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = posix.join(folder, entry.name);
+    if (entry.name === "node_modules" || path === ".git") return [];
+    return entry.isDirectory() ? allFiles(path) : [path];
+  });
+}
+
+test("a misspelled suffix and a forgotten file are found", () => {
+  const names = ["a.test.ts", "a.lint.test.ts", "a.long.test.ts", "a.full.test.ts", "a.tools.ts", "a.slow.test.ts"];
+  deepEqual(
+    names.map((name) => tierOf(`test/0.1.0/${name}`)),
+    ["quick", "lint", "long", "full", "tools", undefined],
+  );
+  const sources = [
+    parse("test/a.test.ts", 'import "./used.ts";'),
+    parse("test/used.ts", 'import { test } from "node:test";'),
+    parse("test/b.slow.test.ts", ""),
+    parse("test/c.tests.ts", 'import { test } from "node:test";'),
+  ];
+  deepEqual(filesLeftOut(sources, ["test/a.test.ts"]), ["test/b.slow.test.ts", "test/c.tests.ts"]);
+});
+
+/** The steps that a function of `.ci/run` runs, also through other functions. */
+function stepsOf(name: string): readonly string[] {
+  const body = new RegExp(`^${name}\\(\\) \\{$(.*?)^\\}$`, "ms").exec(ci)?.[1] ?? "";
+  return body.split("\n").flatMap((line) => {
+    if (line.startsWith("  step ")) return [line.trim()];
+    const called = /^ {2}(?:start_background \d+ )?(\w+)$/.exec(line)?.[1];
+    return called === undefined ? [] : stepsOf(called);
+  });
+}
+
+test("the parts in the CI workflow add up to the whole of `.ci/run`", () => {
+  const names = /part: \[(.*)\]/.exec(read(".github/workflows/ci.yml"))?.[1]?.split(", ") ?? [];
+  deepEqual(new Set(names.flatMap((name) => stepsOf(`part_${name}`))), new Set(stepsOf("everything")));
+});
+
+test("the schedule names only tests that exist, and each of them once", () => {
+  const untimed: readonly string[] = UNTIMED_BATCHES.flat();
+  const names: readonly string[] = [...untimed, ...SLOW_FILES];
+  deepEqual(
+    names.filter((name, at) => !existsSync(join(ROOT, name)) || names.indexOf(name) !== at),
+    [],
+  );
+  deepEqual(new Set(untimed.map(tierOf)), new Set(["long"]));
+});
+
+test("`.ci/run` or `npm run test:full` runs every tier", () => {
+  const scripts = ["lint", "test:long -- --timed", "test:long -- --untimed", "test:tools"];
+  for (const command of ["test --silent", ...scripts.map((name) => `run --silent ${name}`)])
+    ok(stepsOf("everything").includes(`step npm ${command}`), command);
+  ok(JSON.parse(read("package.json")).scripts.lint.includes("scripts/test.mjs --lint"));
+  const commands = parts.map(({ script, args }) => [script, ...args].join(" "));
+  ok(commands.includes("sim --mutations"));
+  deepEqual(
+    parts.flatMap(({ args }) => args.filter((one) => one.endsWith(".full.test.ts"))).sort(),
+    filesOfTier("full").map((path: string) => posix.relative(ROOT, path)),
+  );
+});
+
+test("`.ci/run` or `npm run test:full` runs every trial of the package", () => {
+  const names = [
+    ...(/test:package -- (.*)/.exec(ci)?.[1]?.split(" ") ?? []),
+    ...parts.filter(({ script }) => script === "test:package").flatMap(({ args }) => args),
+  ];
+  deepEqual(
+    TRIALS.map(({ name }) => name).filter((trial) => !names.some((name) => trial.includes(name))),
+    [],
+  );
+});
+
+test("the shards of `npm run test:full` run each part once, and those of the nightly workflow are planned for at most 20 minutes", () => {
+  const nightly = /shard: \[(.*)\]/.exec(read(".github/workflows/nightly.yml"))?.[1]?.split(",").length ?? 0;
+  for (const count of [1, 3, 50, nightly]) {
+    const shards = Array.from({ length: count }, (_, at): Part[] =>
+      selectParts(parts, { shard: `${at + 1}/${count}` }),
+    );
+    deepEqual(new Set(shards.flat()), new Set(parts));
+    equal(shards.flat().length, parts.length);
+    if (count === nightly) for (const shard of shards) ok(minutesOf(shard) <= 20, `${minutesOf(shard)} minutes`);
+  }
+});
+
+test("`--only` takes a part or a family of parts, and rejects what it does not know", () => {
+  const selected: Part[] = selectParts(parts, { only: ["mutations", "upgrade"] });
+  deepEqual(selected.map(({ name }) => name).slice(0, 3), ["mutations", "upgrade-0.1.0", "upgrade-0.2.0"]);
+  throws(() => selectParts(parts, { only: ["mutation"] }), /there is no part "mutation"; there are: /);
+  for (const shard of ["0/2", "3/2", "1", "1/0", "a/b"]) throws(() => selectParts(parts, { shard }), /--shard must be/);
+});

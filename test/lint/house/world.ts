@@ -1,0 +1,223 @@
+import ts from "typescript";
+import { type Finding, finding, type Import, importsOf, isTest, type Source, walk } from "./source.ts";
+
+/** Globals that depend on the world: time, random numbers, the process, other threads, the machine's language. */
+const FORBIDDEN_GLOBALS = new Set([
+  ..."Date performance setTimeout setInterval setImmediate clearTimeout clearInterval clearImmediate process".split(
+    " ",
+  ),
+  ..."WeakRef FinalizationRegistry Intl crypto fetch navigator WebSocket EventSource Worker MessageChannel".split(" "),
+  ..."BroadcastChannel SharedArrayBuffer Atomics WebAssembly CompressionStream DecompressionStream eval".split(" "),
+  ..."globalThis global".split(" "),
+  // A test suite that mocks this function would halt the library, so `env/` has a private copy.
+  "queueMicrotask",
+]);
+/** Members of `Math` that are exact on every machine. All others (`random`, `log`, `exp`, `pow`, `sin`, ...) are not. */
+const MATH = new Set("abs ceil clz32 floor fround imul max min round sign sqrt trunc MAX_SAFE_INTEGER".split(" "));
+const ABORT_SIGNAL = new Set(["any", "abort"]);
+/** Methods that depend on the machine's language, on any object. */
+const FORBIDDEN_METHODS = /^(localeCompare|toLocale\w+)$/;
+
+/** Pure modules, with the names that may be imported. `undefined`: all names. */
+const MODULES: Readonly<Record<string, ReadonlySet<string> | undefined>> = {
+  "node:buffer": undefined,
+  "node:util": undefined,
+  "node:events": undefined,
+  "node:diagnostics_channel": undefined,
+  "node:async_hooks": names("AsyncResource"),
+  "node:crypto": names(
+    "createHash createHmac createPublicKey createPrivateKey sign verify createCipheriv createDecipheriv timingSafeEqual hkdfSync KeyObject X509Certificate",
+  ),
+  "node:net": names("isIP isIPv4 isIPv6"),
+  "node:zlib": names("deflateRawSync inflateRawSync crc32 constants"),
+  "node:worker_threads": names("markAsUntransferable"),
+  "@noble/hashes/blake3.js": undefined,
+  "@noble/hashes/utils.js": names("bytesToHex hexToBytes concatBytes utf8ToBytes"),
+  "@standard-schema/spec": undefined,
+};
+/** The count of arguments with which the last one is a callback. Such a call does its work on another thread. */
+const CALLBACK_ARGUMENTS: Readonly<Record<string, number>> = { sign: 4, verify: 5 };
+
+/** Exceptions: a file or a folder, with the globals and modules that it may use. */
+const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<string> }[] = [
+  {
+    path: /^src\/env\/real\/real-env\.ts$/,
+    names: names("Date node:crypto node:os node:perf_hooks node:process node:timers"),
+  },
+  { path: /^src\/env\/real\/running-env\.ts$/, names: names("node:timers") },
+  { path: /^src\/env\/logging\/stderr-logger\.ts$/, names: names("Date process") },
+  // While a command runs, this file replaces them by the group's time and random numbers.
+  { path: /^src\/groups\/machine\/determinism\.ts$/, names: names("globalThis Date Math") },
+  // `checkMachine` changes the time zone and the default locale while it runs.
+  { path: /^src\/env\/real\/other-host\.ts$/, names: names("globalThis Date Intl process") },
+  // The end of a turn, which is the same in every run.
+  { path: /^src\/env\/waits\/turn\.ts$/, names: names("node:process queueMicrotask") },
+  // Virtual time is built on Node's own turns, and detects code that bypasses it.
+  {
+    path: /^src\/env\/virtual\//,
+    names: names("globalThis process node:async_hooks node:timers"),
+  },
+  // This file replaces these globals to report their callers.
+  {
+    path: /^src\/env\/virtual\/tripwire\.ts$/,
+    names: names(
+      "Date performance setTimeout clearTimeout setInterval clearInterval Math crypto node:crypto node:module",
+    ),
+  },
+  {
+    path: /^src\/transport\/tls\//,
+    names: names("node:net node:tls node:os node:dns/promises node:crypto"),
+  },
+  { path: /^src\/rendezvous\/(udp|real-host)\.ts$/, names: names("node:dgram node:os node:crypto") },
+  { path: /^src\/rendezvous\/mdns\//, names: names("dns-packet") },
+  // Real files, and a lock between processes.
+  { path: /^src\/storage\/file\/real-file-system\.ts$/, names: names("node:fs") },
+  { path: /^src\/storage\/file\/system-calls\.ts$/, names: names("node:fs") },
+  {
+    path: /^src\/storage\/file\/(disk-threads|job-slots|thread-program)\.ts$/,
+    names: names("node:worker_threads process Atomics SharedArrayBuffer"),
+  },
+  { path: /^src\/storage\/file\/data-directory\.ts$/, names: names("node:fs node:path") },
+  {
+    path: /^src\/storage\/file\/(directory-lock|socket-folder)\.ts$/,
+    names: names("node:fs node:net node:os process"),
+  },
+  // Checks what the runtime supports and permits.
+  { path: /^src\/network\/runtime\.ts$/, names: names("node:fs node:tls process") },
+  // The socket of a data directory, on both sides.
+  { path: /^src\/operate\/(operator-desk|ask-node)\.ts$/, names: names("node:fs node:net process") },
+  // Decides only which buffer holds an entry, which nothing can observe.
+  { path: /^src\/groups\/log\/entry-arena\.ts$/, names: names("WeakRef") },
+  // A schedule passes dates to a cron library.
+  { path: /^src\/collections\/queue\/schedule\.ts$/, names: names("Date") },
+  // Dates are values that are encoded and decoded.
+  { path: /^src\/wire\/value-(kinds|reader|writer)\.ts$/, names: names("Date") },
+  // Only the types of requests, which the program's own server takes.
+  { path: /^src\/http\/handler\.ts$/, names: names("node:http") },
+  // Packages that use a store say by dates when something ends.
+  { path: /^src\/adapters\//, names: names("Date") },
+  // Tickets say by dates when they end. Their time comes from `runningEnv`.
+  { path: /^src\/tickets\//, names: names("Date") },
+  // RSA needs the constants of its paddings, and a key the type of a JWK.
+  {
+    path: /^src\/tickets\/(jwt\/algorithms|certificates\/(certificate|fields|schemes))\.ts$/,
+    names: names("node:crypto"),
+  },
+  // Key servers, the files of certificates, and the pod of this process.
+  { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https node:net") },
+  { path: /^src\/tickets\/host\/proxy\.ts$/, names: names("node:http node:https node:net process fetch globalThis") },
+  { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },
+  { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
+  // Quotes are verified in a worker thread, by a package that the application installs. Collateral has dates.
+  { path: /^src\/tdx\/quote\/(collateral|verify-quote)\.ts$/, names: names("Date node:timers") },
+  { path: /^src\/tdx\/quote\/qvl-package\.ts$/, names: names("node:module process") },
+  { path: /^src\/tdx\/quote\/qvl-thread\.ts$/, names: names("node:worker_threads node:timers process") },
+  // A guest gets its quotes through configfs, and tickets expire at dates.
+  { path: /^src\/tdx\/ticket\/guest-files\.ts$/, names: names("node:fs/promises") },
+  { path: /^src\/tdx\/ticket\/(ticket|validator)\.ts$/, names: names("Date") },
+  // Building an image reads and writes local files, and runs `xz` for kernel modules.
+  { path: /^src\/tdx\/image\//, names: names("node:fs node:path process") },
+  { path: /^src\/tdx\/image\/kernel-modules\.ts$/, names: names("node:child_process") },
+  // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
+  { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
+  // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.
+  { path: /^src\/network\/worker-process\.ts$/, names: names("process globalThis node:net") },
+  { path: /^src\/network\/worker-slots\.ts$/, names: names("node:fs node:fs/promises node:path") },
+  // A command line is not part of the library that it runs.
+  {
+    path: /^(src\/cli\/.*|test\/sim\/random\/(main|processes))\.ts$/,
+    names: names("process performance node:process node:fs node:path"),
+  },
+  { path: /^test\/sim\/random\/processes\.ts$/, names: names("node:child_process node:os") },
+  {
+    path: /^src\/cli\//,
+    names: names(
+      "AbortSignal Date setImmediate setTimeout clearTimeout setInterval clearInterval node:child_process node:crypto node:os node:readline node:timers/promises",
+    ),
+  },
+  // A `Socket` wraps the descriptor of a pipe, and connects to nothing.
+  { path: /^src\/cli\/pipes\.ts$/, names: names("node:net node:stream") },
+  // The page of `mosaik ui`, which a browser runs, and its server.
+  { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
+  { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },
+  // `STORAGE_CONFORMANCE`, which only a test runner runs.
+  { path: /^src\/storage\/conformance(-replacement)?\.ts$/, names: names("node:assert/strict") },
+  // Stories are scenarios with assertions.
+  { path: /^test\/sim\/stories\//, names: names("node:assert/strict") },
+];
+
+function names(text: string): ReadonlySet<string> {
+  return new Set(text.split(" "));
+}
+
+/** The product, and the code that the simulator runs beside it. Here one seed must give one history. */
+export const REPEATABLE = [
+  "src",
+  "test/sim/random",
+  "test/sim/linearizability",
+  "test/sim/disks",
+  "test/sim/invariants",
+  "test/sim/stories",
+];
+
+/** Finds uses of the world in files that may not use it. Tests may. */
+export function worldFindings(source: Source): readonly Finding[] {
+  if (!REPEATABLE.some((folder) => source.path.startsWith(`${folder}/`)) || isTest(source.path)) return [];
+  const allowed = new Set(ALLOWED.filter(({ path }) => path.test(source.path)).flatMap((entry) => [...entry.names]));
+  const findings = importsOf(source).flatMap((one) => judgeImport(source, one, allowed));
+  // An imported name hides the global of that name, and the import itself is checked.
+  walk(source.tree, (node) => {
+    if (ts.isImportSpecifier(node)) allowed.add(node.name.text);
+  });
+  walk(source.tree, (node) => findings.push(...judgeNode(source, node, allowed)));
+  return findings;
+}
+
+function judgeImport(source: Source, one: Import, allowed: ReadonlySet<string>): readonly Finding[] {
+  if (one.from.startsWith(".") || allowed.has(one.from)) return [];
+  if (!(one.from in MODULES)) return [finding(source, one.node, `imports \`${one.from}\``)];
+  const pure = MODULES[one.from];
+  if (pure === undefined) return [];
+  return (one.names ?? ["*"])
+    .filter((name) => !pure.has(name))
+    .map((name) => finding(source, one.node, `imports \`${name}\` of \`${one.from}\``));
+}
+
+function judgeNode(source: Source, node: ts.Node, allowed: ReadonlySet<string>): readonly Finding[] {
+  if (ts.isPropertyAccessExpression(node) && FORBIDDEN_METHODS.test(node.name.text)) {
+    return [finding(source, node, `calls \`${node.name.text}\``)];
+  }
+  if (ts.isCallExpression(node) && ts.isIdentifier(node.expression)) {
+    const count = CALLBACK_ARGUMENTS[node.expression.text];
+    if (count !== undefined && node.arguments.length >= count) {
+      return [finding(source, node, `\`${node.expression.text}\` with a callback leaves the thread`)];
+    }
+  }
+  if (!ts.isIdentifier(node) || !isReference(node) || allowed.has(node.text)) return [];
+  if (FORBIDDEN_GLOBALS.has(node.text)) return [finding(source, node, `uses \`${node.text}\``)];
+  if (node.text === "Math") return judgeMember(source, node, MATH);
+  if (node.text === "AbortSignal") return judgeMember(source, node, ABORT_SIGNAL);
+  return [];
+}
+
+/** Allows only the listed members of an object such as `Math`. Computed members, destructuring and passing the object on are findings. */
+function judgeMember(source: Source, node: ts.Identifier, pure: ReadonlySet<string>): readonly Finding[] {
+  const { parent } = node;
+  if (ts.isPropertyAccessExpression(parent) && parent.expression === node && pure.has(parent.name.text)) return [];
+  if (ts.isBinaryExpression(parent) && parent.operatorToken.kind === ts.SyntaxKind.InstanceOfKeyword) return [];
+  return [finding(source, node, `uses \`${parent.getText(source.tree).slice(0, 60)}\``)];
+}
+
+/** True if the name stands for a value that the file did not make, and not for a type, a field or a declaration. */
+function isReference(node: ts.Identifier): boolean {
+  const { parent } = node;
+  if (ts.isPropertyAccessExpression(parent) || ts.isQualifiedName(parent)) {
+    return ts.isPropertyAccessExpression(parent) && parent.expression === node;
+  }
+  if (ts.isTypeNode(parent) && !ts.isExpressionWithTypeArguments(parent)) return ts.isTypeQueryNode(parent);
+  if (ts.isShorthandPropertyAssignment(parent)) return true;
+  if (ts.isImportSpecifier(parent) || ts.isExportSpecifier(parent) || ts.isImportClause(parent)) return false;
+  if (ts.isBindingElement(parent)) return parent.initializer === node;
+  const named = parent as ts.Node & { readonly name?: ts.Node };
+  return named.name !== node;
+}

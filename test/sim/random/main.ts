@@ -1,0 +1,205 @@
+import { writeFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import "../stories/all.ts";
+import { stories } from "../stories/story.ts";
+import { RUN_STYLES } from "./nodes/plan.ts";
+import { ownShare, resultsOfProcesses, type SeedResult, tellResult } from "./processes.ts";
+import {
+  runSeed,
+  runSeedAccess,
+  runSeedCollections,
+  runSeedCore,
+  runSeedGossip,
+  runSeedHistories,
+  runSeedHostile,
+  runSeedJobs,
+  runSeedMixed,
+  runSeedNodes,
+  runSeedServices,
+  runSeedStreams,
+  runStory,
+  type SeedReport,
+  type SeedRunner,
+} from "./seed-run.ts";
+
+/** The options of the command line. */
+interface Wanted {
+  readonly base: number;
+  readonly count: number;
+  readonly story: string | undefined;
+  readonly trace: string | undefined;
+  readonly isJson: boolean;
+  readonly isHelp: boolean;
+}
+
+class UsageError extends Error {}
+
+const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--json] [--help]
+
+Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
+streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues.
+--story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories or jobs;
+mixed, collections and jobs next to members of the latest release, which needs the git history;
+streams, which no seed has otherwise, or hostile, the same with hostile peers;
+services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
+--mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
+With --pin it also writes the seed that caught each into the mutation's file.`;
+
+const PARTS = [
+  "core",
+  "gossip",
+  "nodes",
+  "collections",
+  "histories",
+  "jobs",
+  "mixed",
+  "streams",
+  "hostile",
+  "services",
+  "access",
+];
+
+/** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
+async function main(): Promise<0 | 1 | 2 | 3> {
+  try {
+    return await run(parse(process.argv.slice(2)));
+  } catch (error) {
+    const isUsage = error instanceof UsageError;
+    process.stderr.write(
+      isUsage ? `${error.message}\n\n${USAGE}\n` : `${error instanceof Error ? error.stack : error}\n`,
+    );
+    return isUsage ? 2 : 3;
+  }
+}
+
+function parse(args: string[]): Wanted {
+  try {
+    const { values } = parseArgs({
+      args,
+      options: {
+        seed: { type: "string", default: "1" },
+        seeds: { type: "string", default: "1" },
+        story: { type: "string" },
+        trace: { type: "string" },
+        json: { type: "boolean", default: false },
+        help: { type: "boolean", default: false },
+      },
+    });
+    const { seed, seeds, story, trace, json, help } = values;
+    const count = wholeNumber("--seeds", seeds);
+    if (count < 1) throw new UsageError("--seeds must be at least 1");
+    return { base: wholeNumber("--seed", seed), count, story, trace, isJson: json, isHelp: help };
+  } catch (error) {
+    throw error instanceof UsageError ? error : new UsageError(error instanceof Error ? error.message : String(error));
+  }
+}
+
+function wholeNumber(name: string, text: string): number {
+  const value = Number(text);
+  if (!/^-?\d+$/.test(text) || !Number.isSafeInteger(value)) throw new UsageError(`${name} must be a whole number`);
+  return value;
+}
+
+async function run(wanted: Wanted): Promise<0 | 1> {
+  if (wanted.isHelp) {
+    process.stdout.write(`${USAGE}\n\n${storyNames()}\n`);
+    return 0;
+  }
+  const startMs = performance.now();
+  const runner = findRunner(wanted.story);
+  const share = ownShare();
+  if (share !== undefined) {
+    for await (const result of resultsOf(runner, wanted, share.number, share.of)) tellResult(result);
+    return 0;
+  }
+  const traces: string[] = [];
+  let failed = 0;
+  let seed = wanted.base;
+  for await (const { report, wallMs } of wanted.count > 1
+    ? resultsOfProcesses(wanted.base, wanted.count)
+    : resultsOf(runner, wanted)) {
+    if (report.verdict !== "ok") failed++;
+    for (const line of report.trace) traces.push(line);
+    tell(wanted, seed++, report, wallMs);
+  }
+  if (wanted.trace !== undefined) writeFileSync(wanted.trace, traces.join(""));
+  const wallMs = Math.round(performance.now() - startMs);
+  if (wanted.isJson) print({ type: "summary", runs: wanted.count, failed, wallMs });
+  else process.stdout.write(`${wanted.count} seeds, ${failed} failed, ${(wallMs / 1000).toFixed(1)} s\n`);
+  return failed === 0 ? 0 : 1;
+}
+
+/** Runs each `step`th seed in this process, from the one at `first` on. */
+async function* resultsOf(runner: SeedRunner, wanted: Wanted, first = 0, step = 1): AsyncGenerator<SeedResult> {
+  for (let number = first; number < wanted.count; number += step) {
+    const beforeMs = performance.now();
+    const report = await runner(wanted.base + number, wanted.trace !== undefined);
+    yield { report, wallMs: Math.round(performance.now() - beforeMs) };
+  }
+}
+
+function findRunner(name: string | undefined): SeedRunner {
+  if (name === undefined) return runSeed;
+  if (name === "core") return runSeedCore;
+  if (name === "gossip") return runSeedGossip;
+  if (name === "collections") return runSeedCollections;
+  if (name === "histories") return runSeedHistories;
+  if (name === "jobs") return runSeedJobs;
+  if (name === "mixed") return runSeedMixed;
+  if (name === "streams") return runSeedStreams;
+  if (name === "hostile") return runSeedHostile;
+  if (name === "services") return runSeedServices;
+  if (name === "access") return runSeedAccess;
+  if (name === "nodes") return runSeedNodes();
+  const style = RUN_STYLES.find((one) => one === name);
+  if (style !== undefined) return runSeedNodes(style);
+  const story = stories().find((one) => one.name === name);
+  if (story !== undefined) return runStory(story);
+  throw new UsageError(`there is no story "${name}". ${storyNames()}`);
+}
+
+/** The names that `--story` accepts. */
+function storyNames(): string {
+  const names = [...PARTS, ...RUN_STYLES, ...stories().map((one) => one.name)];
+  return `Stories:\n${names.map((one) => `  ${one}`).join("\n")}`;
+}
+
+function tell(wanted: Wanted, seed: number, report: SeedReport, wallMs: number): void {
+  const story = wanted.story === undefined ? "" : ` --story ${JSON.stringify(wanted.story)}`;
+  const replay = `npm run sim -- --seed ${seed}${story}`;
+  const { verdict, invariant, reason, traceHash, events, virtualMs, faults, operations, core, values, hostile } =
+    report;
+  if (wanted.isJson) {
+    print({
+      type: "run",
+      seed,
+      story: wanted.story ?? null,
+      verdict,
+      invariant: invariant ?? null,
+      traceHash,
+      events,
+      virtualMs,
+      wallMs,
+      faults,
+      operations,
+      replay,
+      ...(core === undefined ? {} : { core }),
+      ...(values === undefined ? {} : { values }),
+      ...(hostile === undefined ? {} : { hostile }),
+      ...(report.calls === undefined ? {} : { calls: report.calls }),
+      ...(reason === undefined ? {} : { reason }),
+    });
+    return;
+  }
+  const figures = `${(virtualMs / 1000).toFixed(1)} s, ${events} events, ${operations.ok} operations, ${traceHash.slice(0, 12)}`;
+  process.stdout.write(`seed ${seed}: ${verdict}${invariant === undefined ? "" : ` of ${invariant}`} (${figures})\n`);
+  if (verdict !== "ok") process.stdout.write(`${reason}\nreplay: ${replay}\n\n`);
+}
+
+function print(line: object): void {
+  process.stdout.write(`${JSON.stringify(line)}\n`);
+}
+
+void main().then((code) => {
+  process.exitCode = code;
+});

@@ -1,0 +1,154 @@
+import { createHash } from "node:crypto";
+import type { RunReport } from "../../../src/sim/report.ts";
+import { runScenario } from "../../../src/sim/simulate.ts";
+import { latestRelease } from "../../compat/builds/builds.ts";
+import type { Story } from "../stories/story.ts";
+import { runAccess } from "./access/index.ts";
+import { runCollections } from "./collections/index.ts";
+import { runGossip } from "./gossip/index.ts";
+import { runHistories } from "./histories/index.ts";
+import { runJobs } from "./jobs/index.ts";
+import type { RunStyle } from "./nodes/plan.ts";
+import { runNodes } from "./nodes/run.ts";
+import { runCore } from "./raft/index.ts";
+import { runServices } from "./services/index.ts";
+import { runStreams } from "./streams/index.ts";
+
+const SEEDS_PER_JOB_RUN = 5;
+
+/** The report of one seed. */
+export interface SeedReport extends RunReport {
+  /** Figures of the core runs. Undefined for a story. */
+  readonly core: object | undefined;
+  /** How many values were sent, received and missed. Only for a run of streams. */
+  readonly values?: object | undefined;
+  /** Figures of the hostile peers. Only for a run of streams. */
+  readonly hostile?: object | undefined;
+  /** How often calls ended in each way, were repeated, and so on. Only for a run of services. */
+  readonly calls?: object | undefined;
+}
+
+/** A way to run one seed. */
+export type SeedRunner = (seed: number, keepTrace: boolean) => Promise<SeedReport>;
+
+/**
+ * Runs one seed in five parts. The first two are core runs, of Raft and of gossip, where messages are lost, doubled and reordered. The third is a
+ * node run, where whole nodes talk over byte streams. The last two are a collections run and a history run, on whole nodes as well. Every
+ * fifth seed ends with a job run.
+ *
+ * The faults and operations of the report are those of the node run. The trace is that of all parts, one after the other.
+ */
+export const runSeed: SeedRunner = async (seed, keepTrace) => {
+  const hash = createHash("sha256");
+  const raft = runRaftAlone(seed, keepTrace, hash);
+  if (raft.verdict !== "ok") return raft;
+  const gossip = runGossipAlone(seed, keepTrace, hash);
+  if (gossip.verdict !== "ok") return gossip;
+  const onTrace = (text: string): void => void hash.update(text);
+  const nodes = await runNodes(seed, { keepTrace, onTrace });
+  const collections = nodes.verdict === "ok" ? await runCollections(seed, { keepTrace, onTrace }) : undefined;
+  const histories = collections?.verdict === "ok" ? await runHistories(seed, { keepTrace, onTrace }) : undefined;
+  const hasJobs = histories?.verdict === "ok" && seed % SEEDS_PER_JOB_RUN === 0;
+  const jobs = hasJobs ? await runJobs(seed, { keepTrace, onTrace }) : undefined;
+  const { verdict, invariant, reason } = jobs ?? histories ?? collections ?? nodes;
+  const parts = [raft, gossip, nodes, collections, histories, jobs].filter((part) => part !== undefined);
+  return {
+    ...nodes,
+    verdict,
+    invariant,
+    reason,
+    events: parts.reduce((sum, { events }) => sum + events, 0),
+    traceHash: hash.digest("hex"),
+    trace: parts.flatMap(({ trace }) => trace),
+    core: { ...raft.core, gossip: gossip.core },
+  };
+};
+
+/** A part of `runSeed`. */
+export const runSeedCore: SeedRunner = async (seed, keepTrace) => runRaftAlone(seed, keepTrace, createHash("sha256"));
+
+export const runSeedGossip: SeedRunner = async (seed, keepTrace) => {
+  return runGossipAlone(seed, keepTrace, createHash("sha256"));
+};
+
+export const runSeedCollections: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runCollections(seed, { keepTrace })), core: undefined };
+};
+
+export const runSeedHistories: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runHistories(seed, { keepTrace })), core: undefined };
+};
+
+export const runSeedJobs: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runJobs(seed, { keepTrace })), core: undefined };
+};
+
+/** A collections run in which some members run the latest release. Every fifth seed is a job run instead. It needs the git history. */
+export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
+  const run = seed % SEEDS_PER_JOB_RUN === 0 ? runJobs : runCollections;
+  return { ...(await run(seed, { keepTrace, release: await latestRelease() })), core: undefined };
+};
+
+/** Runs streams alone. They are not a part of `runSeed`. */
+export const runSeedStreams: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runStreams(seed, { keepTrace })), core: undefined };
+};
+
+/** Runs streams alone, with hostile peers in all seeds. */
+export const runSeedHostile: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runStreams(seed, { keepTrace, isHostile: true })), core: undefined };
+};
+
+/** Runs services. They are not a part of `runSeed`. */
+export const runSeedServices: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runServices(seed, { keepTrace })), core: undefined };
+};
+
+/** Runs tickets, rules and secrets. They are not a part of `runSeed`. */
+export const runSeedAccess: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runAccess(seed, { keepTrace })), core: undefined };
+};
+
+/** @param style - default: drawn from the seed */
+export function runSeedNodes(style?: RunStyle): SeedRunner {
+  return async (seed, keepTrace) => ({ ...(await runNodes(seed, { keepTrace, style })), core: undefined });
+}
+
+type Hash = ReturnType<typeof createHash>;
+
+function runRaftAlone(seed: number, keepTrace: boolean, hash: Hash): SeedReport {
+  const { trace, onLine } = traceInto(hash, keepTrace);
+  const core = runCore({ seed, trace: onLine });
+  const { verdict, message: reason, faults, operations, events, virtualMs } = core;
+  const figures = { verdict, events, virtualMs, faults, operations };
+  const traceHash = hash.copy().digest("hex");
+  return { ...figures, invariant: core.invariant, reason, traceHash, trace, core: figures };
+}
+
+function runGossipAlone(seed: number, keepTrace: boolean, hash: Hash): SeedReport {
+  const { trace, onLine } = traceInto(hash, keepTrace);
+  const run = runGossip({ seed, trace: onLine });
+  const { verdict, invariant, message: reason, faults, events, virtualMs, changes, joined, left } = run;
+  const figures = { verdict, events, virtualMs, faults };
+  // Each change succeeds, since a peer changes only its own entry.
+  const operations = { ok: changes, notApplied: 0, unknown: 0 };
+  const traceHash = hash.copy().digest("hex");
+  return { ...figures, operations, invariant, reason, traceHash, trace, core: { ...figures, changes, joined, left } };
+}
+
+function traceInto(hash: Hash, keepTrace: boolean): { trace: string[]; onLine: (line: string) => void } {
+  const trace: string[] = [];
+  const onLine = (line: string): void => {
+    hash.update(`${line}\n`);
+    if (keepTrace) trace.push(`${line}\n`);
+  };
+  return { trace, onLine };
+}
+
+/** Runs a story under any seed. */
+export function runStory({ scenario, faults }: Story): SeedRunner {
+  return async (seed, keepTrace) => {
+    const { report } = await runScenario(scenario, seed, faults, { keepTrace });
+    return { ...report, core: undefined };
+  };
+}

@@ -1,0 +1,65 @@
+import type { PeerId } from "../../../../src/identity/index.ts";
+import type { Channel } from "../../../../src/streams/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
+import type { StreamPlan } from "./plan.ts";
+import type { Receiver } from "./receiver.ts";
+import type { Sender } from "./sender.ts";
+
+/** A `send` that can go on must do so within this time. */
+const SERVED_US = 500_000;
+
+/** Checks the limits and the progress of both ends after each event. */
+export class StreamWatch {
+  readonly #plan: StreamPlan;
+  readonly #isForm1: (id: PeerId) => boolean;
+  /** The time since which a program waits to send although nothing is in its way. */
+  readonly #stuckSinceUs = new Map<Sender, number>();
+
+  /** @param isForm1 - the peer does not announce what it reads, so it misses values in form 2 */
+  constructor(plan: StreamPlan, isForm1: (id: PeerId) => boolean) {
+    this.#plan = plan;
+    this.#isForm1 = isForm1;
+  }
+
+  /** @throws RunViolation */
+  checkSender(sender: Sender, nowUs: number): void {
+    const { maxConsumers = Number.POSITIVE_INFINITY, maxQueued } = this.#plan;
+    const { channels, stream } = sender;
+    for (const { peer, queued, missed } of channels) {
+      const whom = `for ${peer.id} (${stream.lagging})`;
+      if (queued > maxQueued) throw new RunViolation("stream-bounds", `${queued} values of ${maxQueued} wait ${whom}`);
+      if (stream.lagging === "wait" && missed > 0 && !this.#isForm1(peer.id))
+        throw new RunViolation("stream-wait-loses-nothing", `${missed} values were left out ${whom}`);
+    }
+    if (channels.length > maxConsumers)
+      throw new RunViolation("stream-places", `${channels.length} consumers of ${maxConsumers}`);
+    this.#checkServed(sender, channels, nowUs);
+  }
+
+  /** @throws RunViolation */
+  checkReceiver({ channels, stream }: Receiver): void {
+    const { maxProducers = Number.POSITIVE_INFINITY, maxQueued } = this.#plan;
+    const queued = channels.reduce((all, channel) => all + channel.queued, 0);
+    if (queued > maxQueued)
+      throw new RunViolation(
+        "stream-bounds",
+        `${queued} values of ${maxQueued} wait for a program (${stream.lagging})`,
+      );
+    if (channels.length > maxProducers)
+      throw new RunViolation("stream-places", `${channels.length} producers of ${maxProducers}`);
+  }
+
+  /** Checks that a producer takes the next value while it is online and its queues are empty. */
+  #checkServed(sender: Sender, channels: readonly Channel[], nowUs: number): void {
+    const { node, record, isOnline } = sender;
+    const isStuck = record.waiting > 0 && isOnline && !node.isPaused && channels.every(({ queued }) => queued === 0);
+    if (!isStuck) {
+      this.#stuckSinceUs.delete(sender);
+      return;
+    }
+    const sinceUs = this.#stuckSinceUs.get(sender) ?? nowUs;
+    this.#stuckSinceUs.set(sender, sinceUs);
+    if (nowUs - sinceUs > SERVED_US)
+      throw new RunViolation("stream-progress", `${record.waiting} values wait for nothing (${record.lagging})`);
+  }
+}

@@ -1,0 +1,190 @@
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  defineLocks,
+  defineMachine,
+  defineMap,
+  defineQueue,
+  defineService,
+  defineStream,
+  Network,
+  type NetworkOptions,
+} from "../../../src/index.ts";
+import { METRICS } from "../../../src/metrics/index.ts";
+import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
+
+const DEADLINE_MS = 60_000;
+const within = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(DEADLINE_MS) });
+
+const Counter = defineMachine("counter", {
+  state: () => ({ value: 0 }),
+  commands: { add: (state, by: number) => (state.value += by) },
+});
+const Prices = defineStream<number>("prices");
+const Half = defineService<number, number>("half");
+const Echo = defineService<number, number>("echo");
+const Carts = defineMap<string, number>("carts");
+
+/** What a 0.1.0 node with a group and a stream exports, with the type that `promtool` accepts for that name. */
+const RELEASED = `
+  discovery_catalog_size gauge, discovery_gossip_neighbors gauge, groups_bonds_active gauge, groups_position gauge,
+  groups_raft_committed gauge, groups_raft_committee_non_voters gauge, groups_raft_committee_size gauge,
+  groups_raft_committee_voters gauge, groups_raft_elections untyped, groups_raft_leader_changes untyped,
+  groups_rivals gauge, groups_storage_full gauge, network_links_open gauge, streams_consumer_bytes_received untyped,
+  streams_consumer_items_invalid untyped, streams_consumer_items_received untyped, streams_consumer_producers gauge,
+  streams_consumers_active gauge, streams_producer_bytes_sent untyped, streams_producer_consumers gauge,
+  streams_producer_consumers_accepted untyped, streams_producer_consumers_rejected untyped,
+  streams_producer_items_dropped untyped, streams_producer_items_sent untyped, streams_producers_active gauge`
+  .split(",")
+  .map((line) => `mosaik_${line.trim()}`);
+
+/** The names of all metrics in a text, each with its type. */
+function typesIn(text: string): readonly string[] {
+  return [...text.matchAll(/^# TYPE (.*)$/gm)].map(([, type]) => type as string);
+}
+
+/** The series of one metric, as in the text. */
+function seriesOf(text: string, name: string): readonly string[] {
+  return text.split("\n").filter((line) => line.startsWith(`${name}{`));
+}
+
+describe("the metrics of a live node", () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "mosaik-metrics-"));
+  const open: Network[] = [];
+  let ada: Network;
+  let text = "";
+
+  before(async () => {
+    // Some metrics have a value only with a secret, a rule and tickets.
+    const key = randomBytes(32);
+    const common: NetworkOptions = {
+      ...{ listen: "127.0.0.1:0", logger: false, secret: key.toString("hex") },
+      tickets: (peer) => issueJwt({ key, peer, expiresInMs: 3_600_000 }),
+      require: { ticket: jwtValidator({ keys: key }) },
+    };
+    ada = await Network.create("shop", { ...common, dataDir, nodeName: "ada", relay: true });
+    const bootstrap = ada.status().addresses;
+    // Bob advertises ada's address, as if both were behind NAT, so ada reaches him only as his relay.
+    const bob = await Network.create("shop", { ...common, bootstrap, nodeName: "bob", advertise: bootstrap });
+    open.push(ada, bob);
+    const orders = ada.groups.join("orders", { machine: Counter, expect: 1 });
+    const shelf = ada.collections.join("carts", { expect: 1 });
+    const carts = shelf.collection(Carts);
+    const [producer, consumer] = [ada.streams.produce(Prices), bob.streams.consume(Prices)];
+    await producer.when.online(within());
+    await producer.send(5, within());
+    equal(await consumer.receive(within()), 5);
+    await orders.execute({ add: 1 }, within());
+    await carts.set("ada", 1);
+    await shelf.collection(defineLocks("doors")).acquire("front", within());
+    const mail = shelf.collection(defineQueue<string>("mail"));
+    await mail.add("hello", within());
+    ada.services.serve(Half, (even) => (even % 2 === 0 ? even / 2 : Promise.reject(new Error("odd"))));
+    const half = ada.services.connect(Half);
+    equal(await half.call(4), 2);
+    await rejects(half.call(3), { code: "call-failed" });
+    bob.services.serve(Echo, (value) => value);
+    equal(await ada.services.connect(Echo).call(1, within()), 1);
+    // The sizes of files are measured every few seconds.
+    while (!ada.metrics().includes("mosaik_group_storage_bytes")) await sleep(50, undefined, within());
+    text = ada.metrics();
+  });
+  after(async () => {
+    await Promise.all(open.map((network) => network.close()));
+    rmSync(dataDir, { recursive: true, force: true });
+  });
+
+  it("have each name of the list, with the labels that the list says", () => {
+    for (const { name, kind, labels } of Object.values(METRICS)) {
+      ok(typesIn(text).includes(`${name} ${kind}`), `${name} is not exported`);
+      const [first] = seriesOf(text, kind === "histogram" ? `${name}_count` : name);
+      const found = [...(first ?? "").matchAll(/(\w+)="/g)].map(([, label]) => label);
+      deepEqual(found.sort(), ["network", ...labels].sort(), name);
+    }
+  });
+
+  it("include all that 0.1.0 exported, with the same labels, and nothing outside the two lists", () => {
+    deepEqual(
+      RELEASED.filter((type) => !typesIn(text).includes(type)),
+      [],
+    );
+    equal(typesIn(text).length, RELEASED.length + Object.keys(METRICS).length);
+    ok(text.includes('\nmosaik_groups_position{group="f98340e772",network="842add7b70"} 1\n'));
+    for (const type of RELEASED)
+      ok(text.includes(`# HELP ${type.split(" ")[0]} Deprecated`), `${type} is not marked as deprecated`);
+  });
+
+  it("have names of groups, and count what happened", () => {
+    const of = 'group="orders",network="shop"';
+    for (const line of [
+      `mosaik_group_commands_applied_total{${of}} 1`,
+      `mosaik_group_command_seconds_count{${of}} 1`,
+      `mosaik_group_command_seconds_bucket{${of},le="+Inf"} 1`,
+      `mosaik_group_voters_connected{${of}} 1`,
+      'mosaik_stream_values_sent_total{network="shop",stream="prices"} 1',
+      'mosaik_stream_consumers{network="shop",stream="prices"} 1',
+      'mosaik_peers{network="shop"} 2',
+      'mosaik_queue_jobs{group="carts",network="shop",queue="mail",state="waiting"} 1',
+      'mosaik_lock_waiters{group="carts",locks="doors",network="shop"} 0',
+      'mosaik_leases_lost_total{group="carts",locks="doors",network="shop"} 0',
+    ])
+      ok(text.includes(`\n${line}\n`), `${line} is missing in\n${text}`);
+    for (const name of ["mosaik_network_sent_bytes_total", "mosaik_network_received_bytes_total"])
+      ok(Number(seriesOf(text, name)[0]?.split(" ")[1]) > 100, name);
+    for (const name of ["mosaik_relay_circuits", "mosaik_relay_opened_total"])
+      ok(Number(seriesOf(text, name)[0]?.split(" ")[1]) > 0, name);
+  });
+
+  it("count failed calls by the code of their error", async () => {
+    const orders = ada.groups.join("orders", { machine: Counter, expect: 1 });
+    const wrong = orders.execute({ multiply: 2 } as never);
+    await wrong.catch(() => {});
+    await orders.execute({ add: 1 }, { signal: AbortSignal.abort() }).catch(() => {});
+    const failed = seriesOf(ada.metrics(), "mosaik_group_commands_failed_total");
+    const counts = failed
+      .filter((line) => line.includes('group="orders"'))
+      .map((line) => line.replace(/.*code="([\w-]+)".* (\d+)$/, "$1 $2"));
+    deepEqual(counts, ["aborted 1", "bad-option 1", "group-offline 0", "outcome-unknown 0"]);
+  });
+
+  it("tell no position of a group that still reads its store, since that would look like a burst of writes", async () => {
+    const late = ada.groups.join("late", { machine: Counter, expect: 1 });
+    const count = (): number =>
+      seriesOf(ada.metrics(), "mosaik_group_commands_applied_total").filter((line) => line.includes("late")).length;
+    equal(count(), 0);
+    await late.when.online(within());
+    equal(count(), 1);
+    await late.close();
+  });
+});
+
+it("a thousand consumers that come and go leave as many series as before", async () => {
+  const network = await Network.create("consumers", { listen: "127.0.0.1:0", logger: false });
+  try {
+    const producer = network.streams.produce(Prices);
+    const first = network.streams.consume(Prices);
+    await producer.when.online(within());
+    const series = (): number => network.metrics().split("\n").length;
+    const before = series();
+    for (let round = 0; round < 10; round++) {
+      const consumers = Array.from({ length: 100 }, (_, at) =>
+        // Half of them use a separate stream.
+        network.streams.consume(at % 2 === 0 ? Prices : defineStream(`private ${round} ${at}`)),
+      );
+      await producer.when.subscribed({ minimumOf: 51, ...within() });
+      await producer.send(round, within());
+      await Promise.all(consumers.map((consumer) => consumer.close()));
+    }
+    equal(series(), before);
+    await Promise.all([first.close(), producer.close()]);
+    // 51 consumers got each value. Nothing is lost from the totals when a stream closes.
+    ok(/^mosaik_streams_producer_items_sent\{.*\} 510$/m.test(network.metrics()), network.metrics());
+  } finally {
+    await network.close();
+  }
+});

@@ -1,0 +1,302 @@
+// What people copy into their own systems must at least be what it says.
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
+import { ask, Cluster, check, type Member, untilLeft, untilReady } from "./members.ts";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+
+type Yaml = string | Yaml[] | { [key: string]: Yaml };
+
+/** The part of YAML that manifests are written in: maps and lists by indentation, plain and quoted scalars, one-line lists. */
+function parseYaml(text: string): Yaml {
+  const lines = text
+    .split("\n")
+    .filter((line) => line.trim() !== "" && !line.trim().startsWith("#"))
+    .map((line) => ({ indent: line.length - line.trimStart().length, text: line.trim() }));
+  const value = block(lines, 0);
+  equal(lines.length, 0, `all of it was read, but for ${lines[0]?.text}`);
+  return value;
+}
+
+type Line = { indent: number; text: string };
+
+function block(lines: Line[], indentMin: number): Yaml {
+  const [first] = lines;
+  ok(first !== undefined && first.indent >= indentMin, "a value");
+  const { indent } = first;
+  if (first.text.startsWith("- ")) {
+    const list: Yaml[] = [];
+    while (lines[0]?.indent === indent && lines[0].text.startsWith("- ")) {
+      // What follows the dash is a nested block, indented by two more columns.
+      lines[0] = { indent: indent + 2, text: lines[0].text.slice(2) };
+      list.push(block(lines, indent + 2));
+    }
+    return list;
+  }
+  const map: { [key: string]: Yaml } = {};
+  while (lines[0]?.indent === indent) {
+    const [, key = "", rest = ""] = /^([\w-]+):(?: (.*))?$/.exec(lines[0].text) ?? [];
+    ok(key !== "" && !(key in map), `a key, once: ${lines[0].text}`);
+    lines.shift();
+    map[key] = rest === "" ? block(lines, indent + 1) : scalar(rest);
+  }
+  return map;
+}
+
+function scalar(text: string): Yaml {
+  const list = /^\[(.*)\]$/.exec(text)?.[1];
+  if (list !== undefined) return (list.match(/"[^"]*"|[^,\s][^,]*/g) ?? []).map(scalar);
+  return text.replace(/^"(.*)"$/, "$1");
+}
+
+/** By path, such as `spec.containers.0.name`. */
+function at(value: Yaml | undefined, path: string): Yaml | undefined {
+  return path.split(".").reduce<Yaml | undefined>((inner, key) => (inner as { [key: string]: Yaml })?.[key], value);
+}
+
+type Variables = Readonly<Record<string, string>>;
+
+const read = (path: string): string => readFileSync(`${ROOT}/${path}`, "utf8");
+
+/** Objects of a Kubernetes manifest, by their kind and name. */
+function readObjects(path: string): ReadonlyMap<string, Yaml> {
+  const objects = read(path).split("\n---\n").map(parseYaml);
+  return new Map(objects.map((object) => [`${at(object, "kind")} ${at(object, "metadata.name")}`, object]));
+}
+
+function variablesOf(pods: Yaml | undefined): Variables {
+  const variables = at(pods, `${CONTAINER}.env`) as { name: string; value?: string }[];
+  // What has no value here comes from a Secret.
+  return Object.fromEntries(variables.map(({ name, value = "sixteen characters or more" }) => [name, value]));
+}
+
+function readUnit(path: string): ReadonlyMap<string, readonly string[]> {
+  const settings = new Map<string, string[]>();
+  for (const line of read(path).split("\n")) {
+    if (/^(#.*|\[(Unit|Service|Install)\]|)$/.test(line)) continue;
+    const [, key = "", value = ""] = /^(\w+)=(.+)$/.exec(line) ?? [];
+    ok(key !== "", `a setting: ${line}`);
+    settings.set(key, [...(settings.get(key) ?? []), value]);
+  }
+  return settings;
+}
+
+const CONTAINER = "spec.template.spec.containers.0";
+const orders = readObjects("examples/kubernetes/orders.yaml");
+const visits = readObjects("examples/kubernetes/visits.yaml");
+const compose = at(parseYaml(read("examples/compose/compose.yaml")), "services.visits");
+const unit = readUnit("examples/systemd/orders.service");
+
+async function end(member: Member): Promise<void> {
+  member.process.kill("SIGTERM");
+  deepEqual(await member.ended, [0, null]);
+}
+
+describe("the manifests fit together", () => {
+  for (const [name, objects, pods] of [
+    ["orders", orders, orders.get("StatefulSet orders")],
+    ["visits", visits, visits.get("Deployment visits")],
+  ] as const) {
+    it(`kubernetes/${name}.yaml`, () => {
+      const [peers, clients] = [objects.get(`Service ${name}`), objects.get(`Service ${name}-http`)];
+      equal(at(peers, "spec.clusterIP"), "None");
+      equal(at(peers, "spec.publishNotReadyAddresses"), "true");
+      equal(at(clients, "spec.publishNotReadyAddresses"), undefined);
+      const labels = at(pods, "spec.template.metadata.labels");
+      const budget = objects.get(`PodDisruptionBudget ${name}`);
+      equal(at(budget, "spec.maxUnavailable"), "1");
+      for (const selector of [
+        at(peers, "spec.selector"),
+        at(clients, "spec.selector"),
+        at(pods, "spec.selector.matchLabels"),
+        at(budget, "spec.selector.matchLabels"),
+      ])
+        deepEqual(selector, labels);
+
+      const ports = at(pods, `${CONTAINER}.ports`) as { name: string; containerPort: string }[];
+      deepEqual(ports, [
+        { name: "mosaik", containerPort: at(peers, "spec.ports.0.port") },
+        { name: "http", containerPort: "8080" },
+      ]);
+      const env = variablesOf(pods);
+      equal(env["MOSAIK_BOOTSTRAP"], `${name}:7000`);
+      equal(env["MOSAIK_LISTEN"], "[::]:7000");
+      for (const service of [peers, clients]) equal(at(service, "spec.ipFamilyPolicy"), "PreferDualStack");
+      equal(env["MOSAIK_EXPECT"], at(pods, "spec.replicas"));
+      equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), "/readyz?group=visits");
+      equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
+    });
+  }
+
+  it("a StatefulSet starts all at once, and its members are on their volumes; a Deployment's are in memory", () => {
+    const set = orders.get("StatefulSet orders");
+    equal(at(set, "spec.serviceName"), "orders");
+    equal(at(set, "spec.podManagementPolicy"), "Parallel");
+    equal(at(set, `${CONTAINER}.volumeMounts.0.mountPath`), variablesOf(set)["MOSAIK_DATA_DIR"]);
+    equal(at(set, `${CONTAINER}.volumeMounts.0.name`), at(set, "spec.volumeClaimTemplates.0.metadata.name"));
+    equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_DATA_DIR"], undefined);
+  });
+
+  it("a backup is restored to the first volume of the StatefulSet, in a pod that is no member", () => {
+    const set = orders.get("StatefulSet orders");
+    const template = at(set, "spec.volumeClaimTemplates.0");
+    const objects = readObjects("examples/kubernetes/restore.yaml");
+    const claim = objects.get(`PersistentVolumeClaim ${at(template, "metadata.name")}-orders-0`);
+    deepEqual(at(claim, "spec"), at(template, "spec"));
+    deepEqual(at(claim, "metadata.labels"), at(set, "spec.selector.matchLabels"));
+    const pod = objects.get("Pod orders-restore");
+    equal(at(pod, "metadata.labels"), undefined);
+    equal(at(pod, "spec.terminationGracePeriodSeconds"), "1");
+    equal(at(pod, "spec.volumes.0.persistentVolumeClaim.claimName"), at(claim, "metadata.name"));
+    equal(at(pod, "spec.containers.0.image"), at(set, `${CONTAINER}.image`));
+    deepEqual(at(pod, "spec.containers.0.volumeMounts"), at(set, `${CONTAINER}.volumeMounts`));
+    equal(at(pod, "spec.containers.0.env.0.value"), variablesOf(set)["MOSAIK_DATA_DIR"]);
+  });
+
+  it("docs/operating/deploy.md names the workloads that are there", () => {
+    const workloads = read("docs/operating/deploy.md").match(/\b(deployment|statefulset)\/\w+/g) ?? [];
+    deepEqual([...new Set(workloads)], ["statefulset/orders"]);
+  });
+});
+
+/** Every scalar of a value, with its path. List indexes are omitted. */
+function fieldsOf(value: Yaml | undefined, path = ""): readonly (readonly [path: string, value: string])[] {
+  if (value === undefined) return [];
+  if (typeof value === "string") return [[path, value]];
+  return Object.entries(value).flatMap(([key, inner]) =>
+    fieldsOf(inner, Array.isArray(value) ? path : `${path}.${key}`),
+  );
+}
+
+const NOTHING = /(?!)/;
+/**
+ * The fields that the levels `baseline` and `restricted` limit, and their allowed values if they are set. For sysctls, SELinux and annotations,
+ * which the manifests do not need, this allows less than https://kubernetes.io/docs/concepts/security/pod-security-standards/ does.
+ */
+const RESTRICTED: readonly (readonly [field: RegExp, allowed: RegExp])[] = [
+  [/\.(hostNetwork|hostPID|hostIPC|hostCgroupNamespace|hostProcess|privileged|allowPrivilegeEscalation)$/, /^false$/],
+  [/\.hostPort$/, /^0$/],
+  [/\.(httpGet|tcpSocket)\.host$/, /^$/],
+  [/\.capabilities\.add$/, /^NET_BIND_SERVICE$/],
+  [/\.(appArmorProfile|seccompProfile)\.type$/, /^(RuntimeDefault|Localhost)$/],
+  [/\.procMount$/, /^Default$/],
+  [/\.cgroupOptions\.mountMode$/, /^ReadOnly$/],
+  [/\.runAsNonRoot$/, /^true$/],
+  [/\.runAsUser$/, /^[1-9]\d*$/],
+  [/\.(sysctls|seLinuxOptions|annotations)\./, NOTHING],
+  [
+    /\.volumes\.(?!name$|(configMap|csi|downwardAPI|emptyDir|ephemeral|image|persistentVolumeClaim|projected|secret)\b)/,
+    NOTHING,
+  ],
+];
+
+function violationsOf(pod: Yaml | undefined): readonly string[] {
+  const forbidden = fieldsOf(pod).filter(([path, value]) =>
+    RESTRICTED.some(([field, allowed]) => field.test(path) && !allowed.test(value)),
+  );
+  const containers = ["containers", "initContainers", "ephemeralContainers"].flatMap(
+    (kind) => at(pod, `spec.${kind}`) ?? [],
+  );
+  const missing = containers.flatMap((container) => {
+    const own = (field: string) => at(container, `securityContext.${field}`);
+    const inherited = (field: string) => own(field) ?? at(pod, `spec.securityContext.${field}`);
+    return [
+      ...["runAsNonRoot", "seccompProfile.type"].filter((field) => inherited(field) === undefined),
+      ...(own("allowPrivilegeEscalation") === undefined ? ["allowPrivilegeEscalation"] : []),
+      ...(fieldsOf(own("capabilities.drop")).some(([, name]) => name === "ALL") ? [] : ["capabilities.drop"]),
+    ];
+  });
+  return [...forbidden.map(([path]) => path), ...missing];
+}
+
+describe("the pods run without privileges", () => {
+  const member = at(orders.get("StatefulSet orders"), "spec.template");
+  const restore = readObjects("examples/kubernetes/restore.yaml").get("Pod orders-restore");
+  const pods = [member, restore, at(visits.get("Deployment visits"), "spec.template")];
+
+  it("they meet the `restricted` Pod Security Standard, which a careless pod does not", () => {
+    deepEqual(pods.map(violationsOf), [[], [], []]);
+    const careless = {
+      spec: { hostPID: "true", containers: [{ name: "a" }], volumes: [{ name: "a", hostPath: { path: "/" } }] },
+    };
+    deepEqual(violationsOf(careless), [
+      ...[".spec.hostPID", ".spec.volumes.hostPath.path"],
+      ...["runAsNonRoot", "seccompProfile.type", "allowPrivilegeEscalation", "capabilities.drop"],
+    ]);
+  });
+
+  it("they run as the numeric user of the Dockerfile, who can write to the volume", () => {
+    const dockerfile = read("examples/Dockerfile");
+    const [, user, group] = /^USER ([1-9]\d*):(\d+)$/m.exec(dockerfile) ?? [];
+    ok(user !== undefined);
+    for (const pod of pods)
+      deepEqual([at(pod, "spec.securityContext.runAsUser"), at(pod, "spec.securityContext.runAsGroup")], [user, group]);
+    equal(at(member, "spec.securityContext.fsGroup"), group);
+    deepEqual(at(restore, "spec.securityContext"), at(member, "spec.securityContext"));
+    const folder = at(member, "spec.containers.0.volumeMounts.0.mountPath");
+    match(dockerfile, new RegExp(`install -d -o ${user} -g ${group} .*${folder}$[^]*^VOLUME ${folder}$`, "m"));
+  });
+});
+
+describe("members run with the environment of their manifest", () => {
+  it("StatefulSet: a member that leaves is not ready, and the others need it no more", async () => {
+    await using cluster = await Cluster.of(variablesOf(orders.get("StatefulSet orders")));
+    const members = await Promise.all([1, 2, 3].map((number) => cluster.start(number, "orders")));
+    await Promise.all(members.map((member) => untilReady(member)));
+    const [ada, ...leaving] = members as [Member, Member, Member];
+    equal(await ask(ada.url, "POST"), "200 1");
+    for (const member of leaving) {
+      member.process.kill("SIGUSR2");
+      await untilLeft(member);
+      equal(await ask(`${member.url}/readyz?group=visits`), "503 group visits is not open on this node");
+      equal(await ask(`${member.url}/livez`), "200 ok");
+    }
+    await Promise.all(leaving.map(end));
+    equal(await ask(ada.url, "POST"), "200 2");
+    await end(ada);
+    const again = await cluster.start(1, "orders");
+    equal(await ask(again.url, "POST"), "200 3");
+  });
+
+  it("Compose, and a Deployment: two of three may go at the same time, since they give up their votes", async () => {
+    const env = at(compose, "environment") as Variables;
+    const { MOSAIK_SECRET, ...same } = variablesOf(visits.get("Deployment visits"));
+    ok(MOSAIK_SECRET !== undefined);
+    const { MOSAIK_SECRET_FILE, ...others } = env;
+    equal(MOSAIK_SECRET_FILE, `/run/secrets/${at(compose, "secrets.0")}`);
+    deepEqual(others, same);
+    equal(at(compose, "deploy.replicas"), env["MOSAIK_EXPECT"]);
+
+    await using cluster = await Cluster.of(env);
+    const healthCheck = at(compose, "healthcheck.test") as readonly string[];
+    const ada = await cluster.start(1, "visits");
+    await rejects(check(healthCheck, ada), "it waits for two others");
+    const [bob, cyd] = await Promise.all([cluster.start(2, "visits"), cluster.start(3, "visits")]);
+    await Promise.all([ada, bob, cyd].map((member) => untilReady(member)));
+    await check(healthCheck, ada);
+    equal(await ask(bob.url, "POST"), "200 1");
+    await Promise.all([end(bob), end(cyd)]);
+    equal(await ask(ada.url, "POST"), "200 2");
+  });
+
+  it("systemd: one unit on each of three hosts, and one of them may be down", async () => {
+    equal(unit.get("ExecStart")?.[0], "/usr/bin/node /opt/orders/main.mjs");
+    const env = Object.fromEntries((unit.get("Environment") ?? []).map((setting) => setting.split("="))) as Variables;
+    equal(env["MOSAIK_LISTEN"], "[::]:7000");
+    equal(env["MOSAIK_SECRET_FILE"], `%d/${unit.get("LoadCredential")?.[0]?.split(":")[0]}`);
+    equal(env["MOSAIK_DATA_DIR"], `/var/lib/${unit.get("StateDirectory")?.[0]}`);
+
+    await using cluster = await Cluster.of(env);
+    const hosts = [1, 2, 3].map((number) => cluster.start(number, `host-${number}`));
+    const [ada, bob, cyd] = (await Promise.all(hosts)) as [Member, Member, Member];
+    await Promise.all([ada, bob, cyd].map((member) => untilReady(member)));
+    equal(await ask(ada.url, "POST"), "200 1");
+    await end(ada);
+    equal(await ask(bob.url, "POST"), "200 2");
+    const back = await cluster.start(1, "host-1");
+    await untilReady(back);
+    equal(await ask(back.url), "200 2");
+  });
+});

@@ -1,0 +1,138 @@
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { request } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { build } from "esbuild";
+import { freePort, linesOf } from "../../support/children.ts";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+/** Of a probe; those of manifests take longer. */
+const PROBE_EVERY_MS = 50;
+const PROBES_MAX = 1_200;
+
+export interface Member {
+  readonly process: ChildProcess;
+  readonly url: string;
+  /** Code and signal. */
+  readonly ended: Promise<readonly unknown[]>;
+}
+
+/**
+ * Members of one manifest, as processes on this host: `node main.mjs` with the manifest's environment. Each has a separate loopback address, and names lead to
+ * these as they do in its cluster. Folders, secret and ports are replaced by what this machine has.
+ */
+export class Cluster implements AsyncDisposable {
+  readonly #folder = mkdtempSync(join(tmpdir(), "mosaik-example-"));
+  readonly #env: Readonly<Record<string, string>>;
+  /** All of 127.0.0.0/8 leads to this machine. */
+  readonly #net = `127.${1 + (process.pid % 250)}.${1 + Math.floor(Math.random() * 250)}`;
+  readonly #hosts: Record<string, string[]> = {};
+  readonly #members = new Set<Member>();
+  readonly #port: number;
+
+  private constructor(env: Readonly<Record<string, string>>, port: number) {
+    this.#env = env;
+    this.#port = port;
+    writeFileSync(this.#path("secret"), "a secret for the example\n");
+  }
+
+  static async of(env: Readonly<Record<string, string>>): Promise<Cluster> {
+    const cluster = new Cluster(env, await freePort());
+    await build({
+      absWorkingDir: ROOT,
+      entryPoints: { main: "examples/http-service.ts", names: "test/system/examples/host-names.ts" },
+      outdir: cluster.#folder,
+      outExtension: { ".js": ".mjs" },
+      bundle: true,
+      platform: "node",
+      format: "esm",
+      target: "node20",
+    });
+    return cluster;
+  }
+
+  /** @param number - of its address and its volume @param name - that leads to it, perhaps among others */
+  async start(number: number, name: string): Promise<Member> {
+    const address = `${this.#net}.${number}`;
+    this.#hosts[name] = [...new Set([...(this.#hosts[name] ?? []), address])];
+    writeFileSync(this.#path("hosts"), JSON.stringify(this.#hosts));
+    const child = spawn(process.execPath, ["--import", this.#path("names.mjs"), this.#path("main.mjs")], {
+      env: this.#envOf(number, address),
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    const member = { process: child, url: "", ended: once(child, "close") };
+    this.#members.add(member);
+    for await (const url of linesOf(child)) {
+      // Unread lines would keep it from closing.
+      child.stdout.resume();
+      return Object.assign(member, { url });
+    }
+    throw new Error(`member ${number} ended before it listened`);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { process } of this.#members) process.kill("SIGKILL");
+    await Promise.all([...this.#members].map(({ ended }) => ended));
+    rmSync(this.#folder, { recursive: true });
+  }
+
+  #envOf(number: number, address: string): NodeJS.ProcessEnv {
+    const { MOSAIK_BOOTSTRAP = "", MOSAIK_DATA_DIR, MOSAIK_SECRET_FILE, ...env } = this.#env;
+    return {
+      ...env,
+      ...(MOSAIK_DATA_DIR === undefined ? {} : { MOSAIK_DATA_DIR: this.#path(`data-${number}`) }),
+      ...(MOSAIK_SECRET_FILE === undefined ? {} : { MOSAIK_SECRET_FILE: this.#path("secret") }),
+      MOSAIK_LISTEN: `${address}:${this.#port}`,
+      MOSAIK_BOOTSTRAP: MOSAIK_BOOTSTRAP.replaceAll(":7000", `:${this.#port}`),
+      // Warnings are of members that were stopped on purpose.
+      MOSAIK_LOG: "error",
+      HOSTS: this.#path("hosts"),
+      PORT: "0",
+    };
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, name);
+  }
+}
+
+/** Status and text. */
+export function ask(url: string, method = "GET"): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const asked = request(url, { method, agent: false, timeout: 20_000 }, async (response) => {
+      let text = "";
+      for await (const part of response.setEncoding("utf8")) text += part;
+      resolve(`${response.statusCode} ${text.trimEnd()}`);
+    });
+    asked.on("timeout", () => asked.destroy(new Error(`${url} is silent`)));
+    asked.on("error", reject).end();
+  });
+}
+
+/** As a readiness probe sees it. */
+export function untilReady({ url }: Member): Promise<void> {
+  return untilWell(`${url}/readyz?group=visits`);
+}
+
+export function untilLeft({ url }: Member): Promise<void> {
+  return untilWell(`${url}/left`);
+}
+
+async function untilWell(url: string): Promise<void> {
+  for (let probe = 0; !(await ask(url)).startsWith("200 "); probe++) {
+    if (probe === PROBES_MAX) throw new Error(`${url} never answered 200`);
+    await sleep(PROBE_EVERY_MS);
+  }
+}
+
+/** A health check's command, in the container of this member. @throws it fails */
+export async function check([type, command = "", ...args]: readonly string[], { url }: Member): Promise<void> {
+  if (type !== "CMD" || command !== "node") throw new Error(`no way to run ${type} ${command}`);
+  const own = args.map((arg) => arg.replace("http://127.0.0.1:8080", url));
+  await promisify(execFile)(process.execPath, own);
+}

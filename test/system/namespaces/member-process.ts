@@ -1,0 +1,71 @@
+// A node with a group, a lock, a stream and a service, which takes orders from `Member`.
+import { pathToFileURL } from "node:url";
+import type * as Mosaik from "../../../src/index.ts";
+
+export interface MemberSettings {
+  /** The main file of a release. Default: the current source. */
+  readonly build?: string;
+  readonly name: string;
+  readonly secret: string;
+  readonly bootstrap: string;
+  readonly expect: number;
+}
+
+const { build, name, secret, bootstrap, expect } = JSON.parse(process.argv[2] ?? "") as MemberSettings;
+const mosaik: typeof Mosaik = await (build === undefined
+  ? import("../../../src/index.ts")
+  : import(pathToFileURL(build).href));
+// All members use the same port, so behind different NATs they announce the same address.
+const options = { secret, bootstrap, nodeName: name, listen: "0.0.0.0:7000" };
+const network = await mosaik.Network.create(
+  "reach",
+  process.env["MOSAIK_LOG"] ? options : { ...options, logger: false },
+);
+const group = network.collections.join("shop", { expect });
+const counters = group.collection(mosaik.defineMap<string, number>("counters"));
+const locks = group.collection(mosaik.defineLocks("locks"));
+const streamOf = (producer: string) => mosaik.defineStream<number>(`numbers-of-${producer}`);
+const serviceOf = (server: string) => mosaik.defineService<string, string>(`greeting-of-${server}`);
+const producer = network.streams.produce(streamOf(name), { lagging: "wait" });
+// Version 0.2.0 has no services.
+if (build === undefined) network.services.serve(serviceOf(name), (caller) => `${name} greets ${caller}`);
+let lease: Mosaik.Lease | undefined;
+
+const ORDERS = {
+  peerId: async () => network.peerId,
+  status: async () => network.status(),
+  links: async () => network.inspect().links as readonly { peer: string; protocol: string; relay?: string }[],
+  lead: () => group.transferLeadership(network.peerId),
+  increment: async () => (await counters.increment("count", 1, { timeoutMs: 30_000 })).result,
+  tryLock: async () => (lease = await locks.tryAcquire("key")) !== undefined,
+  unlock: async () => lease?.release(),
+  /** Sends the numbers below `count`, once there is a consumer. */
+  async produce(count: number) {
+    await producer.when.subscribed();
+    for (let number = 0; number < count; number++) await producer.send(number);
+  },
+  /** Returns the first `count` numbers, or fewer if the time runs out. */
+  async consume(from: string, count: number, withinMs: number) {
+    const consumer = network.streams.consume(streamOf(from));
+    const timer = setTimeout(() => void consumer.close(), withinMs);
+    const numbers: number[] = [];
+    for await (const { value } of consumer.messages()) if (numbers.push(value) === count) break;
+    clearTimeout(timer);
+    await consumer.close();
+    return numbers;
+  },
+  call: (server: string) => network.services.connect(serviceOf(server)).call(name, { timeoutMs: 30_000 }),
+  setBootstrap: async (bootstrap: string) => network.update({ bootstrap }),
+} as const;
+
+export type Orders = typeof ORDERS;
+
+process.on("message", async ({ id, order, args }: { id: number; order: keyof Orders; args: [never, never, never] }) => {
+  try {
+    const run: (...all: typeof args) => Promise<unknown> = ORDERS[order];
+    process.send?.({ id, result: await run(...args) });
+  } catch (cause) {
+    const { code, message } = cause as Mosaik.MosaikError;
+    process.send?.({ id, error: `${name}, ${order}: ${code}: ${message}` });
+  }
+});

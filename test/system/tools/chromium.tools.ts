@@ -1,0 +1,351 @@
+// The page of `mosaik ui` in a browser, on a group of real processes that loses one after the other.
+import { deepEqual, equal, match, ok } from "node:assert/strict";
+import type { ChildProcess } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import axe from "axe-core";
+import { type Browser, chromium, type Locator, type Page } from "playwright-core";
+import { readPage } from "../../../src/cli/ui/page-file.ts";
+import type { PagePicture } from "../../../src/cli/ui/page-picture.ts";
+import { PageServer } from "../../../src/cli/ui/page-server.ts";
+import { Network } from "../../../src/index.ts";
+import type { PictureRole } from "../../../src/inspection/index.ts";
+import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
+import { buildPage, startMosaik } from "../../features/cli/mosaik.ts";
+import { forkProgram, kill, nextMessage } from "../../support/children.ts";
+import { tool } from "./programs.ts";
+
+const SECRET = "a secret for the tests of the page";
+const HOSTILE = "<img src=x onerror=alert(1)>";
+const DEADLINE_MS = 90_000;
+/** A folder for a picture of each scene. Without it none are taken. */
+const PICTURES = process.env["MOSAIK_SCREENSHOTS"];
+
+interface Node {
+  readonly process: ChildProcess;
+  readonly address: string;
+}
+
+let browser: Browser;
+before(async () => {
+  buildPage();
+  browser = await chromium.launch({ executablePath: tool("chromium").path });
+});
+after(() => browser.close());
+
+async function open(url: string): Promise<{ readonly page: Page; readonly complaints: readonly string[] }> {
+  const page = await browser.newPage();
+  page.setDefaultTimeout(DEADLINE_MS);
+  const complaints: string[] = [];
+  page.on("pageerror", ({ message }) => complaints.push(message));
+  page.on("dialog", (dialog) => {
+    complaints.push(`a dialog: ${dialog.message()}`);
+    void dialog.dismiss();
+  });
+  page.on("console", (message) => {
+    if (message.type() === "error") complaints.push(message.text());
+  });
+  await page.goto(url);
+  await page.evaluate(`${axe.source}; undefined`);
+  return { page, complaints };
+}
+
+const LOOKS = [
+  [1280, "light"],
+  [390, "dark"],
+  [1280, "dark"],
+  [390, "light"],
+] as const;
+
+/** Looks at a scene in a large and a small window, in light and dark. */
+async function examine(page: Page, scene: string, looks: readonly (typeof LOOKS)[number][] = LOOKS): Promise<void> {
+  for (const [width, colorScheme] of looks) {
+    const where = `${scene}-${width}-${colorScheme}`;
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    if (PICTURES !== undefined) {
+      mkdirSync(PICTURES, { recursive: true });
+      await page.screenshot({ path: join(PICTURES, `${where}.png`), fullPage: true });
+    }
+    const { violations } = (await page.evaluate("axe.run()")) as axe.AxeResults;
+    deepEqual(
+      violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
+      [],
+      where,
+    );
+    const widest = await page.evaluate("document.documentElement.scrollWidth");
+    ok((widest as number) <= width, `${where} is ${widest} px wide`);
+  }
+}
+
+const nodes: Node[] = [];
+let ui: ChildProcess;
+let page: Page;
+let complaints: readonly string[];
+
+/** The second node reads its stream too slowly. */
+async function start(name: string, listen = "127.0.0.1:0"): Promise<Node> {
+  const started = forkProgram(
+    "test/features/cli/status-process.ts",
+    [name, nodes[0]?.address ?? "", listen, nodes.length === 1 ? "slow" : "quick"],
+    { MOSAIK_SECRET: SECRET },
+  );
+  const address = await nextMessage<string>(started);
+  const node = { process: started, address };
+  nodes.push(node);
+  return node;
+}
+
+/** Waits until the page says this in its first sentence. */
+function headline(text: string): Promise<void> {
+  return page.locator("h1", { hasText: text }).waitFor();
+}
+
+function rowsOf(name: string): Locator {
+  return page.locator("section[aria-labelledby=nodes] tbody tr", { hasText: name });
+}
+
+before(async () => {
+  for (const name of ["ada", "bob", HOSTILE]) await start(name);
+  await Promise.all(nodes.map(({ process: started }) => nextMessage(started)));
+  const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_BOOTSTRAP: nodes[0]?.address ?? "" };
+  ui = startMosaik(["ui", "--timeout", "10s"], { env });
+  const [url] = await once(ui.stdout?.setEncoding("utf8") ?? ui, "data");
+  ({ page, complaints } = await open(url.trim()));
+});
+after(() => {
+  for (const { process: started } of [...nodes, { process: ui }]) started.kill("SIGKILL");
+});
+
+describe("the page of a group that is well", () => {
+  it("reports a healthy network, and each node's role", async () => {
+    await headline("Healthy");
+    match(await page.title(), /^shop: healthy$/);
+    const roles = (await rowsOf("").allInnerTexts()).join(" ").match(/leader|voter|learner|unreachable/g) ?? [];
+    deepEqual(roles.sort(), [...Array(3).fill("leader"), ...Array(6).fill("voter")]);
+  });
+
+  it("tells which consumer is slow, who holds a lock that others want, and what the group has", async () => {
+    const rowsIn = (section: string): Locator => page.locator(`section[aria-labelledby=${section}] tbody tr`);
+    const slow = rowsIn("streams").filter({ hasText: /\d %/ });
+    await slow.first().waitFor();
+    match((await rowsIn("streams").first().textContent()) ?? "", /prices.*bob/);
+    await rowsIn("services")
+      .filter({ hasText: /^<b>quote<\/b>.*ada, bob/ })
+      .waitFor();
+    await rowsIn("locks")
+      .filter({ hasText: /counts.*stock.*2$/ })
+      .waitFor();
+    await rowsIn("collections")
+      .filter({ hasText: /stock.*1 MiB of.*levels map 50.*counts locks 1/ })
+      .waitFor();
+    const stock = page.locator("figure", { hasText: "stock" });
+    match((await stock.textContent()) ?? "", /Writes\/slatest \d+, highest \d+.*Mean latencylatest .* ms?, highest/);
+    match((await stock.locator("path:not([class])").first().getAttribute("d")) ?? "", /^M[\d.]+ [\d.]+[Lh]/);
+    await examine(page, "healthy");
+  });
+
+  it("shows names as text, and the token nowhere", async () => {
+    equal(await rowsOf(HOSTILE).count(), 1);
+    equal(await page.locator("img").count(), 0);
+    equal(new URL(page.url()).hash, "");
+  });
+
+  it("keeps focus and selection while it is updated, and can be paused by keyboard", async () => {
+    const seen = page.locator(".seen");
+    await page.keyboard.press("Tab");
+    await page.evaluate('getSelection().selectAllChildren(document.querySelector("tbody th"))');
+    const state = '[getSelection().toString(), document.activeElement.textContent, "" + getSelection().isCollapsed]';
+    const first = await page.evaluate(state);
+    const time = (await seen.textContent()) ?? "";
+    await page.locator(".seen", { hasNotText: time }).waitFor();
+    deepEqual(await page.evaluate(state), first);
+    match(String(first), /,Pause,false$/);
+    await page.keyboard.press("Enter");
+    await page.locator(".seen", { hasText: "paused" }).waitFor();
+    await page.keyboard.press("Enter");
+    await page.locator(".seen", { hasText: "as of" }).waitFor();
+  });
+});
+
+// The tests build on each other: the group loses one node after the other.
+describe("the page of a group that loses its nodes", () => {
+  it("names a lost voter, and what to do", async () => {
+    await kill((nodes[2] as Node).process);
+    await headline("Degraded, one more failure will stop writes");
+    const problem = page.locator("section[aria-labelledby=problems] li").first();
+    match(
+      (await problem.textContent()) ?? "",
+      /voter <img .*> at 127\.0\.0\.1:\d+ has been unreachable since .*Restart it/s,
+    );
+    await problem.getByRole("button", { name: "Copy mosaik status jobs" }).waitFor();
+    await page.locator("figure", { hasText: "stock" }).locator(".marks .silent").first().waitFor();
+    await examine(page, "degraded");
+  });
+
+  it("shows a node once that came back with another identity at its address", async () => {
+    await start(HOSTILE, nodes[2]?.address);
+    await headline("Healthy");
+    equal(await rowsOf(HOSTILE).count(), 1);
+    match((await rowsOf(HOSTILE).textContent()) ?? "", /voter/);
+    const events = page.locator("section[aria-labelledby=events] tr");
+    // The predecessor's name has a suffix for as long as a node knows both.
+    await events
+      .filter({ hasText: HOSTILE })
+      .filter({ hasText: />(#[0-9a-f]+)? became unreachable/ })
+      .first()
+      .waitFor();
+  });
+
+  it("works without a majority", async () => {
+    await kill((nodes[1] as Node).process);
+    await kill((nodes[3] as Node).process);
+    await headline("3 of 3 groups cannot accept writes");
+    await page.getByRole("button", { name: "Copy mosaik recover orders" }).waitFor();
+    await examine(page, "down");
+  });
+
+  it("reports that no node could be reached", async () => {
+    await kill((nodes[0] as Node).process);
+    await headline("No node could be queried");
+    await examine(page, "unknown");
+    deepEqual(complaints, []);
+  });
+
+  it("says that it is old once the command has ended", async () => {
+    ui.kill("SIGTERM");
+    await headline("This data is out of date");
+    await examine(page, "old");
+  });
+});
+
+describe("the page of a network with tickets", () => {
+  it("tells who is admitted by what, who is not, and what a rotation waits for", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-page-"));
+    const key = randomBytes(32);
+    writeFileSync(join(folder, "key"), JSON.stringify({ kty: "oct", k: key.toString("base64url") }));
+    const all: Network[] = [];
+    const subjects = { ada: "orders", bob: `${HOSTILE}${"x".repeat(150)}`, cyd: "reports" };
+    for (const [nodeName, subject] of Object.entries(subjects)) {
+      const network = await Network.create("shop", {
+        ...{ nodeName, secret: SECRET, listen: "127.0.0.1:0", logger: false, bootstrap: all[0]?.status().addresses },
+        tickets: (peer) => issueJwt({ key, peer, subject, expiresInMs: 3_600_000 }),
+        require: { ticket: jwtValidator({ keys: key }) },
+      });
+      all.push(network);
+    }
+    const [ada, bob, cyd] = all as [Network, Network, Network];
+    const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_ISSUER_KEY_FILE: join(folder, "key") };
+    const own = startMosaik(["ui", "--at", ada.status().addresses.join()], { env });
+    try {
+      const seen = await open(String(await once(own.stdout ?? own, "data")).trim());
+      const rows = seen.page.locator("section[aria-labelledby=admissions] tbody tr");
+      await rows.filter({ hasText: /^cyda token for reportsin \d+ min$/ }).waitFor();
+      await rows.filter({ hasText: `a token for ${HOSTILE}` }).waitFor();
+      await ada.update({ secret: [`${SECRET}, new`, SECRET] });
+      await bob.update({ require: { ticket: jwtValidator({ keys: key }), where: ({ id }) => id !== cyd.peerId } });
+      await rows.filter({ hasText: "not admitted at bob" }).waitFor();
+      await seen.page.getByText(/last step is not safe yet: bob/).waitFor();
+      await examine(seen.page, "tickets");
+      deepEqual(seen.complaints, []);
+      await seen.page.close();
+    } finally {
+      own.kill("SIGKILL");
+      await Promise.all(all.map((network) => network.close()));
+      rmSync(folder, { recursive: true });
+    }
+  });
+});
+
+describe("the page of a large network", () => {
+  for (const [groupCount, nameLength] of [
+    [3, 1],
+    [100, 1],
+    [4, 12],
+  ] as const) {
+    it(`fits 40 nodes and ${groupCount} groups, with ${nameLength === 1 ? "short" : "long"} names`, async () => {
+      const server = await PageServer.listen(readPage(), 0);
+      const ended = new AbortController();
+      const following = server.follow(async () => largePicture(groupCount, nameLength), 1_000, ended.signal);
+      try {
+        const large = await open(server.url);
+        await large.page.locator("tbody tr", { hasText: "node-39" }).waitFor();
+        await examine(large.page, `large-${groupCount}-${nameLength}`, LOOKS.slice(0, 2));
+        deepEqual(large.complaints, []);
+        await large.page.close();
+      } finally {
+        ended.abort();
+        await following;
+        await server.close();
+      }
+    });
+  }
+});
+
+/** A picture of 40 nodes. Each group has three voters, and all others follow. All nodes read three streams, and each tenth one is slow. */
+function largePicture(groupCount: number, nameLength: number): PagePicture {
+  const atMs = 1_800_000_000_000;
+  const nameOf = (kind: string, at: number): string => `${kind.repeat(nameLength)}-${at}`;
+  const roleOf = (node: number, group: number): PictureRole =>
+    node === group % 40 ? "leads" : (node - group + 4_000) % 40 < 3 ? "votes" : "follows";
+  const groups = Array.from({ length: groupCount }, (_, at) => ({
+    ...{
+      id: `${at}`,
+      name: nameOf("group", at),
+      takesWrites: true,
+      isElecting: false,
+      leader: nameOf("node", at % 40),
+    },
+    ...{ voters: 3, votersConnected: 3, missing: [], lag: 12_345, position: 9, perSecond: 1_234.5 },
+    collections: {
+      ...{ bytes: 2 ** 25, bytesMax: 2 ** 26, count: 99, lockCount: 99, waiting: 70 },
+      listed: Array.from({ length: 64 }, (_, one) => ({ name: nameOf("map", one), kind: "map", entries: one * 100 })),
+      locks: Array.from({ length: 10 }, (_, token) => ({
+        ...{
+          collection: nameOf("lock", at),
+          key: nameOf("key", token),
+          token,
+          holder: nameOf("node", token),
+          holders: 1,
+        },
+        ...{ sinceMs: atMs - token * 9_000, waiting: token },
+      })),
+    },
+  }));
+  const nodes = Array.from({ length: 40 }, (_, at) => ({
+    ...{ id: `${at}`, name: nameOf("node", at), address: `10.0.0.${at}:7000`, hasAnswered: true, reason: null },
+    ...{ heardMs: atMs, upMs: 86_400_000, memoryBytes: 2 ** 31, diskFreeBytes: 2 ** 36, software: "0.1.0" },
+    groups: groups.map(({ id }, group) => ({ id, role: roleOf(at, group) })),
+  }));
+  const streams = Array.from({ length: 3 }, (_, at) => ({
+    ...{ name: nameOf("stream", at), sent: 1_000_000, missed: 0 },
+    producers: [nameOf("node", at)],
+    consumers: nodes.map(({ name }) => name),
+    links: nodes.map(({ id, name }, node) => ({
+      ...{ producer: nameOf("node", at), consumer: name, consumerId: id, sent: 25_000, missed: node, queued: node },
+      share: node % 10 === 0 ? 0.5 : 1,
+    })),
+  }));
+  const services = Array.from({ length: 3 }, (_, at) => ({
+    ...{ name: nameOf("service", at), calls: 1_000_000, failed: at, unanswered: at, inFlight: 12, queued: at },
+    servers: nodes.slice(0, at * 5).map(({ name }) => name),
+    callers: nodes.map(({ name }) => name),
+  }));
+  const steps = Array.from({ length: 180 }, (_, step) => (step % 50 < 5 ? null : 1_000 + (step % 7) * 100));
+  const history = {
+    ...{ fromMs: atMs - 900_000, stepMs: 5_000, leftOut: Math.max(0, groupCount - 12) },
+    groups: groups.slice(0, 12).map(({ name }) => ({ name, writes: steps, callMs: steps })),
+  };
+  const verdict = {
+    verdict: "well",
+    summary: "healthy",
+    problems: [],
+    notes: [],
+    events: [],
+  } as const;
+  return { network: "shop", statusOptions: "", atMs, ...verdict, groups, nodes, streams, services, history };
+}

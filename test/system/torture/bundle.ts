@@ -1,0 +1,30 @@
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+
+const HERE = fileURLToPath(new URL(".", import.meta.url));
+
+/**
+ * Bundles the programs of members and clients into one plain JavaScript file each, since they start often. The files
+ * lie where Node finds the packages that they import.
+ *
+ * @returns the folder with `member.mjs` and `client.mjs`
+ */
+export async function bundle(): Promise<string> {
+  const folder = fileURLToPath(new URL(`../../../node_modules/.cache/mosaik-torture/${process.pid}`, import.meta.url));
+  mkdirSync(folder, { recursive: true });
+  await build({
+    entryPoints: ["member.ts", "client.ts"].map((name) => join(HERE, name)),
+    outdir: folder,
+    outExtension: { ".js": ".mjs" },
+    bundle: true,
+    packages: "external",
+    format: "esm",
+    target: "node20",
+    platform: "node",
+    sourcemap: "inline",
+    logLevel: "error",
+  });
+  return folder;
+}
