@@ -152,18 +152,18 @@ function medianCosts(samples: readonly Costs[]): Costs {
 
 export function rowOf(what: Omit<Case, "ours" | "peer">, ours: readonly number[], peer: readonly number[]): Row {
   const { bench, case: name, metric, unit, better, peerName, layout, target, goal } = what;
-  const figures = { ours: median(ours), peer: median(peer) };
+  const stats = { ours: median(ours), peer: median(peer) };
   return {
     bench,
     case: name,
     metric,
     unit,
     better,
-    ours: rounded(figures.ours),
-    peer: rounded(figures.peer),
+    ours: rounded(stats.ours),
+    peer: rounded(stats.peer),
     peerName,
-    ratio: rounded(ratioOf(better, figures.ours, figures.peer)),
-    target: target === undefined ? null : rounded(targetRatio(target, better, figures.peer)),
+    ratio: rounded(ratioOf(better, stats.ours, stats.peer)),
+    target: target === undefined ? null : rounded(targetRatio(target, better, stats.peer)),
     repeats: ours.length,
     layout,
     ...(goal === undefined ? {} : { goal }),

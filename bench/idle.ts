@@ -149,8 +149,8 @@ async function* compare(
   }
   for (const [index, fleet] of ours.fleets.entries()) {
     if (!counts.includes(fleet.count)) continue;
-    const own = await figuresOf(fleet, percents);
-    const peer = await figuresOf(other?.fleets[index] ?? ours.fleets[0], percents);
+    const own = await statsOf(fleet, percents);
+    const peer = await statsOf(other?.fleets[index] ?? ours.fleets[0], percents);
     const peerName = plan.otherBuild?.name ?? ONE_GROUP;
     for (const metric of Object.keys(UNITS) as (keyof typeof UNITS)[]) {
       const hasTarget = metric === PERCENT && fleet.count === 100 && other === undefined;
@@ -189,7 +189,7 @@ async function watch(
 }
 
 /** The samples of each metric, for the three nodes together. */
-async function figuresOf(fleet: Fleet, percents: Percents): Promise<Record<keyof typeof UNITS, number[]>> {
+async function statsOf(fleet: Fleet, percents: Percents): Promise<Record<keyof typeof UNITS, number[]>> {
   const nodes = onePerProcess(fleet);
   const total = async (method: string): Promise<number> =>
     sumOf(await Promise.all(nodes.map((node) => node.call<number>(method))));

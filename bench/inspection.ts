@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { realEnv } from "../src/env/index.ts";
 import { Identity, UniqueId } from "../src/identity/index.ts";
-import { TOPIC, Visitor } from "../src/inspection/index.ts";
+import { InspectionClient, TOPIC } from "../src/inspection/index.ts";
 import { tlsTransport } from "../src/transport/index.ts";
 import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";
@@ -93,7 +93,7 @@ async function ask(address: string, count: number): Promise<void> {
   const look = async (): Promise<void> => {
     const identity = Identity.fromSeed(env.random.bytes(32));
     const transport = tlsTransport({ env, identity, listen: "127.0.0.1:0" });
-    const visitor = new Visitor({ env, identity, transport, network: UniqueId.from("bench"), secrets: [] });
+    const visitor = new InspectionClient({ env, identity, transport, network: UniqueId.from("bench"), secrets: [] });
     try {
       const visit = await visitor.visit(undefined, [address], AbortSignal.timeout(60_000));
       while (left-- > 0) await visit.ask(TOPIC.report);

@@ -14,7 +14,7 @@ const SNAPSHOT_WAIT_MS_MAX = 120_000;
 const METRICS = { p50: "ms", p99: "ms", cpu: "us" } as const;
 
 type Metric = keyof typeof METRICS;
-type Figures = Readonly<Record<Metric, number>>;
+type Stats = Readonly<Record<Metric, number>>;
 
 interface Load {
   readonly case: string;
@@ -83,7 +83,7 @@ async function peersOf(plan: Plan, hosts: Hosts): Promise<readonly Side[]> {
 /** @param sides - ours comes first */
 async function* compare(given: Load, plan: Plan, sides: readonly Side[]): AsyncGenerator<Row> {
   const load = plan.isQuick ? { ...given, durationMs: 300, hasSnapshot: false } : given;
-  const samples = sides.map((): Figures[] => []);
+  const samples = sides.map((): Stats[] => []);
   if (load.hasSnapshot === true) for (const side of sides) await writeUntilSnapshot(side);
   for (let repeat = 0; repeat < plan.repeats; repeat++) {
     let oursMs: number | undefined;
@@ -98,8 +98,8 @@ async function* compare(given: Load, plan: Plan, sides: readonly Side[]): AsyncG
       const [ratio, goal] = load.targets[peer]?.[metric] ?? [];
       const target = ratio === undefined ? undefined : { ratio };
       const what = { bench: "steady", case: load.case, metric, unit: METRICS[metric], peerName, target, goal };
-      const figuresOf = (side: number): number[] => samples[side]?.map((figures) => figures[metric]) ?? [];
-      yield rowOf({ ...what, better: "lower", layout: "processes" }, figuresOf(0), figuresOf(at));
+      const statsOf = (side: number): number[] => samples[side]?.map((stats) => stats[metric]) ?? [];
+      yield rowOf({ ...what, better: "lower", layout: "processes" }, statsOf(0), statsOf(at));
     }
   }
 }
@@ -108,7 +108,7 @@ async function sample(
   side: Side,
   load: Load,
   durationMs = load.durationMs,
-): Promise<{ readonly tookMs: number; readonly figures: Figures }> {
+): Promise<{ readonly tookMs: number; readonly figures: Stats }> {
   const { clients, members, meter } = side;
   const { follower: writer } = clients;
   const applications = members ?? [writer];
@@ -125,7 +125,7 @@ async function sample(
   await Promise.all([sleep(durationMs), compaction && sleep(durationMs / 3).then(() => writer.call("compact"))]);
   while ((await hasSaved?.()) === false) await sleep(500);
   const tookMs = performance.now() - startMs;
-  const { p50, p99 } = await writer.call<Omit<Figures, "cpu">>("stopSteady");
+  const { p50, p99 } = await writer.call<Omit<Stats, "cpu">>("stopSteady");
   const after = await meter();
   for (const application of applications) await application.call("block");
   const cpu = ((after.processorUs ?? Number.NaN) - (before.processorUs ?? 0)) / (after.operations - before.operations);

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { Host } from "./hosts.ts";
 import { reportOf, type Watched } from "./watched.ts";
 
-interface Figures {
+interface Stats {
   readonly received: number;
   readonly missed: number;
   /** Gaps between two values that differ from `missed`. */
@@ -29,7 +29,7 @@ export async function soakStreams(hosts: readonly Host[], durationMs: number): P
   const taken = await producer.call<number>("flood", consumers.length, "drop-oldest", durationMs);
   let isExact = true;
   for (const part of [producer, ...consumers]) {
-    const { figures, ...watched } = await part.call<Watched & { readonly figures: Figures }>("watched");
+    const { figures, ...watched } = await part.call<Watched & { readonly figures: Stats }>("watched");
     isExact &&= figures.gaps === 0;
     console.log(JSON.stringify({ ...figures, ...reportOf(watched) }));
   }

@@ -178,7 +178,7 @@ function modulesLoadedWith(path, chunks) {
 async function visitorModules() {
   const entry = join(ROOT, "src", "visitor.js");
   // A visitor takes the encoding and the renewal of tickets from modules whose other functions need `fits` and `nextVersion`.
-  const source = `export { openSearch, openSurvey, pictureOf, splitBootstrap, storedValue } from "./inspection/index.ts";
+  const source = `export { openSearch, openSurvey, clusterStatusOf, splitBootstrap, storedValue } from "./inspection/index.ts";
 export { VERSION } from "./env/index.ts";
 export { fits } from "./discovery/options/index.ts";
 export { nextVersion } from "./discovery/catalog/version.ts";`;

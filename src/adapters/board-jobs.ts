@@ -93,7 +93,7 @@ export class BoardJob implements BoardRow {
     const shown = state === "done" ? undefined : failure;
     return {
       id,
-      name: state === "cancelled" ? `${this.#name()} (cancelled)` : this.#name(),
+      name: state === "cancelled" ? `${this.#jobName()} (cancelled)` : this.#jobName(),
       data: toBoardValue(job.value),
       returnvalue: job.state === "done" ? toBoardValue(job.result) : null,
       progress: toBoardValue(job.progress) ?? 0,
@@ -137,7 +137,7 @@ export class BoardJob implements BoardRow {
     await this.#queue.retry(id);
   }
 
-  #name(): string {
+  #jobName(): string {
     try {
       return String(this.#nameOf?.(this.#job.value as never) ?? this.#queue.name);
     } catch {

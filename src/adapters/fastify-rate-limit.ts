@@ -64,7 +64,7 @@ class FastifyLimitStore implements FastifyLimitStorage {
     // Before version 10, the plugin passes `max` and `ban` instead, and its window is always a number.
     const isOld = typeof timeWindow === "number" && timeWindow !== windowMs;
     const limit = typeof fixedMax === "number" ? fixedMax : isOld ? windowMs : max;
-    answer(this.#hit(this.#prefix + key, isOld ? timeWindow : windowMs, limit), done);
+    answer(this.#countHit(this.#prefix + key, isOld ? timeWindow : windowMs, limit), done);
   }
 
   read(key: string, done: Done): void {
@@ -81,7 +81,7 @@ class FastifyLimitStore implements FastifyLimitStorage {
     return new FastifyLimitStore(this.#counters, settings);
   }
 
-  async #hit(key: string, windowMs: number, max: number): Promise<HitWindow> {
+  async #countHit(key: string, windowMs: number, max: number): Promise<HitWindow> {
     const { continueExceeding, exponentialBackoff } = this.#settings;
     const window = await this.#counters.hit(key, windowMs);
     const { hits } = window;

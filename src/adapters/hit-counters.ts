@@ -2,7 +2,7 @@ import { type CollectionGroup, defineMap, type Lifetime, type ReplicatedMap } fr
 import { writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { readFrom, readIfReady, type StoreOptions } from "./options.ts";
-import { OwnWrites } from "./own-writes.ts";
+import { PendingWrites } from "./own-writes.ts";
 
 /** The hits in a key's current window, and the time until that window ends. */
 export type HitWindow = Readonly<{ hits: number; leftMs: number }>;
@@ -23,7 +23,7 @@ export class HitCounters {
 
   async read(key: string): Promise<HitWindow | undefined> {
     await this.#earlierWrites(key);
-    return readFrom(this.#group, this.#options, () => this.#local(key));
+    return readFrom(this.#group, this.#options, () => this.#readLocal(key));
   }
 
   /** The window starts with the first hit, and later hits do not extend it. */
@@ -33,14 +33,14 @@ export class HitCounters {
     // The sum is too low while an excess refund is being undone.
     return {
       hits: Math.max(1, sum),
-      leftMs: readIfReady(() => this.#local(key))?.leftMs ?? Math.max(0, endMs - Date.now()),
+      leftMs: readIfReady(() => this.#readLocal(key))?.leftMs ?? Math.max(0, endMs - Date.now()),
     };
   }
 
   /** Undoes a hit, if the current window has one. */
   async refund(key: string): Promise<void> {
     const { timeoutMs } = this.#options;
-    const earlier = readIfReady(() => this.#local(key))?.hits ? undefined : this.#earlierWrites(key);
+    const earlier = readIfReady(() => this.#readLocal(key))?.hits ? undefined : this.#earlierWrites(key);
     const refund = async (): Promise<void> => {
       // The hit may still be in flight, or have been counted on another node.
       if (earlier !== undefined) await earlier.then(() => this.#group.sync({ timeoutMs }));
@@ -65,7 +65,7 @@ export class HitCounters {
 
   /** Adds -1, because a compare-and-set would make the requests for a busy key take turns. */
   async #subtract(key: string): Promise<void> {
-    const before = this.#local(key);
+    const before = this.#readLocal(key);
     if (!before?.hits) return;
     const endMs = Date.now() + before.leftMs;
     // If the window has ended meanwhile, this creates an entry that has already expired.
@@ -80,14 +80,14 @@ export class HitCounters {
   }
 
   #write<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {
-    return OwnWrites.run(this.#group, this.#name, { keys }, send);
+    return PendingWrites.run(this.#group, this.#name, { keys }, send);
   }
 
   #earlierWrites(key: string): Promise<unknown> {
-    return Promise.all(OwnWrites.of(this.#group, this.#name)?.before([key]) ?? []);
+    return Promise.all(PendingWrites.of(this.#group, this.#name)?.before([key]) ?? []);
   }
 
-  #local(key: string): HitWindow | undefined {
+  #readLocal(key: string): HitWindow | undefined {
     const entry = this.#counts.entry(storedKey(key));
     return entry && { hits: Math.max(0, entry.value), leftMs: Math.ceil(entry.expiresInMs ?? 0) };
   }

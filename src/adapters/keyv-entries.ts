@@ -10,7 +10,7 @@ import {
 import { LIMITS } from "../env/index.ts";
 import { storedKey } from "./keys.ts";
 import { readFrom, type StoreOptions } from "./options.ts";
-import { OwnWrites } from "./own-writes.ts";
+import { PendingWrites } from "./own-writes.ts";
 
 type Outcome = PromiseSettledResult<boolean>;
 
@@ -65,7 +65,7 @@ export class KeyvEntries {
 
   async clear(): Promise<void> {
     const { timeoutMs } = this.#options;
-    await OwnWrites.run(this.#group, this.#name, { keys: undefined }, () => this.#writer.clear(timeoutMs));
+    await PendingWrites.run(this.#group, this.#name, { keys: undefined }, () => this.#writer.clear(timeoutMs));
   }
 
   #find(key: string): [string, unknown] | undefined {
@@ -79,7 +79,7 @@ export class KeyvEntries {
 
   async #read<T>(keys: readonly string[] | undefined, read: () => T): Promise<T> {
     const group = this.#group;
-    const writes = OwnWrites.of(group, this.#name)?.before(keys) ?? [];
+    const writes = PendingWrites.of(group, this.#name)?.before(keys) ?? [];
     if (writes.length > 0) {
       // Without a quorum the writes only wait for their timeout, and a weak read must not.
       const mayGoAhead = (): boolean => this.#options.consistency === "weak" && group.state === "no-quorum";
@@ -91,7 +91,7 @@ export class KeyvEntries {
   }
 
   #write(keys: readonly string[], send: () => Promise<Outcome[]>): Promise<Outcome[]> {
-    return OwnWrites.run(this.#group, this.#name, { keys }, send);
+    return PendingWrites.run(this.#group, this.#name, { keys }, send);
   }
 }
 

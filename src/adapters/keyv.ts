@@ -99,7 +99,7 @@ class KeyvStore implements KeyvStorage {
   }
 
   async getMany(keys: readonly string[]): Promise<unknown[]> {
-    return this.#inOrder((entries) => entries.get(keys));
+    return this.#runInOrder((entries) => entries.get(keys));
   }
 
   async has(key: string): Promise<boolean> {
@@ -114,40 +114,40 @@ class KeyvStore implements KeyvStorage {
     if (typeof ttlMs !== "number" || !(ttlMs <= 0))
       return (await this.setMany([{ key, value, ttl: ttlMs }])).every(Boolean);
     // The value has expired already, but it still replaces the previous one.
-    this.#results(await this.#entries.delete([key]));
+    this.#resultsPerEntry(await this.#entries.delete([key]));
     return true;
   }
 
   async setMany(entries: readonly KeyvItem[]): Promise<boolean[]> {
-    return this.#results(await this.#entries.set(entries.map(itemOf)));
+    return this.#resultsPerEntry(await this.#entries.set(entries.map(itemOf)));
   }
 
   async delete(key: string): Promise<boolean> {
-    return this.#results(await this.#inOrder((entries) => entries.delete([key]))).every(Boolean);
+    return this.#resultsPerEntry(await this.#runInOrder((entries) => entries.delete([key]))).every(Boolean);
   }
 
   async deleteMany(keys: readonly string[]): Promise<boolean> {
-    const results = this.#results(await this.#inOrder((entries) => entries.delete(keys)));
+    const results = this.#resultsPerEntry(await this.#runInOrder((entries) => entries.delete(keys)));
     return this.#isKeyv6 ? (results as unknown as boolean) : results.every(Boolean);
   }
 
   async clear(): Promise<void> {
-    await this.#inOrder((entries) => entries.clear());
+    await this.#runInOrder((entries) => entries.clear());
   }
 
   async *iterator(): AsyncGenerator<[string, unknown], void, void> {
-    yield* await this.#inOrder((entries) => entries.all());
+    yield* await this.#runInOrder((entries) => entries.all());
   }
 
   /** Keyv awaits its serializer before it calls `set`. Other calls wait one microtask too, so that they do not overtake it. */
-  async #inOrder<T>(call: (entries: KeyvEntries) => T): Promise<Awaited<T>> {
+  async #runInOrder<T>(call: (entries: KeyvEntries) => T): Promise<Awaited<T>> {
     const entries = this.#entries;
     await undefined;
     return await call(entries);
   }
 
   /** Keyv reports `false` for every entry of a call that throws, so a call that partly succeeded emits its error instead. */
-  #results(outcomes: readonly PromiseSettledResult<boolean>[]): boolean[] {
+  #resultsPerEntry(outcomes: readonly PromiseSettledResult<boolean>[]): boolean[] {
     const failure = outcomes.find((outcome) => outcome.status === "rejected");
     if (failure !== undefined) {
       if (outcomes.every(({ status }) => status === "rejected")) throw failure.reason;

@@ -1,14 +1,14 @@
 import type { CollectionGroup } from "../collections/index.ts";
 
-const OF_GROUP = new WeakMap<CollectionGroup, Map<string, OwnWrites>>();
+const OF_GROUP = new WeakMap<CollectionGroup, Map<string, PendingWrites>>();
 
 /** This process's unfinished writes to one collection. Later calls wait for them where they could otherwise overtake them. */
-export class OwnWrites {
+export class PendingWrites {
   /** For each key, resolves once all its writes so far have ended. `undefined` stands for all keys. These promises never reject. */
   readonly #latest = new Map<string | undefined, Promise<void>>();
 
   /** Undefined if there are none. */
-  static of(group: CollectionGroup, name: string): OwnWrites | undefined {
+  static of(group: CollectionGroup, name: string): PendingWrites | undefined {
     return OF_GROUP.get(group)?.get(name);
   }
 
@@ -19,8 +19,8 @@ export class OwnWrites {
     { keys }: { readonly keys: readonly string[] | undefined },
     send: () => Promise<T>,
   ): Promise<T> {
-    const byName = OF_GROUP.get(group) ?? new Map<string, OwnWrites>();
-    const own = byName.get(name) ?? new OwnWrites();
+    const byName = OF_GROUP.get(group) ?? new Map<string, PendingWrites>();
+    const own = byName.get(name) ?? new PendingWrites();
     OF_GROUP.set(group, byName.set(name, own));
     const result = send();
     // A write that fails can end before an earlier one.

@@ -10,7 +10,7 @@ import { badOption, type Options } from "../env/index.ts";
 import { type ExpiringWrite, ttlUntil, writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./options.ts";
-import { OwnWrites } from "./own-writes.ts";
+import { PendingWrites } from "./own-writes.ts";
 
 /** Options of `sessionStore`. */
 export type SessionOptions = StoreOptions &
@@ -222,11 +222,11 @@ class Sessions {
   }
 
   async put(id: string, session: Session): Promise<void> {
-    const endMs = this.#endOf(session);
+    const endMs = this.#expiryOf(session);
     if (endMs <= Date.now()) return this.delete(id);
     const data = dataOf(id, session);
     const set = (lifetime: Lifetime & LeaseOptions) => this.#sessions.set(storedKey(id), data, lifetime);
-    await this.#supersede(id, this.#pending(id), () => this.#write(id, endMs, set, true));
+    await this.#supersedeWrites(id, this.#pendingWritesOf(id), () => this.#write(id, endMs, set, true));
   }
 
   /**
@@ -235,18 +235,18 @@ class Sessions {
    * @param keepsCookie - the request has not changed the cookie, so what other requests did to it meanwhile stands
    */
   async replace(id: string, session: Session, keepsCookie: boolean): Promise<void> {
-    const endMs = keepsCookie ? this.#sharedEndOf(id, session) : this.#endOf(session);
+    const endMs = keepsCookie ? this.#sharedExpiryOf(id, session) : this.#expiryOf(session);
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const [key, data] = [storedKey(id), dataOf(id, session)];
     const next = (now: Session | undefined): Session | undefined =>
       keepsCookie && now?.cookie && !hasSameAge(now.cookie, data.cookie)
         ? { ...data, cookie: now.cookie }
         : now && data;
-    const pending = this.#pending(id);
+    const pending = this.#pendingWritesOf(id);
     for (const one of pending.filter(({ isNew }) => isNew)) {
       one.retry = () => this.#sessions.set(key, data, ttlUntil(endMs, this.#options.timeoutMs));
     }
-    await this.#supersede(
+    await this.#supersedeWrites(
       id,
       pending.filter(({ isNew }) => !isNew),
       () => this.#write(id, endMs, (lifetime) => this.#sessions.update(key, next, lifetime)),
@@ -255,10 +255,10 @@ class Sessions {
 
   /** @param afterMs - skips a renewal that would gain less than this */
   async touch(id: string, session: Session, keepsCookie: boolean, afterMs: number): Promise<void> {
-    const endMs = keepsCookie ? this.#sharedEndOf(id, session) : this.#endOf(session);
+    const endMs = keepsCookie ? this.#sharedExpiryOf(id, session) : this.#expiryOf(session);
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const key = storedKey(id);
-    const stored = this.#local(id);
+    const stored = this.#readLocal(id);
     if (keepsCookie && this.#isFresh(stored, endMs, afterMs)) return;
     if (keepsCookie || (stored !== undefined && hasSameAge(stored.value.cookie, session.cookie))) {
       await this.#write(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
@@ -267,31 +267,37 @@ class Sessions {
     // The request has changed `maxAge`, as "remember me" does, and later requests need the new value.
     const cookie = dataOf(key, { cookie: session.cookie });
     const update = (lifetime: Lifetime) => this.#sessions.update(key, (now) => now && { ...now, ...cookie }, lifetime);
-    await this.#supersede(id, [], () => this.#write(id, endMs, update));
+    await this.#supersedeWrites(id, [], () => this.#write(id, endMs, update));
   }
 
   async delete(id: string): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersede(id, this.#pending(id), () => this.#sessions.delete(storedKey(id), { timeoutMs }));
+    await this.#supersedeWrites(id, this.#pendingWritesOf(id), () =>
+      this.#sessions.delete(storedKey(id), { timeoutMs }),
+    );
   }
   async clear(): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersede(undefined, [...this.#repeatable], () => this.#sessions.clear({ timeoutMs }));
+    await this.#supersedeWrites(undefined, [...this.#repeatable], () => this.#sessions.clear({ timeoutMs }));
   }
 
-  #pending(id: string): Repeatable[] {
+  #pendingWritesOf(id: string): Repeatable[] {
     return [...this.#repeatable].filter((one) => one.id === id);
   }
 
   /** Starts a write that neither reads nor the retries of earlier writes may overtake. */
-  #supersede(id: string | undefined, earlier: readonly Repeatable[], write: () => Promise<unknown>): Promise<unknown> {
-    const written = OwnWrites.run(this.#group, this.#name, { keys: id === undefined ? undefined : [id] }, write);
+  #supersedeWrites(
+    id: string | undefined,
+    earlier: readonly Repeatable[],
+    write: () => Promise<unknown>,
+  ): Promise<unknown> {
+    const written = PendingWrites.run(this.#group, this.#name, { keys: id === undefined ? undefined : [id] }, write);
     for (const one of earlier) one.supersededBy = written;
     return written;
   }
 
   async #read<T>(id: string | undefined, read: () => T): Promise<T> {
-    await Promise.all(OwnWrites.of(this.#group, this.#name)?.before(id === undefined ? undefined : [id]) ?? []);
+    await Promise.all(PendingWrites.of(this.#group, this.#name)?.before(id === undefined ? undefined : [id]) ?? []);
     return readFrom(this.#group, this.#options, read);
   }
 
@@ -307,17 +313,19 @@ class Sessions {
     }
   }
 
-  #endOf({ cookie }: Session): number {
+  #expiryOf({ cookie }: Session): number {
     if (cookie?.expires) return new Date(cookie.expires).getTime();
     return Math.min(Date.now() + (this.#options.ttlMs ?? DAY_MS), DATE_MS_MAX);
   }
 
   /** When a session ends, given that other requests may have renewed it or changed its `maxAge`, as far as this node knows. */
-  #sharedEndOf(id: string, session: Session): number {
-    const entry = this.#local(id);
-    if (entry?.expiresInMs === undefined) return this.#endOf(session);
+  #sharedExpiryOf(id: string, session: Session): number {
+    const entry = this.#readLocal(id);
+    if (entry?.expiresInMs === undefined) return this.#expiryOf(session);
     const storedEndMs = Date.now() + entry.expiresInMs;
-    return hasSameAge(entry.value.cookie, session.cookie) ? Math.max(storedEndMs, this.#endOf(session)) : storedEndMs;
+    return hasSameAge(entry.value.cookie, session.cookie)
+      ? Math.max(storedEndMs, this.#expiryOf(session))
+      : storedEndMs;
   }
 
   /** Whether renewing the entry until `endMs` would gain too little to be worth a write. */
@@ -329,7 +337,7 @@ class Sessions {
     return gainMs < Math.min(afterMs, lifetimeMs / 10);
   }
 
-  #local(id: string): MapEntry<Session> | undefined {
+  #readLocal(id: string): MapEntry<Session> | undefined {
     return readIfReady(() => this.#sessions.entry(storedKey(id)));
   }
 }

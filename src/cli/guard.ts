@@ -54,7 +54,7 @@ const EXIT_NOT_FOUND = 127;
 /** How often the lease holder renews the guard's deadline. */
 export const BEAT_MS = 300;
 /** When the host resumes from suspension, the program is killed within this time. */
-const SUSPENDED_LOOK_MS = 500;
+const SUSPENDED_CHECK_MS = 500;
 /** The longest delay that Node's timers support. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Children that outlive the program get SIGTERM, and SIGKILL after this time. */
@@ -111,7 +111,7 @@ class Guard {
   constructor(program: readonly string[]) {
     this.#program = program;
     this.#mayStart = program.length > 0;
-    setInterval(() => this.#checkDeadline(), SUSPENDED_LOOK_MS);
+    setInterval(() => this.#checkDeadline(), SUSPENDED_CHECK_MS);
     const isInJob = this.#mayStart && sharesTerminal();
     if (this.#mayStart) {
       this.#witness = new SignalWitness(isInJob, (name) => {
@@ -130,12 +130,12 @@ class Guard {
 
   obey({ allowedMs, since = thisMoment(), signal, isForwarded, family }: GuardOrder): void {
     this.#family ??= family;
-    if (allowedMs !== undefined) this.#allow(allowedMs, since);
+    if (allowedMs !== undefined) this.#extendDeadline(allowedMs, since);
     if (signal === undefined) return;
     if (this.#family === undefined) {
       if (this.#mayStart && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
-    } else if (isForwarded) void this.#forward(signal);
-    else this.#signal(signal);
+    } else if (isForwarded) void this.#forwardSignal(signal);
+    else this.#sendSignal(signal);
   }
 
   abandon(): void {
@@ -159,7 +159,7 @@ class Guard {
   }
 
   /** Passes a signal on to the processes in the program's group that have not received it. */
-  async #forward(signal: NodeJS.Signals): Promise<void> {
+  async #forwardSignal(signal: NodeJS.Signals): Promise<void> {
     const [wasForAll, wasForJob] = await Promise.all(
       [this.#witness, this.#jobWitness].map((one) => one?.wasBroadcast(signal)),
     );
@@ -168,7 +168,7 @@ class Guard {
     signalProgram(this.#family, signal, wasForJob);
   }
 
-  #allow(allowedMs: number, since: Moment): void {
+  #extendDeadline(allowedMs: number, since: Moment): void {
     const now = thisMoment();
     const leftMs = allowedMs - Math.max(now.monotonicMs - since.monotonicMs, now.wallMs - since.wallMs);
     // After a suspension of either process, the order may be void, or expire before the next one is read.
@@ -176,22 +176,22 @@ class Guard {
     // After a suspension, the lease holder may not know yet that the lease has moved on.
     this.#checkDeadline();
     clearTimeout(this.#limit);
-    this.#limit = setTimeout(() => this.#cutShort(), Math.max(0, Math.min(leftMs, TIMER_MS_MAX)));
+    this.#limit = setTimeout(() => this.#killProgram(), Math.max(0, Math.min(leftMs, TIMER_MS_MAX)));
     this.#limitWallMs = now.wallMs + leftMs;
     if (this.#mayStart) this.#start();
     sendOrder(this.#backup, { allowedMs, since });
   }
 
   #checkDeadline(): void {
-    if (Date.now() > this.#limitWallMs) this.#cutShort();
+    if (Date.now() > this.#limitWallMs) this.#killProgram();
   }
 
-  #cutShort(): void {
+  #killProgram(): void {
     this.#isCutShort = true;
-    this.#signal("SIGKILL");
+    this.#sendSignal("SIGKILL");
   }
 
-  #signal(signal: NodeJS.Signals): void {
+  #sendSignal(signal: NodeJS.Signals): void {
     this.#hasFamilyGotSigterm ||= signal === "SIGTERM";
     if (signal === "SIGKILL") void killFamily(this.#family);
     else signalFamily(this.#family, signal);
@@ -225,7 +225,7 @@ class Guard {
     if (await isGoneWithin(this.#family, BROADCAST_MS)) return;
     if (!this.#hasFamilyGotSigterm) {
       if (this.#hasGroupGotSigterm) signalOutsiders(this.#family, "SIGTERM");
-      else this.#signal("SIGTERM");
+      else this.#sendSignal("SIGTERM");
     }
     if (!(await isGoneWithin(this.#family, CHILDREN_MS))) await killFamily(this.#family);
   }

@@ -122,7 +122,7 @@ function dialAnnounced(
       dialed = found;
       // The node calls a new function immediately, and again whenever it has lost its peers.
       const lookUp = (): readonly string[] => {
-        search.look();
+        search.searchAgain();
         return announced();
       };
       network.update({ bootstrap: [...addresses, lookUp] }).catch(reject);

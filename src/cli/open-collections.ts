@@ -3,10 +3,10 @@ import type { Codec, CollectionGroup, Network } from "../index.ts";
 import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
-import { visitNetwork } from "./visit-network.ts";
+import { inspectNetwork } from "./visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
-const PATIENCE_MS = 500;
+const GRACE_MS = 500;
 
 /** Passes the stored bytes through. */
 export const AS_IS: Codec<unknown> = {
@@ -65,7 +65,7 @@ export async function checkUse(
   { group, collection, kind }: { readonly group: string; readonly collection: string; readonly kind: string },
 ): Promise<CollectionUse> {
   const { ReadError } = await import("../inspection/index.ts");
-  const survey = await visitNetwork(call, PATIENCE_MS);
+  const survey = await inspectNetwork(call, GRACE_MS);
   try {
     const reader = survey.reader(group, call.settings.groupSecret);
     const definitions = await reader.definitions(collection, call.signals.asked);

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { TextDecoder } from "node:util";
 import { wrongUsage } from "./failure.ts";
 
-const LOOK_FOR_READER_MS = 50;
+const CHECK_FOR_READER_MS = 50;
 const STANDARD = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
 
 /** The descriptor that a path such as `/dev/stdout` or `/dev/fd/63` stands for. It is used directly, because a socket cannot be opened by its path. */
@@ -91,6 +91,6 @@ async function openNamedPipe(path: string, signal: AbortSignal): Promise<number>
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENXIO") throw error;
     }
-    await sleep(LOOK_FOR_READER_MS, undefined, { signal });
+    await sleep(CHECK_FOR_READER_MS, undefined, { signal });
   }
 }

@@ -30,7 +30,7 @@ export class SignalWitness {
     });
     shell.on("error", () => {});
     createInterface({ input: shell.stdout }).on("line", (name) => {
-      this.#seen = [...this.#recent(), { name, atMs: performance.now() }];
+      this.#seen = [...this.#recentSignals(), { name, atMs: performance.now() }];
       onSignal(name);
     });
   }
@@ -38,13 +38,13 @@ export class SignalWitness {
   /** Whether a signal that `mosaik` has just received has reached the witness too. */
   async wasBroadcast(name: NodeJS.Signals): Promise<boolean> {
     await sleep(BROADCAST_MS);
-    this.#seen = this.#recent();
+    this.#seen = this.#recentSignals();
     const at = this.#seen.findIndex((one) => one.name === name);
     if (at >= 0) this.#seen.splice(at, 1);
     return at >= 0;
   }
 
-  #recent(): { readonly name: string; readonly atMs: number }[] {
+  #recentSignals(): { readonly name: string; readonly atMs: number }[] {
     return this.#seen.filter(({ atMs }) => performance.now() - atMs < BROADCAST_MS + LATE_MS);
   }
 }

@@ -18,7 +18,7 @@ export class EndSignals {
   #receiver: ((name: NodeJS.Signals) => void) | undefined;
 
   constructor() {
-    for (const name of END_SIGNALS) process.on(name, () => this.#take(name));
+    for (const name of END_SIGNALS) process.on(name, () => this.#onSignal(name));
     // Without a handler, SIGUSR1 would open Node's debugger and SIGUSR2 would kill a process that is still waiting to run its program.
     for (const name of OTHER_SIGNALS) process.on(name, () => this.#receiver?.(name));
   }
@@ -48,7 +48,7 @@ export class EndSignals {
     };
   }
 
-  #take(name: NodeJS.Signals): void {
+  #onSignal(name: NodeJS.Signals): void {
     if (this.#receiver !== undefined) this.#receiver(name);
     else if (this.#asked.signal.aborted) process.exit(exitCodeOfSignal(name));
     else this.#asked.abort(name);

@@ -1,2 +1,2 @@
 // Loaded on demand. An `import()` of the folder itself would keep all its exports in the bundle.
-export { bareCredentials, judge } from "../discovery/index.ts";
+export { bareCredentials, evaluate } from "../discovery/index.ts";

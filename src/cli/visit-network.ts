@@ -13,12 +13,12 @@ export interface CommandSurvey extends OpenSurvey {
 /**
  * Creates an inspection client with the configured secret and tickets. The caller closes it.
  *
- * @param patienceMs - the timeout for the remaining nodes once one has answered, unless `--timeout` is given
+ * @param graceMs - the timeout for the remaining nodes once one has answered, unless `--timeout` is given
  * @throws `CliFailure`; `bad-option` if there is no ticket to be had
  */
-export async function visitNetwork(
+export async function inspectNetwork(
   { settings, output }: Pick<CliCall, "settings" | "output">,
-  patienceMs: number,
+  graceMs: number,
   { hasTickets = true } = {},
 ): Promise<CommandSurvey> {
   const { network, secret, knownBootstrap: addresses, timeoutMs, hasTimeout: isPatient } = settings;
@@ -27,7 +27,7 @@ export async function visitNetwork(
   const { openSurvey } = await import("../inspection/index.ts");
   const search = await searchNodes({ settings, output });
   const logger = ticketLogger(output);
-  const survey = openSurvey({ network, secret, addresses, search, patienceMs, timeoutMs, isPatient, logger });
+  const survey = openSurvey({ network, secret, addresses, search, graceMs, timeoutMs, isPatient, logger });
   try {
     if (sources.length + tags.length > 0) await survey.present(sources, tags);
   } catch (error) {

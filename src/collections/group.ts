@@ -86,7 +86,7 @@ class Handle implements CollectionGroup {
     this.#release = release;
     this.#closer = new Closer({ method: "group.close", logger: this.#access.logger });
     const matches = (condition: () => boolean, wait: Wait = {}): Promise<void> =>
-      this.#access.allowUnhandled(this.#matches(condition, wait), wait);
+      this.#access.allowUnhandled(this.#waitForCondition(condition, wait), wait);
     this.when = requireCalls({ ...group.when, matches });
     bindMethods(this);
     showAs(this, () => JSON.parse(JSON.stringify(group)));
@@ -183,7 +183,7 @@ class Handle implements CollectionGroup {
     return this.close();
   }
 
-  async #matches(condition: () => boolean, wait: Wait): Promise<void> {
+  async #waitForCondition(condition: () => boolean, wait: Wait): Promise<void> {
     checkWait(wait, { method: "group.when.matches", logger: this.#access.logger });
     checkSynchronous("condition", condition);
     await this.#member.until(() => condition() || undefined, wait);

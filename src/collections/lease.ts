@@ -1,5 +1,5 @@
 import { badOption } from "../env/index.ts";
-import type { LeaseNote } from "./state/index.ts";
+import type { LeasePrecondition } from "./state/index.ts";
 
 /** A lock that this process holds. It is renewed automatically while the process is running. */
 export interface Lease extends AsyncDisposable {
@@ -19,12 +19,12 @@ export interface Lease extends AsyncDisposable {
 
 /** What every lease carries for the writes that require it. Private fields cost much less than a `WeakMap`, and the application cannot forge them either. */
 export class LeaseProof {
-  readonly #note: LeaseNote;
+  readonly #note: LeasePrecondition;
   /** The member that acquired the lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
   #owner: object | undefined;
 
   /** @param note - the condition that the group checks */
-  constructor(note: LeaseNote) {
+  constructor(note: LeasePrecondition) {
     this.#note = note;
   }
 
@@ -33,7 +33,7 @@ export class LeaseProof {
   }
 
   /** @throws `bad-option` if the value did not come from a lock */
-  static of(lease: unknown): { readonly note: LeaseNote; readonly owner: object | undefined } {
+  static of(lease: unknown): { readonly note: LeasePrecondition; readonly owner: object | undefined } {
     if (typeof lease === "object" && lease !== null && #note in lease)
       return { note: lease.#note, owner: lease.#owner };
     throw badOption("lease", "must be the lease of a lock: write `locks.run(key, (lease) => …)`");

@@ -19,11 +19,11 @@ import {
   encodedBytesMax,
   failing,
   LEASED,
-  leaseNotesOf,
+  leasePreconditionsOf,
   type Method,
 } from "./member/writes.ts";
 import type { LeaseOptions, Written } from "./options.ts";
-import type { Note, Operation } from "./state/index.ts";
+import type { Operation, Precondition } from "./state/index.ts";
 
 /** The write methods that a transaction may use. They return nothing, because the group has not applied them yet. */
 export type WritesOf<C> = {
@@ -41,7 +41,7 @@ export type On = <C extends object>(collection: C) => WritesOf<C>;
 
 /** What a job adds to a transaction: the condition that its attempt still counts, and a last operation. */
 export interface AttemptStep {
-  readonly note: Note;
+  readonly precondition: Precondition;
   readonly operationOf: (result: unknown) => Operation;
 }
 
@@ -55,7 +55,7 @@ export function transact<R extends NotAsync>(
   let latest: TransactionDraft | undefined;
   const request = computedRequestOf(access, METHOD, options, () => {
     checkSynchronous("run", run);
-    const leases = attempt === undefined ? leaseNotesOf(access, options) : [attempt.note];
+    const leases = attempt === undefined ? leasePreconditionsOf(access, options) : [attempt.precondition];
     return (): Request<R> => {
       const { draft, outcome } = access.draft((open) => {
         for (const lease of leases) open.need(lease);
@@ -69,13 +69,13 @@ export function transact<R extends NotAsync>(
         }
       });
       latest = draft;
-      const expired = draft.expiredNotes(access.env.clock.wallMs());
-      if (expired.length > 0) return failing([...notesWithin(draft, expired), ...expired], undefined);
+      const expired = draft.expiredPreconditions(access.env.clock.wallMs());
+      if (expired.length > 0) return failing([...preconditionsWithin(draft, expired), ...expired], undefined);
       const ending = draft.failure ?? outcome;
-      if ("error" in ending) return failing(notesWithin(draft, []), ending.error);
+      if ("error" in ending) return failing(preconditionsWithin(draft, []), ending.error);
       const { operations } = draft;
       if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
-      return { operations, notes: notesWithin(draft, operations), resultOf: () => ending.result };
+      return { operations, notes: preconditionsWithin(draft, operations), resultOf: () => ending.result };
     };
   });
   const attempts = startedNow(request);
@@ -122,13 +122,16 @@ const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE 
  * The draft's notes. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That
  * can only cause more retries.
  */
-function notesWithin(draft: TransactionDraft, others: readonly (Operation | Note)[]): readonly Note[] {
+function preconditionsWithin(
+  draft: TransactionDraft,
+  others: readonly (Operation | Precondition)[],
+): readonly Precondition[] {
   const { notes } = draft;
   if (notes.length === 0) return notes;
   let bytes = ENVELOPE_BYTES;
   for (const steps of [notes, others]) for (const step of steps) bytes += encodedBytesMax(step);
   if (bytes <= LIMITS.commandBytesMax) return notes;
-  for (const { type, collection } of notes) if (type === "key") draft.note(collection, undefined);
+  for (const { type, collection } of notes) if (type === "key") draft.record(collection, undefined);
   return draft.notes;
 }
 

@@ -1,7 +1,7 @@
 import { type Env, type Logger, type Options, type ProblemReporter, Problems } from "../env/index.ts";
 import type { Identity, UniqueId } from "../identity/index.ts";
 import type { Endpoint } from "../transport/index.ts";
-import type { NetworkGate, Standing } from "./admission/index.ts";
+import type { NetworkGate, PeerVerdict } from "./admission/index.ts";
 import { type LocalContent, LocalEntry, type Ticket } from "./catalog/index.ts";
 import type { OpenRendezvous } from "./dialling/index.ts";
 import { type Discovery, PublicDiscovery } from "./discovery.ts";
@@ -99,7 +99,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     endpoint,
     entries: () => driver.admission.entries(),
     entryOf: (id) => driver.admission.get(id),
-    onMeasured: (entry) => directory.tell({ type: "changed", entry }),
+    onMeasured: (entry) => directory.emit({ type: "changed", entry }),
     onFailure,
   });
   const directory = new Directory({ clock: env.clock, local, roundTrips, driver: () => driver });
@@ -120,11 +120,11 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     onChange: (change) => {
       roundTrips.onChange(change);
       driver.watches.onEntry(change.entry.id);
-      directory.tell(change);
+      directory.emit(change);
     },
     onSelfChange: () => {
       driver.watches.onEntry(identity.peerId);
-      directory.tellSelf();
+      directory.reportSelf();
     },
     onFailure,
   });
@@ -183,7 +183,7 @@ async function update(
   driver.checkOwnAddresses();
   driver.bootstrap.refresh();
   driver.retryRefused();
-  await Promise.all([driver.admission.replace(change.require), driver.watches.rejudge()]);
+  await Promise.all([driver.admission.replace(change.require), driver.watches.reevaluate()]);
 }
 
 function inspect(driver: DiscoveryDriver, local: LocalEntry, roundTrips: RoundTrips): object {
@@ -194,10 +194,10 @@ function inspect(driver: DiscoveryDriver, local: LocalEntry, roundTrips: RoundTr
     peers: driver.admission.entries().map(({ tickets, ...entry }) => ({
       ...entry,
       tickets: tickets.length,
-      admission: admissionOf(driver.admission.standingOf(entry.id)),
+      admission: admissionOf(driver.admission.verdictOf(entry.id)),
       rttMs: roundTrips.of(entry.id) ?? null,
     })),
-    notAdmitted: driver.admission.hidden.map(({ id, name }) => ({ id, name, ...driver.admission.standingOf(id) })),
+    notAdmitted: driver.admission.hidden.map(({ id, name }) => ({ id, name, ...driver.admission.verdictOf(id) })),
     keyConflict: driver.keyConflict ?? null,
     tombstones: driver.catalog.tombstones,
     neighbours: driver.links.all().map((neighbour) => ({
@@ -214,7 +214,7 @@ function inspect(driver: DiscoveryDriver, local: LocalEntry, roundTrips: RoundTr
   };
 }
 
-function admissionOf(standing: Standing | undefined): object | null {
-  if (standing?.type !== "admitted") return null;
-  return { by: standing.by, untilMs: Number.isFinite(standing.untilMs) ? standing.untilMs : null };
+function admissionOf(verdict: PeerVerdict | undefined): object | null {
+  if (verdict?.type !== "admitted") return null;
+  return { by: verdict.by, untilMs: Number.isFinite(verdict.untilMs) ? verdict.untilMs : null };
 }

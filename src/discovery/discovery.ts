@@ -121,13 +121,13 @@ export class PublicDiscovery implements Discovery {
 
   peers(rule: PeerRule = {}): Peer[] {
     checkPeerRule(rule, [], { method: "discovery.peers", logger: this.#logger });
-    return this.#fitting(rule);
+    return this.#matchingPeers(rule);
   }
 
   events(options: PeerRule & Wait = {}): Subscription<PeerEvent> {
     checkPeerRule(options, ["signal"], { method: "discovery.events", logger: this.#logger });
-    const fitting = new Map(this.#fitting(options).map((peer) => [peer.id, peer]));
-    const release = this.#measureFor(options);
+    const fitting = new Map(this.#matchingPeers(options).map((peer) => [peer.id, peer]));
+    const release = this.#measureRoundTrips(options);
     const unsubscribe = this.#directory.onChange((change) => {
       try {
         const event = this.#eventOf(change, fitting, options);
@@ -198,7 +198,7 @@ export class PublicDiscovery implements Discovery {
   }
 
   readonly when = requireCalls({
-    found: (rule: PeerCount & Wait = {}): Promise<Peer[]> => allowUnhandled(this.#found(rule), rule.signal),
+    found: (rule: PeerCount & Wait = {}): Promise<Peer[]> => allowUnhandled(this.#waitForPeers(rule), rule.signal),
   });
 
   /** Ends all subscriptions. The driver's signal ends the other waits. */
@@ -206,23 +206,23 @@ export class PublicDiscovery implements Discovery {
     for (const queue of [...this.#subscriptions]) queue.end();
   }
 
-  #fitting(rule: PeerRule): Peer[] {
-    return this.#directory.peers().filter((peer) => this.#fits(peer, rule));
+  #matchingPeers(rule: PeerRule): Peer[] {
+    return this.#directory.peers().filter((peer) => this.#matchesRule(peer, rule));
   }
 
-  #fits(peer: Peer, rule: PeerRule): boolean {
+  #matchesRule(peer: Peer, rule: PeerRule): boolean {
     return !this.#directory.isTooFar(peer.id) && fits(peer, rule);
   }
 
-  #found(rule: PeerCount & Wait): Promise<Peer[]> {
+  #waitForPeers(rule: PeerCount & Wait): Promise<Peer[]> {
     const { signal, minimumOf = 1 } = rule;
     return new Promise((resolve, reject) => {
       checkPeerRule(rule, ["signal", "minimumOf"], { method: "discovery.when.found", logger: this.#logger });
-      const found = this.#fitting(rule);
+      const found = this.#matchingPeers(rule);
       if (this.#driver.isClosed) return reject(closed());
       if (signal?.aborted === true) return reject(signal.reason);
       if (found.length >= minimumOf) return resolve(found);
-      const release = this.#measureFor(rule);
+      const release = this.#measureRoundTrips(rule);
       const settle = (action: () => void): void => {
         unsubscribe();
         release();
@@ -236,11 +236,11 @@ export class PublicDiscovery implements Discovery {
           // `where` may depend on more than the peer that changed, so it is called for all peers each time.
           if (rule.where === undefined) {
             const peer = this.#directory.peer(id);
-            if (peer !== undefined && this.#fits(peer, rule)) fitting.add(id);
+            if (peer !== undefined && this.#matchesRule(peer, rule)) fitting.add(id);
             else fitting.delete(id);
             if (fitting.size < minimumOf) return;
           }
-          const now = this.#fitting(rule);
+          const now = this.#matchingPeers(rule);
           if (now.length >= minimumOf) settle(() => resolve(now));
         } catch (reason) {
           settle(() => reject(reason));
@@ -255,7 +255,7 @@ export class PublicDiscovery implements Discovery {
   #eventOf({ type, entry }: DirectoryChange, fitting: Map<PeerId, Peer>, rule: PeerRule): PeerEvent | undefined {
     const before = fitting.get(entry.id);
     const peer = type === "left" ? undefined : this.#directory.peer(entry.id);
-    if (peer !== undefined && this.#fits(peer, rule)) {
+    if (peer !== undefined && this.#matchesRule(peer, rule)) {
       fitting.set(entry.id, peer);
       if (before === undefined) return { type: "joined", peer };
       // Users are not notified of a new version with the same content.
@@ -267,7 +267,7 @@ export class PublicDiscovery implements Discovery {
   }
 
   /** Measures the peers with the tags of the rule, if it has `maxRttMs`. The returned function stops measuring. */
-  #measureFor({ maxRttMs, tags }: PeerRule): () => void {
+  #measureRoundTrips({ maxRttMs, tags }: PeerRule): () => void {
     if (maxRttMs === undefined || this.#driver.isClosed) return () => {};
     const wanted = asList(tags);
     return this.#directory.measure((entry) => wanted.every((tag) => entry.tags.includes(tag)));

@@ -142,8 +142,8 @@ export class DiscoveryDriver implements LinkTableOwner {
       hasRandomPort: init.hasRandomPort,
       nowMs,
       resolve: (address, options) => init.endpoint.resolve(address, options),
-      adopt: (link, isLook) => this.#adoptSource(link, isLook),
-      peersByAddress: () => this.#told(),
+      adopt: (link, isCheck) => this.#adoptSource(link, isCheck),
+      peersByAddress: () => this.#peersByAddress(),
       peerCount: () => this.catalog.size,
       isKnown: (id) => this.links.get(id) !== undefined || this.admission.get(id) !== undefined,
       hasNeighbours: () => this.links.size > 0,
@@ -154,7 +154,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.#reachability = this.#makeReachability();
     this.#dialBacks = this.#makeDialBacks();
     this.#clocks = this.#makeClocks();
-    this.#handle(init.endpoint);
+    this.#registerProtocols(init.endpoint);
   }
 
   /** The largest difference between our clock and that of a neighbour. */
@@ -184,13 +184,13 @@ export class DiscoveryDriver implements LinkTableOwner {
     });
     this.bootstrap.start();
     // Announces that this node is alive, to peers that are not its neighbours.
-    this.#repeat(
+    this.#runPeriodically(
       () => announceMsOf(settings, this.catalog.size),
       () => this.changeLocal({}),
     );
-    this.#repeat(
+    this.#runPeriodically(
       () => antiEntropyMsOf(settings, this.catalog.size),
-      () => this.#compareWithOne(),
+      () => this.#syncWithRandomNeighbour(),
     );
     this.#scope.everyAligned(settings.sweepMs, () => this.#sweep());
   }
@@ -229,11 +229,11 @@ export class DiscoveryDriver implements LinkTableOwner {
       this.counters.dials += 1;
       return this.#init.endpoint.dial(address, DISCOVERY_PROTOCOL, { signal, payload }).catch((cause: unknown) => {
         if (address.id !== undefined && cause instanceof LinkRefused)
-          this.admission.noteRefusal(address.id, cause.close);
+          this.admission.recordRefusal(address.id, cause.close);
         throw cause;
       });
     });
-    await this.admission.enter(link, isJudging(link), signal);
+    await this.admission.enter(link, isEvaluating(link), signal);
     return link;
   }
 
@@ -241,7 +241,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   adopt(link: Link): void {
     let release = (): void => {};
     const start = (handlers: LinkHandlers): void => {
-      release = this.admission.entrance.start(link, handlers);
+      release = this.admission.gate.start(link, handlers);
     };
     const isWanted = !this.isClosed && this.admission.admits(link.remoteId);
     if (isWanted && this.#checkOpening(link)) this.links.adopt(link, start);
@@ -271,7 +271,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   #onAccepted(link: Link): void {
     if (this.isClosed || this.admission.admits(link.remoteId)) return this.adopt(link);
     this.#scope.spawn(() =>
-      this.admission.entrance.hold(link).then(
+      this.admission.gate.hold(link).then(
         () => this.adopt(link),
         () => {},
       ),
@@ -294,7 +294,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.dialer.forget(id);
     this.bootstrap.onLinked(id);
     this.checkOwnAddresses();
-    this.#endSolitude();
+    this.#onReconnected();
     this.#gossipRunner.open(neighbour);
   }
 
@@ -302,11 +302,11 @@ export class DiscoveryDriver implements LinkTableOwner {
    * Called when this node has a neighbour again. While it had none, it silenced peers that are alive, and they silenced
    * it. So it forgets those decisions, and signs a new entry that overrides theirs.
    */
-  #endSolitude(): void {
+  #onReconnected(): void {
     const sinceMs = this.#aloneSinceMs;
     this.#aloneSinceMs = undefined;
     if (sinceMs === undefined) return;
-    this.catalog.unsilenceSince(sinceMs);
+    this.catalog.markAliveSince(sinceMs);
     this.#gossipRunner.changeLocal({});
   }
 
@@ -358,7 +358,7 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   // ── Timers ──
 
-  #compareWithOne(): void {
+  #syncWithRandomNeighbour(): void {
     const neighbours = this.links.all();
     if (neighbours.length === 0) return;
     const chosen = neighbours[this.#init.env.random.below(neighbours.length)];
@@ -400,7 +400,7 @@ export class DiscoveryDriver implements LinkTableOwner {
    * Calls back repeatedly. If the interval grows during a wait, the wait grows too, because a node that joins a large
    * network starts with an empty catalog and would otherwise mistake it for a small one.
    */
-  #repeat(baseMs: () => number, callback: () => void): void {
+  #runPeriodically(baseMs: () => number, callback: () => void): void {
     const beganMs = this.#now().monotonicMs;
     const firstMs = baseMs();
     const waitMs = jitterMs(this.#init.env.random, firstMs);
@@ -410,7 +410,7 @@ export class DiscoveryDriver implements LinkTableOwner {
         this.#scope.after(leftMs, wait);
         return;
       }
-      this.#repeat(baseMs, callback);
+      this.#runPeriodically(baseMs, callback);
       callback();
     };
     wait();
@@ -439,13 +439,13 @@ export class DiscoveryDriver implements LinkTableOwner {
    * Takes a link to a bootstrap address. If it only served to find out which peer answers there, and there are enough links, a
    * random older one is closed. The new link stays, because it may be the only one between two parts of the network.
    */
-  #adoptSource(link: Link, isLook: boolean): void {
+  #adoptSource(link: Link, isCheck: boolean): void {
     this.adopt(link);
-    if (isLook) this.#linkLimit.replaceOne(link);
+    if (isCheck) this.#linkLimit.replaceOne(link);
   }
 
   /** The peers of the catalog, by their addresses. */
-  #told(): ReadonlyMap<string, PeerId> {
+  #peersByAddress(): ReadonlyMap<string, PeerId> {
     return new Map(this.admission.entries().flatMap(({ id, addresses }) => addresses.map((address) => [address, id])));
   }
 
@@ -538,13 +538,13 @@ export class DiscoveryDriver implements LinkTableOwner {
     });
   }
 
-  #handle(endpoint: Endpoint): void {
+  #registerProtocols(endpoint: Endpoint): void {
     endpoint.handle(DISCOVERY_PROTOCOL, {
       frameBytesMax: LIMITS.discoveryFrameBytesMax,
       versionMin: 1,
       versionMax: 1,
       features: FEATURES,
-      judgesItself: true,
+      evaluatesItself: true,
       accept: (hello, { remoteId }) => {
         decodeDiscoveryHello(hello.payload);
         if (this.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer is leaving the network" };
@@ -562,10 +562,10 @@ export class DiscoveryDriver implements LinkTableOwner {
   async #close(): Promise<void> {
     const { env, identity, network, local } = this.#init;
     const departure = signDeparture(network, local.entry.version.startMs, identity);
-    const farewell = encodeNews([{ type: "departure", ageMs: 0, departure }]);
-    this.admission.entrance.close();
+    const goodbye = encodeNews([{ type: "departure", ageMs: 0, departure }]);
+    this.admission.gate.close();
     this.links.flush();
-    for (const { link } of this.links.all()) link.send(FRAME.news, farewell);
+    for (const { link } of this.links.all()) link.send(FRAME.news, goodbye);
     const ended = Promise.all([
       this.links.close(CLOSE.gracefulShutdown, "this peer is leaving the network"),
       this.bootstrap.close(),
@@ -594,9 +594,9 @@ export class DiscoveryDriver implements LinkTableOwner {
 }
 
 /** Also false for a hello that cannot be decoded, which `adopt` rejects. */
-function isJudging({ remotePayload }: Link): boolean {
+function isEvaluating({ remotePayload }: Link): boolean {
   try {
-    return decodeDiscoveryHello(remotePayload).isJudging;
+    return decodeDiscoveryHello(remotePayload).isEvaluating;
   } catch (cause) {
     if (cause instanceof DecodeError) return false;
     throw cause;

@@ -69,7 +69,7 @@ export interface PeerDirectory {
   /** Checks peers against a rule for as long as the watch is open: again when their entries change, when their tickets expire, and at `network.update`. */
   watch(options: RuleWatchOptions): RuleWatch;
   /** Calls the listener at each `network.update`, after which rules may reach different verdicts on the same peers. The returned function unsubscribes. */
-  onRejudge(listener: () => void): () => void;
+  onReevaluate(listener: () => void): () => void;
   /**
    * Whether a bootstrap address has answered (or none is configured), no known peer waits for its verdict, and this node has had time to connect to a
    * relay. Only then may a node form a group by itself.
@@ -203,19 +203,19 @@ export class Directory implements PeerDirectory {
     return this.#driver().watches.open(options);
   }
 
-  onRejudge(listener: () => void): () => void {
-    return this.#driver().watches.onRejudge(listener);
+  onReevaluate(listener: () => void): () => void {
+    return this.#driver().watches.onReevaluate(listener);
   }
 
   /** Calls all listeners. One that is added or removed meanwhile is not called. */
-  tell(change: DirectoryChange): void {
+  emit(change: DirectoryChange): void {
     const { isRelay, relays } = change.entry;
     if (isRelay === true || relays !== undefined) this.#relaysSeenUs ??= this.#clock.monotonicUs();
     for (const listener of [...this.#listeners]) if (this.#listeners.has(listener)) listener(change);
   }
 
   /** Notifies the listeners that the content of this node's entry has changed. */
-  tellSelf(): void {
+  reportSelf(): void {
     for (const listener of [...this.#selfListeners]) if (this.#selfListeners.has(listener)) listener();
   }
 

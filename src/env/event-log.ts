@@ -37,7 +37,7 @@ export class EventLog {
     own.push({ ...event, number: ++this.#count, atMs: this.#clock.wallMs() });
     this.#events.set(event.group, own);
     this.#kept++;
-    if (this.#kept > LIMITS.eventsKept) this.#forgetOne();
+    if (this.#kept > LIMITS.eventsKept) this.#evictOne();
   }
 
   /** The remembered events from this number on, the oldest first. */
@@ -47,7 +47,7 @@ export class EventLog {
   }
 
   /** Evicts the oldest event of the group with the most events, so a busy group never evicts those of a quiet one. */
-  #forgetOne(): void {
+  #evictOne(): void {
     let most: LoggedEvent[] = [];
     for (const events of this.#events.values()) {
       const isOlder = events.length === most.length && numberOf(events) < numberOf(most);

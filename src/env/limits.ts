@@ -138,11 +138,11 @@ export const LIMITS = {
   /** The wait for a TDX quote. It is shorter than the node's 30 s for a ticket, so that the more specific error is reported. */
   tdxQuoteMsMax: 25_000,
   /** A new peer is validated within this time, or asked to retry. A 0.1.0 member forms a separate group after two seconds without a reply. */
-  judgeMsMax: 500,
+  evaluateMsMax: 500,
   /** The same for a peer with the `admission` feature, which forms no group while it waits. A link needs four verdicts, and each late one costs a dial. */
-  entranceJudgeMsMax: 2_000,
+  entranceEvaluateMsMax: 2_000,
   /** Verdicts that one rule caches. The surplus over `catalogEntriesMax` is for unknown peers. */
-  standingsMax: 16_384,
+  verdictsMax: 16_384,
   /** Links of peers that are not admitted yet. The oldest is evicted. */
   entrantsMax: 256,
   catalogEntriesMax: 10_000,
@@ -172,10 +172,10 @@ export const LIMITS = {
   probeLinksMax: 64,
   probePingsMax: 16,
   /** Concurrent inspection clients per node. One more evicts the client that has been idle longest. */
-  visitorsMax: 8,
+  inspectorsMax: 8,
   /** The interval between two responses to one inspection client, and its idle timeout. */
-  visitorIntervalMs: 100,
-  visitorIdleMs: 30_000,
+  inspectorIntervalMs: 100,
+  inspectorIdleMs: 30_000,
   /** Events that a node keeps for inspection (a few per group), history points per group, and the interval between points. */
   eventsKept: 1_024,
   historyPointsMax: 180,

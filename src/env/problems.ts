@@ -112,11 +112,11 @@ interface OpenProblem {
   endsUs: number;
   isLogged: boolean;
   /** The message that was logged last. */
-  told: string | undefined;
+  lastLogged: string | undefined;
 }
 
 /** A flapping problem is logged at most once per this interval. */
-const TOLD_EVERY_US = 60_000_000;
+const REPORTED_EVERY_US = 60_000_000;
 
 /** Tracks a node's open problems. Each is logged as a warning when it starts, and at `info` when it is resolved. */
 export class Problems implements ProblemReporter {
@@ -125,7 +125,7 @@ export class Problems implements ProblemReporter {
   readonly #events: EventLog | undefined;
   readonly #open = new Map<string, OpenProblem>();
   /** When each problem was last logged, oldest first. */
-  readonly #toldUs = new Map<string, number>();
+  readonly #reportedUs = new Map<string, number>();
   #tickedUs = Number.POSITIVE_INFINITY;
   #resumedUs = Number.NEGATIVE_INFINITY;
 
@@ -156,11 +156,11 @@ export class Problems implements ProblemReporter {
   }
 
   begin(code: ProblemCode, key: string, message: string, options?: ProblemOptions): void {
-    this.#begin({ code, key, group: undefined, isSecret: false }, message, options);
+    this.#openProblem({ code, key, group: undefined, isSecret: false }, message, options);
   }
 
   end(code: ProblemCode, key: string): void {
-    this.#end(idOf(undefined, code, key));
+    this.#closeProblem(idOf(undefined, code, key));
   }
 
   /** @param isSecret - the group has a separate secret */
@@ -170,8 +170,8 @@ export class Problems implements ProblemReporter {
       get all() {
         return problems.all.filter((problem) => problem.group === group);
       },
-      begin: (code, key, message, options) => this.#begin({ code, key, group, isSecret }, message, options),
-      end: (code, key) => this.#end(idOf(group, code, key)),
+      begin: (code, key, message, options) => this.#openProblem({ code, key, group, isSecret }, message, options),
+      end: (code, key) => this.#closeProblem(idOf(group, code, key)),
       withdraw: (code, key) => void this.#open.delete(idOf(group, code, key)),
       forget: () => {
         for (const [id, problem] of [...this.#open]) if (problem.group === group) this.#open.delete(id);
@@ -191,12 +191,12 @@ export class Problems implements ProblemReporter {
   sweep(): void {
     const nowUs = this.#clock.monotonicUs();
     for (const [id, problem] of [...this.#open]) {
-      if (nowUs >= problem.endsUs) this.#end(id);
-      else this.#tell(id, problem, nowUs);
+      if (nowUs >= problem.endsUs) this.#closeProblem(id);
+      else this.#logProblem(id, problem, nowUs);
     }
   }
 
-  #begin(
+  #openProblem(
     head: Pick<OpenProblem, "code" | "key" | "group" | "isSecret">,
     message: string,
     { diagnosis, fields, quietMs = 0, lastsMs = Number.POSITIVE_INFINITY, isLogged = false }: ProblemOptions = {},
@@ -206,23 +206,24 @@ export class Problems implements ProblemReporter {
     const endsUs = nowUs + lastsMs * 1_000;
     const known = this.#open.get(id);
     if (known === undefined && this.#open.size >= LIMITS.problemsMax) return;
-    if (known === undefined) this.#remember("began", head);
-    const since = known ?? { sinceMs: this.#clock.wallMs(), sinceUs: nowUs, told: undefined };
+    if (known === undefined) this.#recordEvent("began", head);
+    const since = known ?? { sinceMs: this.#clock.wallMs(), sinceUs: nowUs, lastLogged: undefined };
     const now = { ...head, message, diagnosis, fields, quietMs, endsUs, isLogged };
     const problem: OpenProblem = Object.assign(since, now);
     this.#open.set(id, problem);
-    this.#tell(id, problem, nowUs);
+    this.#logProblem(id, problem, nowUs);
   }
 
-  #tell(id: string, problem: OpenProblem, nowUs: number): void {
-    if (problem.isLogged || problem.told === problem.message) return;
-    const lastUs = this.#toldUs.get(id) ?? Number.NEGATIVE_INFINITY;
-    if (nowUs - problem.sinceUs < problem.quietMs * 1_000 || nowUs - lastUs < TOLD_EVERY_US) return;
+  #logProblem(id: string, problem: OpenProblem, nowUs: number): void {
+    if (problem.isLogged || problem.lastLogged === problem.message) return;
+    const lastUs = this.#reportedUs.get(id) ?? Number.NEGATIVE_INFINITY;
+    if (nowUs - problem.sinceUs < problem.quietMs * 1_000 || nowUs - lastUs < REPORTED_EVERY_US) return;
     if (this.#isReconnecting(problem, nowUs)) return;
-    problem.told = problem.message;
-    this.#toldUs.delete(id);
-    this.#toldUs.set(id, nowUs);
-    if (this.#toldUs.size > LIMITS.problemsMax) this.#toldUs.delete(this.#toldUs.keys().next().value as string);
+    problem.lastLogged = problem.message;
+    this.#reportedUs.delete(id);
+    this.#reportedUs.set(id, nowUs);
+    if (this.#reportedUs.size > LIMITS.problemsMax)
+      this.#reportedUs.delete(this.#reportedUs.keys().next().value as string);
     this.#logger.warn({ ...headOf(problem), ...problem.fields }, problem.message);
   }
 
@@ -232,17 +233,17 @@ export class Problems implements ProblemReporter {
     return nowUs - this.#tickedUs > FROZEN_US || sinceUs - this.#resumedUs < RECONNECT_US;
   }
 
-  #remember(type: "began" | "over", { code, key, group }: Pick<OpenProblem, "code" | "key" | "group">): void {
+  #recordEvent(type: "began" | "over", { code, key, group }: Pick<OpenProblem, "code" | "key" | "group">): void {
     // Every start and election causes `waiting`, and unauthenticated peers can cause `refused` at will. Both would evict other events.
     if (code !== "waiting" && code !== "refused") this.#events?.add({ type, code, key, group });
   }
 
-  #end(id: string): void {
+  #closeProblem(id: string): void {
     const problem = this.#open.get(id);
     if (problem === undefined) return;
     this.#open.delete(id);
-    this.#remember("over", problem);
-    if (problem.told !== undefined) this.#logger.info(headOf(problem), `resolved: ${problem.message}`);
+    this.#recordEvent("over", problem);
+    if (problem.lastLogged !== undefined) this.#logger.info(headOf(problem), `resolved: ${problem.message}`);
   }
 }
 

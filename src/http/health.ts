@@ -22,7 +22,7 @@ export class NetworkHealth {
     void network.closed.then(() => {
       this.#isClosed = true;
     });
-    this.#look();
+    this.#trackReadiness();
   }
 
   get groupNames(): readonly string[] {
@@ -44,7 +44,7 @@ export class NetworkHealth {
   obstacles(wanted: readonly string[]): readonly string[] {
     const { closing, groups } = this.#network.status();
     if (closing) return ["the network is closing"];
-    this.#look();
+    this.#trackReadiness();
     const wasReady = this.#wasReady;
     const isObstacle = ({ name, state }: GroupStatus): boolean =>
       !wasReady || (wanted.includes(name) && state !== "online");
@@ -66,7 +66,7 @@ export class NetworkHealth {
   }
 
   /** Records whether the node is ready. Until it is, this also waits for readiness, which may come and go between two requests. */
-  #look(): void {
+  #trackReadiness(): void {
     const note = (): void => {
       const { ready, groups } = this.#network.status();
       if (ready) this.#readyGroups = groups.length;
@@ -74,11 +74,11 @@ export class NetworkHealth {
     note();
     if (this.#isWaiting || this.#wasReady) return;
     this.#isWaiting = true;
-    const look = (): void => {
+    const check = (): void => {
       this.#isWaiting = false;
       note();
     };
-    this.#network.when.ready().then(look, look);
+    this.#network.when.ready().then(check, check);
   }
 }
 

@@ -21,7 +21,7 @@ export function countPemBlocks(text: string, label: string): number {
 }
 
 /** Returns what is wrong with a text that should be PEM, as the predicate of a sentence about it, or undefined if the cause is unknown. */
-export function flawOfKeyText(text: string): string | undefined {
+export function problemWithKeyText(text: string): string | undefined {
   if (/-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(text)) return "is encrypted; decrypt it with `openssl pkey`";
   if (/BEGIN (OPENSSH|SSH2) |^(ssh|ecdsa)-\S+ AAAA/.test(text))
     return "is in SSH format; convert it to PEM, or create a key with `openssl genpkey`";

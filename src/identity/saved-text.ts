@@ -28,7 +28,7 @@ export function savedToken(text: string): string {
 }
 
 /** Returns why the result of `savedToken` is not a token, as the predicate of a sentence, or undefined if the cause is unknown. */
-export function flawOfTokenText(text: string): string | undefined {
+export function problemWithTokenText(text: string): string | undefined {
   if (text === "") return "is empty";
   if (/^[\w-]+\.[\w-]+\.[\w-]*$/.test(text)) return undefined;
   const count = text.slice(0, 32_768).match(TOKEN)?.length ?? 0;

@@ -95,7 +95,7 @@ function isLongEnough(text: string): boolean {
 }
 
 /** Returns why a secret may be guessable or mistyped, as the predicate of a sentence. 0.2.0 accepts such secrets, so this is only for warnings. */
-export function flawOfSecret(text: string): string | undefined {
+export function problemWithSecret(text: string): string | undefined {
   const plain = plainSecret(text);
   const replace = "replace it on all nodes with the output of `mosaik secret`";
   if (/^(\$\{.*\}|\$\(.*\)|\{\{.*\}\}|\$[A-Z_]+|%[A-Z_]+%)$/.test(plain))

@@ -195,7 +195,7 @@ export class CollectionReader {
     const stateOf = (report: ReceivedReport): string | undefined =>
       report.groups.find(({ id }) => id === this.#group)?.state;
     const isMember = (report: ReceivedReport): boolean => !["closed", undefined].includes(stateOf(report));
-    const survey = await this.#surveyor.look({ isEnough: isMember, leftMs: endMs && endMs - this.#nowMs });
+    const survey = await this.#surveyor.poll({ isEnough: isMember, leftMs: endMs && endMs - this.#nowMs });
     const { reports, unasked } = survey;
     signal.throwIfAborted();
     if (reports.length === 0) {
@@ -205,7 +205,7 @@ export class CollectionReader {
     }
     this.#nameOf = nodeNames(survey);
     const members = reports.filter(isMember);
-    if (members.length === 0) throw nobodyIn(survey, (id) => this.nameOf(id));
+    if (members.length === 0) throw noMemberIn(survey, (id) => this.nameOf(id));
     // A member without a leader can only serve stale data.
     const isOnline = (report: ReceivedReport): boolean => stateOf(report) === "online";
     this.#members = [...members.filter(isOnline), ...members.filter((report) => !isOnline(report))];
@@ -213,7 +213,7 @@ export class CollectionReader {
 }
 
 /** No node that answered is in the group. The others may be. */
-function nobodyIn({ reports, unasked, leftOut }: Survey, nameOf: (id: string) => string): ReadError {
+function noMemberIn({ reports, unasked, leftOut }: Survey, nameOf: (id: string) => string): ReadError {
   const answered = new Set(reports.flatMap(({ addresses }) => addresses));
   const silent = unasked.filter(({ failure, address }) => failure !== "replaced" && !answered.has(address));
   const count = silent.length + leftOut;

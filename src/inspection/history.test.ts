@@ -10,8 +10,8 @@ test("the history of a group has its last points, the oldest first, and a rate",
   let nowMs = 0;
   const history = new History(clockOf({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 }));
   const calls = { sumSeconds: 0, buckets: [[Number.POSITIVE_INFINITY, 0]] };
-  const member = { state: "online", position: 0, figures: { calls } };
-  const note = (): void => history.note([{ id, member }] as never);
+  const member = { state: "online", position: 0, stats: { calls } };
+  const note = (): void => history.record([{ id, member }] as never);
   deepEqual([history.of(id), history.perSecond(id, member)], [[], undefined]);
   for (let count = 1; count <= LIMITS.historyPointsMax + 20; count++) {
     nowMs += 5_000;
@@ -32,6 +32,6 @@ test("the history of a group has its last points, the oldest first, and a rate",
   equal(history.perSecond(id, member), undefined);
   note();
   equal(history.of(id).length, 1);
-  history.note([]);
+  history.record([]);
   deepEqual(history.of(id), []);
 });

@@ -29,14 +29,14 @@ export class History {
   }
 
   /** Adds a point for each group, and forgets groups that this node has left. Called every `LIMITS.historyIntervalMs`. */
-  note(members: readonly JoinedMember[]): void {
+  record(members: readonly JoinedMember[]): void {
     const atMs = this.#clock.wallMs();
     const ids = new Set(members.map(({ id }) => id));
     for (const id of [...this.#groups.keys()]) if (!ids.has(id)) this.#groups.delete(id);
     for (const { id, member } of members) {
       // While a member reads its store, the position goes from 0 to where it was. That is no rate of commands.
       if (member.state === "joining") continue;
-      const { sumSeconds, buckets } = member.figures.calls;
+      const { sumSeconds, buckets } = member.stats.calls;
       const known = this.#groups.get(id);
       // Positions jump with a new incarnation, which is no rate either.
       const points =

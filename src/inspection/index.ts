@@ -1,8 +1,8 @@
 /**
- * Network inspection: the protocol that nodes use to answer inspection clients (visitors), and the `Picture` that merges their reports.
+ * Network inspection: the protocol that nodes use to answer inspection clients (visitors), and the `ClusterStatus` that merges their reports.
  *
  * A client proves the network's secret and presents its tickets on a dedicated, read-only link. It is not a peer, so no node counts, discovers or waits for it. Responses have no
- * payloads or secrets, and include keys and values only when a collection is requested. `Visitor` is the client, and `server/` runs in the
+ * payloads or secrets, and include keys and values only when a collection is requested. `InspectionClient` is the client, and `server/` runs in the
  * node. `docs/internals/inspection.md` has the frames and their limits.
  */
 export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";
@@ -19,22 +19,28 @@ export { type BootstrapSources, NodeSearch, openSearch, splitBootstrap } from ".
 export { type OpenSurvey, openSurvey, type SurveyTarget } from "./open-survey.ts";
 export {
   aheadMs,
+  type ClusterStatus,
+  clusterStatusOf,
+  type EventSummary,
+  type GroupSummary,
   type NetworkVerdict,
-  type Picture,
-  type PictureEvent,
-  type PictureGroup,
-  type PictureNode,
-  type PictureProblem,
-  type PictureRole,
-  pictureOf,
+  type NodeSummary,
+  type ProblemSummary,
+  type RoleSummary,
 } from "./picture.ts";
-export type { PictureAdmission, PictureObjection } from "./picture-access.ts";
-export type { PictureCollections, PictureLock } from "./picture-collections.ts";
-export type { PictureRotation } from "./picture-rotation.ts";
-export type { PictureService } from "./picture-services.ts";
-export type { PictureStream, PictureStreamLink } from "./picture-streams.ts";
+export type { AdmissionSummary, ObjectionSummary } from "./picture-access.ts";
+export type { CollectionsSummary, LockSummary } from "./picture-collections.ts";
+export type { RotationSummary } from "./picture-rotation.ts";
+export type { ServiceSummary } from "./picture-services.ts";
+export type { StreamLinkSummary, StreamSummary } from "./picture-streams.ts";
 export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
 export { repeatWhileBusy } from "./repeat-while-busy.ts";
 export type { GroupHistory } from "./reported-history.ts";
 export { type ReceivedReport, type Survey, Surveyor, type SurveyorOptions, type Unasked } from "./survey.ts";
-export { Visit, VisitError, type VisitFailure, Visitor, type VisitorOptions } from "./visit.ts";
+export {
+  InspectionClient,
+  type InspectionClientOptions,
+  type InspectionFailure,
+  InspectionLink,
+  VisitError,
+} from "./visit.ts";

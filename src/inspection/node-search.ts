@@ -57,17 +57,17 @@ export class NodeSearch {
   readonly #env: Env;
   readonly #searches: readonly { readonly kind: "mdns" | "dht"; readonly text: string; readonly search: Rendezvous }[];
   readonly #watchers = new Set<() => void>();
-  #lookedUs: number;
+  #checkedUs: number;
   #closing: Promise<unknown> | undefined;
 
   /** @throws `bad-option` */
   constructor({ env, bootstrap, open, timeoutMs }: NodeSearchOptions) {
     this.timeoutMs = timeoutMs;
     this.#env = env;
-    this.#lookedUs = env.clock.monotonicUs();
+    this.#checkedUs = env.clock.monotonicUs();
     this.#searches = checkBootstrap(bootstrap)
       .filter(isRendezvous)
-      .map((item) => ({ kind: item.kind, text: item.text, search: open(item, () => this.#changed()) }));
+      .map((item) => ({ kind: item.kind, text: item.text, search: open(item, () => this.#notifyWatchers()) }));
   }
 
   get found(): readonly AnnouncedNode[] {
@@ -99,9 +99,9 @@ export class NodeSearch {
   }
 
   /** Searches again, unless the last search was recent. */
-  look(): void {
+  searchAgain(): void {
     const nowUs = this.#env.clock.monotonicUs();
-    if (nowUs - this.#lookedUs >= AGAIN_MS * 1_000) this.#look();
+    if (nowUs - this.#checkedUs >= AGAIN_MS * 1_000) this.#startSearch();
   }
 
   /** Keeps searching, and calls `onChange` after each change, until the returned function is called. */
@@ -109,12 +109,12 @@ export class NodeSearch {
     let timer: Timer;
     const later = (): void => {
       timer = this.#env.after(AGAIN_MS, () => {
-        this.#look();
+        this.#startSearch();
         later();
       });
     };
     later();
-    this.look();
+    this.searchAgain();
     this.#watchers.add(onChange);
     return () => {
       timer.cancel();
@@ -125,20 +125,20 @@ export class NodeSearch {
   /** Idempotent. */
   async close(): Promise<void> {
     this.#closing ??= Promise.all(this.#searches.map(({ search }) => search.close()));
-    this.#changed();
+    this.#notifyWatchers();
     await this.#closing;
   }
 
-  #look(): void {
+  #startSearch(): void {
     if (this.#closing !== undefined) return;
-    this.#lookedUs = this.#env.clock.monotonicUs();
+    this.#checkedUs = this.#env.clock.monotonicUs();
     for (const { search } of this.#searches) {
       search.refresh();
       search.look();
     }
   }
 
-  #changed(): void {
+  #notifyWatchers(): void {
     for (const watcher of [...this.#watchers]) watcher();
   }
 }

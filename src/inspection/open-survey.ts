@@ -5,7 +5,7 @@ import { tlsTransport } from "../transport/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import type { NodeSearch } from "./node-search.ts";
 import { Surveyor } from "./survey.ts";
-import { Visitor } from "./visit.ts";
+import { InspectionClient } from "./visit.ts";
 
 export interface SurveyTarget {
   /** The name of the network, as in `Network.create`. */
@@ -15,7 +15,7 @@ export interface SurveyTarget {
   readonly addresses: string;
   /** Finds further nodes, if `addresses` has `mdns` or `dht`. The caller closes it. */
   readonly search?: NodeSearch | undefined;
-  readonly patienceMs: number;
+  readonly graceMs: number;
   readonly timeoutMs: number;
   /** `timeoutMs` was chosen by the user, so it holds for every node and every read. */
   readonly isPatient?: boolean;
@@ -25,8 +25,8 @@ export interface SurveyTarget {
 
 export interface OpenSurvey {
   readonly surveyor: Surveyor;
-  /** As `Visitor.present`. */
-  readonly present: Visitor["present"];
+  /** As `InspectionClient.present`. */
+  readonly present: InspectionClient["present"];
   /** Returns a group's id, which also identifies a group whose name is hidden by a secret. */
   groupId(name: string): UniqueId;
   /** @param secret - that of the group, if it has one. @throws `bad-option` for a secret of wrong form */
@@ -40,11 +40,11 @@ export interface OpenSurvey {
  * @throws `bad-option` for a secret or an address of wrong form
  */
 export function openSurvey(target: SurveyTarget): OpenSurvey {
-  const { network, secret, addresses, search, patienceMs, timeoutMs, isPatient, logger = silentLogger } = target;
+  const { network, secret, addresses, search, graceMs, timeoutMs, isPatient, logger = silentLogger } = target;
   const env = realEnv();
   const identity = Identity.fromSeed(env.random.bytes(32));
   const id = UniqueId.from(network);
-  const visitor = new Visitor({
+  const inspector = new InspectionClient({
     env,
     identity,
     transport: tlsTransport({ env, identity, listen: "127.0.0.1:0" }),
@@ -53,13 +53,13 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     logger,
   });
   const hosts = checkBootstrap(addresses).flatMap((one) => ("address" in one ? [one.text] : []));
-  const surveyor = new Surveyor({ env, visitor, addresses: hosts, search, patienceMs, timeoutMs, isPatient });
+  const surveyor = new Surveyor({ env, inspector, addresses: hosts, search, graceMs, timeoutMs, isPatient });
   return {
     surveyor,
-    present: (sources, tags) => visitor.present(sources, tags),
+    present: (sources, tags) => inspector.present(sources, tags),
     groupId: (name) => idOfName(id, name),
     reader: (group, own) =>
       new CollectionReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
-    close: () => visitor.close(),
+    close: () => inspector.close(),
   };
 }

@@ -1,13 +1,13 @@
 import type { CollectionsReport, LockReport } from "./node-report.ts";
 
 /** Statistics of a collection group. */
-export interface PictureCollections extends Omit<CollectionsReport, "locks"> {
+export interface CollectionsSummary extends Omit<CollectionsReport, "locks"> {
   /** The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`. */
-  readonly locks: readonly PictureLock[];
+  readonly locks: readonly LockSummary[];
 }
 
 /** A reported lock, with `sinceMs` converted to the local clock. */
-export interface PictureLock extends Omit<LockReport, "holder"> {
+export interface LockSummary extends Omit<LockReport, "holder"> {
   /** The name of the node that holds it. Of several holders the first one. */
   readonly holder: string;
 }
@@ -24,10 +24,10 @@ interface MemberView {
  *
  * @param views - the most credible one first
  */
-export function pictureCollections(
+export function summarizeCollections(
   views: readonly MemberView[],
   nameOf: (id: string) => string,
-): PictureCollections | null {
+): CollectionsSummary | null {
   const collections = views.find((view) => view.collections !== undefined)?.collections;
   if (collections === undefined) return null;
   const times = new Map<string, number>();

@@ -1,7 +1,7 @@
 import type { ReceivedReport, Survey } from "./survey.ts";
 
 /** A rotation of the network's secret: some node has several secrets. */
-export interface PictureRotation {
+export interface RotationSummary {
   /** Whether the old secret can be removed now. Null if the nodes agree, and none of them knows which secret is the new one. */
   readonly isSafe: boolean | null;
   /** The names of the nodes that hold the last step up. */
@@ -20,12 +20,12 @@ const LAST_STEP = "the secret is being rotated, and the last step";
  * Nodes send nothing derived from a secret, so secrets are compared through the one that the client proved: each node reports whether that is
  * its first one.
  */
-export function pictureRotation(
+export function summarizeRotation(
   { reports, unasked, leftOut }: Survey,
   nameOf: (id: string) => string,
-): PictureRotation | null {
+): RotationSummary | null {
   if (reports.every(({ rotation }) => rotation === undefined)) return null;
-  const isOursNew = isVisitorsSecretNew(reports);
+  const isOursNew = isInspectorsSecretNew(reports);
   const isAgreed = new Set(reports.map(prefersOurs)).size === 1;
   const prefersNew = (report: ReceivedReport): boolean => {
     const first = report.rotation?.first ?? "unknown";
@@ -57,7 +57,7 @@ export function pictureRotation(
 
 type Clause = readonly [names: readonly string[], ofOne: string, ofSeveral: string];
 
-function rotationOf(clauses: readonly Clause[], isNewKnown: boolean, isOursFirst: boolean): PictureRotation {
+function rotationOf(clauses: readonly Clause[], isNewKnown: boolean, isOursFirst: boolean): RotationSummary {
   if (clauses.length > 0) {
     const reasons = clauses.map(([names, one, several]) => `${listed(names)} ${names.length === 1 ? one : several}`);
     const waitsFor = clauses.flatMap(([names]) => names);
@@ -78,7 +78,7 @@ function prefersOurs({ rotation }: ReceivedReport): boolean {
 }
 
 /** Undefined if all nodes were started with their secrets, or if they contradict each other. */
-function isVisitorsSecretNew(reports: readonly ReceivedReport[]): boolean | undefined {
+function isInspectorsSecretNew(reports: readonly ReceivedReport[]): boolean | undefined {
   const answers = new Set(
     reports.flatMap(({ rotation }) => {
       if (rotation === undefined || rotation.first === "unknown") return [];

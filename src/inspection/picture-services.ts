@@ -1,7 +1,7 @@
 import type { NodeReport, ServiceReport } from "./node-report.ts";
 
 /** A service, as the nodes that answered report it. */
-export interface PictureService {
+export interface ServiceSummary {
   readonly name: string;
   /** Names of the nodes that serve it, and of those that have a client for it. */
   readonly servers: readonly string[];
@@ -20,10 +20,10 @@ export interface PictureService {
 type Reported = ServiceReport & { readonly by: string };
 
 /** Merges the service reports of all nodes. */
-export function pictureServices(
+export function summarizeServices(
   reports: readonly NodeReport[],
   nameOf: (id: string) => string,
-): readonly PictureService[] {
+): readonly ServiceSummary[] {
   const services = new Map<string, Reported[]>();
   for (const { id: by, services: reported = [] } of reports) {
     for (const service of reported) {

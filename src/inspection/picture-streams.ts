@@ -1,6 +1,6 @@
 import type { NodeReport, StreamPeerReport, StreamReport } from "./node-report.ts";
 
-export interface PictureStream {
+export interface StreamSummary {
   readonly name: string;
   /** Names of the nodes that produce it, and of those that consume it. */
   readonly producers: readonly string[];
@@ -9,11 +9,11 @@ export interface PictureStream {
   readonly sent: number;
   readonly missed: number;
   /** The slowest ones first, at most 256. There may be more. */
-  readonly links: readonly PictureStreamLink[];
+  readonly links: readonly StreamLinkSummary[];
 }
 
 /** What one node consumes of another one's values. */
-export interface PictureStreamLink extends Pick<StreamPeerReport, "missed" | "queued"> {
+export interface StreamLinkSummary extends Pick<StreamPeerReport, "missed" | "queued"> {
   readonly producer: string;
   readonly consumer: string;
   /** Nodes on the same host share its name by default. */
@@ -26,19 +26,19 @@ export interface PictureStreamLink extends Pick<StreamPeerReport, "missed" | "qu
 const LINKS_MAX = 256;
 
 /** One node's report on a stream. */
-interface Told {
+interface NodeStreamReport {
   readonly by: string;
   readonly stream: StreamReport;
 }
 
 /** Merges the stream reports of all nodes. */
-export function pictureStreams(
+export function summarizeStreams(
   reports: readonly NodeReport[],
   nameOf: (id: string) => string,
-): readonly PictureStream[] {
-  const streams = new Map<string, { readonly producers: Told[]; readonly consumers: Told[] }>();
-  for (const { id: by, streams: told = [] } of reports) {
-    for (const stream of told) {
+): readonly StreamSummary[] {
+  const streams = new Map<string, { readonly producers: NodeStreamReport[]; readonly consumers: NodeStreamReport[] }>();
+  for (const { id: by, streams: reported = [] } of reports) {
+    for (const stream of reported) {
       const known = streams.get(stream.name) ?? { producers: [], consumers: [] };
       streams.set(stream.name, known);
       known[stream.role === "producer" ? "producers" : "consumers"].push({ by, stream });
@@ -65,8 +65,8 @@ export function pictureStreams(
 }
 
 /** The links, with the ids of both ends. Only producers know the queue length, so a consumer's report is used only if the producer did not answer. */
-function linksOf(producers: readonly Told[], consumers: readonly Told[]): PictureStreamLink[] {
-  const links = new Map<string, PictureStreamLink>();
+function linksOf(producers: readonly NodeStreamReport[], consumers: readonly NodeStreamReport[]): StreamLinkSummary[] {
+  const links = new Map<string, StreamLinkSummary>();
   const add = (producer: string, consumer: string, { values, missed, queued, share }: StreamPeerReport): void => {
     const key = `${producer} ${consumer}`;
     if (!links.has(key))

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
 import { hash, type PeerId, UniqueId } from "../identity/index.ts";
 import type { GroupReport, ReportedProblem } from "./node-report.ts";
-import { pictureOf } from "./picture.ts";
+import { clusterStatusOf } from "./picture.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
 const NOW_MS = 1_800_000_000_000;
@@ -57,19 +57,19 @@ function survey(reports: readonly ReceivedReport[], silent: readonly string[] = 
 }
 
 test("a healthy network", () => {
-  const { verdict, problems, notes, groups } = pictureOf(survey(NAMES.map((name) => report(name, [orders([])]))));
+  const { verdict, problems, notes, groups } = clusterStatusOf(survey(NAMES.map((name) => report(name, [orders([])]))));
   deepEqual([verdict, problems, notes], ["well", [], []]);
   deepEqual([groups[0]?.leader, groups[0]?.votersConnected], ["ada", 3]);
 });
 
 test("no node answers, so nothing is known", () => {
-  const { verdict, problems, nodes } = pictureOf(survey([], ["a:1"]));
+  const { verdict, problems, nodes } = clusterStatusOf(survey([], ["a:1"]));
   deepEqual([verdict, problems, nodes.map(({ reason }) => reason)], ["unknown", [], ["does not answer"]]);
 });
 
 test("a lost voter is one problem, whichever node reports it, with its name, address and last sign of life", () => {
   const here = ["ada", "bob"].map((name) => report(name, [orders(["cyd"])], [lost("cyd")]));
-  const { verdict, summary, problems, notes, groups, nodes } = pictureOf(survey(here, ["cyd"]));
+  const { verdict, summary, problems, notes, groups, nodes } = clusterStatusOf(survey(here, ["cyd"]));
   deepEqual([verdict, summary, notes], ["degraded", "degraded, one more failure will stop writes", []]);
   deepEqual(
     problems.map(({ code, level, sinceMs, groups: names }) => [code, level, sinceMs, names]),
@@ -84,7 +84,7 @@ test("a frozen voter has been unreachable for at least as long as its problem, t
   const here = ["ada", "bob"].map((name) =>
     report(name, [orders(["cyd"])], [lost("cyd", { sinceMs: NOW_MS - 17_000 })]),
   );
-  equal(pictureOf(survey(here, ["cyd"])).nodes[2]?.heardMs, NOW_MS - 17_000);
+  equal(clusterStatusOf(survey(here, ["cyd"])).nodes[2]?.heardMs, NOW_MS - 17_000);
 });
 
 test("each node has its role in each group", () => {
@@ -92,7 +92,7 @@ test("each node has its role in each group", () => {
   const jobs = orders(["bob"], { id: hash("jobs"), name: "jobs", voterIds, leader: idOf("ada") });
   const hush = { id: hash("hush"), state: "online", voters: 1, votersConnected: 1 };
   const reports = [report("ada", [orders([]), jobs]), report("bob", [orders([])]), report("cyd", [jobs, hush])];
-  const { groups, nodes } = pictureOf(survey(reports));
+  const { groups, nodes } = clusterStatusOf(survey(reports));
   const roles = nodes.map((node) =>
     node.groups.map(({ id, role }) => `${groups.find((one) => one.id === id)?.name} ${role}`),
   );
@@ -107,7 +107,10 @@ test("each node has its role in each group", () => {
 test("a node that another one replaced at its address is not shown beside it", () => {
   const again = { ...report("cyd", [orders([])]), id: idOf("cyd again") };
   const { unasked, ...rest } = survey([report("ada", [orders(["cyd"])]), again], ["cyd"]);
-  const { nodes, notes } = pictureOf({ ...rest, unasked: unasked.map((one) => ({ ...one, failure: "replaced" })) });
+  const { nodes, notes } = clusterStatusOf({
+    ...rest,
+    unasked: unasked.map((one) => ({ ...one, failure: "replaced" })),
+  });
   deepEqual([nodes.map(({ name }) => name), notes], [["ada", "cyd"], []]);
 });
 
@@ -117,7 +120,7 @@ test("a follower that does not see another one is no judge of it", () => {
     report("bob", [orders(["cyd"])], [lost("cyd")]),
     report("cyd", [orders([])]),
   ];
-  const { verdict, groups } = pictureOf(survey(reports));
+  const { verdict, groups } = clusterStatusOf(survey(reports));
   deepEqual([verdict, groups[0]?.votersConnected], ["well", 3]);
 });
 
@@ -125,7 +128,7 @@ test("one fact that concerns several groups is told once", () => {
   const jobs = { id: hash("jobs"), name: "jobs" };
   const message = lost("cyd").message.replace("orders", "jobs").replace("13:54", "13:55");
   const groups = [orders(["cyd"]), orders(["cyd"], jobs)];
-  const { problems } = pictureOf(
+  const { problems } = clusterStatusOf(
     survey([report("ada", groups, [lost("cyd"), lost("cyd", { group: jobs.id, message })])]),
   );
   equal(problems.length, 1);
@@ -143,7 +146,7 @@ test("a group without a majority is down, and so is the verdict", () => {
     sinceMs: NOW_MS,
   };
   const alone = report("bob", [orders(["ada", "cyd"], { state, leader: undefined })], [problem]);
-  const { verdict, summary, problems, groups } = pictureOf(survey([alone], ["ada", "cyd"]));
+  const { verdict, summary, problems, groups } = clusterStatusOf(survey([alone], ["ada", "cyd"]));
   deepEqual([verdict, summary, problems[0]?.level], ["down", "1 of 1 groups cannot accept writes", "down"]);
   deepEqual([groups[0]?.leader, groups[0]?.takesWrites], [null, false]);
 });
@@ -152,7 +155,7 @@ test("an unknown address, an unauthenticated peer and a joining node are only no
   const waiting = { code: "waiting", key: "", group: hash("orders"), message: "waits", sinceMs: NOW_MS };
   const nobody = { code: "no-bootstrap", key: "old:7000", message: "`old:7000` cannot be reached", sinceMs: NOW_MS };
   const joining = report("cyd", [orders([], { state: "joining" })], [waiting, nobody]);
-  const { verdict, notes } = pictureOf(survey([report("ada", [orders([])], [nobody]), joining], ["old:7001"]));
+  const { verdict, notes } = clusterStatusOf(survey([report("ada", [orders([])], [nobody]), joining], ["old:7001"]));
   equal(verdict, "well");
   deepEqual(notes, ["`old:7000` cannot be reached", "cyd: waits", "old:7001 does not answer"]);
 });
@@ -164,18 +167,18 @@ test("members that wait for a leader say it once; one that is cut off from a wor
   const electing = ["ada", "bob"].map((name) =>
     report(name, [orders(["cyd"], { state: "offline", leader: undefined })], [waits("waiting", "elects a leader")]),
   );
-  const during = pictureOf(survey(electing));
+  const during = clusterStatusOf(survey(electing));
   deepEqual([during.verdict, during.problems.map(({ message }) => message)], ["down", ["elects a leader"]]);
   equal(during.groups[0]?.isElecting, true);
 
   const cutOff = report("cyd", [orders(["ada", "bob"], { state: "no-quorum" })], [waits("no-quorum", "1 of 3 here")]);
-  const { verdict, problems } = pictureOf(survey([report("ada", [orders(["cyd"])]), cutOff]));
+  const { verdict, problems } = clusterStatusOf(survey([report("ada", [orders(["cyd"])]), cutOff]));
   deepEqual([verdict, problems.map(({ message }) => message)], ["degraded", ["cyd: 1 of 3 here"]]);
 });
 
 test("times of a node whose clock is wrong are told by the clock of this machine", () => {
   const slow = { ...report("ada", [orders(["cyd"])], [lost("cyd")]), atMs: NOW_MS - 3_600_000 };
-  equal(pictureOf(survey([slow])).problems[0]?.sinceMs, NOW_MS - 8_000 + 3_600_000);
+  equal(clusterStatusOf(survey([slow])).problems[0]?.sinceMs, NOW_MS - 8_000 + 3_600_000);
 });
 
 test("an event that several nodes tell of is one event, by the clock of this machine", () => {
@@ -193,7 +196,7 @@ test("an event that several nodes tell of is one event, by the clock of this mac
   };
   const bob = { ...report("bob", [orders(["cyd"])]), events: [{ ...silent, atMs: NOW_MS - 8_900 }] };
   deepEqual(
-    pictureOf(survey([bob, ada])).events.map(({ atMs, message, group: name }) => [atMs - NOW_MS, message, name]),
+    clusterStatusOf(survey([bob, ada])).events.map(({ atMs, message, group: name }) => [atMs - NOW_MS, message, name]),
     [
       [-9_000, "cyd became unreachable", "orders"],
       [-8_000, "bob became leader", "orders"],
@@ -209,7 +212,7 @@ test("a voter that crashes every few seconds is shown as lost and back each time
     const events = types.map((type, at) => ({ ...voter, type, atMs: NOW_MS - 30_000 + at * 4_000 + delayMs }));
     return { ...report(name, [orders(["cyd"])]), events };
   };
-  const { events } = pictureOf(survey([toldBy("ada", 0), toldBy("bob", 900)]));
+  const { events } = clusterStatusOf(survey([toldBy("ada", 0), toldBy("bob", 900)]));
   deepEqual(
     events.map(({ type }) => type),
     types,
@@ -231,7 +234,7 @@ test("events are told in words, also those of later versions", () => {
     event("command-in-doubt", "pay", "began", 10),
   ];
   deepEqual(
-    pictureOf(survey([{ ...report("ada", [orders([])]), events: told }])).events.map(({ message }) => message),
+    clusterStatusOf(survey([{ ...report("ada", [orders([])]), events: told }])).events.map(({ message }) => message),
     [
       "ada: the clock differed from that of bob",
       "ada: the group member stopped with an error",
@@ -250,9 +253,9 @@ test("events are told in words, also those of later versions", () => {
 test("of one group, only its own members and problems are shown", () => {
   const secret = { id: hash("hush"), state: "online", voters: 1, votersConnected: 1 };
   const reports = [report("ada", [orders(["cyd"]), secret], [lost("cyd")]), report("bob", [orders(["cyd"])])];
-  const { verdict, groups, nodes } = pictureOf(survey(reports), { id: hash("hush"), name: "hush" });
+  const { verdict, groups, nodes } = clusterStatusOf(survey(reports), { id: hash("hush"), name: "hush" });
   deepEqual([verdict, groups.map(({ name }) => name), nodes.map(({ name }) => name)], ["well", ["hush"], ["ada"]]);
-  equal(pictureOf(survey(reports)).groups[0]?.name, hash("hush").slice(0, 10));
+  equal(clusterStatusOf(survey(reports)).groups[0]?.name, hash("hush").slice(0, 10));
 });
 
 test("collections are those of the leader, and a lock has the earliest time that any member knows", () => {
@@ -269,12 +272,12 @@ test("collections are those of the leader, and a lock has the earliest time that
     { ...report("bob", [of({ ...numbers, bytes: 1, locks: [lock] })]), atMs: NOW_MS - 10_000 },
     report("cyd", [orders([])]),
   ];
-  deepEqual(pictureOf(survey(reports)).groups[0]?.collections, {
+  deepEqual(clusterStatusOf(survey(reports)).groups[0]?.collections, {
     ...numbers,
     listed: [...listed].reverse(),
     locks: [{ ...lock, holder: "bob", sinceMs: NOW_MS - 50_000 }],
   });
-  equal(pictureOf(survey([report("cyd", [orders([])])])).groups[0]?.collections, null);
+  equal(clusterStatusOf(survey([report("cyd", [orders([])])])).groups[0]?.collections, null);
 });
 
 test("a stream has its producers, its consumers, and the slowest link first", () => {
@@ -292,7 +295,7 @@ test("a stream has its producers, its consumers, and the slowest link first", ()
     { ...report("cyd", []), streams: [consumed] },
   ];
   const dan = UniqueId.short(idOf("dan"));
-  deepEqual(pictureOf(survey(reports)).streams, [
+  deepEqual(clusterStatusOf(survey(reports)).streams, [
     {
       ...{ name: "prices", producers: ["ada", dan].sort(), consumers: ["bob", "cyd"], sent: 30, missed: 5 },
       links: [
@@ -302,25 +305,25 @@ test("a stream has its producers, its consumers, and the slowest link first", ()
       ],
     },
   ]);
-  deepEqual(pictureOf(survey(reports), { id: hash("orders"), name: "orders" }).streams, []);
+  deepEqual(clusterStatusOf(survey(reports), { id: hash("orders"), name: "orders" }).streams, []);
 });
 
 test("nodes with the same name get their port, or a short id if the ports are equal too", () => {
-  const pictureAt = (addressOf: (at: number) => string) => {
+  const clusterStatusAt = (addressOf: (at: number) => string) => {
     const full = { code: "storage-full", key: "", message: "no disk space", sinceMs: NOW_MS };
     const reports = NAMES.map((name, at) => ({
       ...report(name, [orders([])], at === 1 ? [full] : []),
       ...{ name: at < 2 ? "web" : name, addresses: [addressOf(at)] },
       events: [{ atMs: NOW_MS, type: "leader", group: hash("orders"), leader: idOf("ada"), term: 2 }],
     }));
-    const { nodes, groups, problems, events } = pictureOf(survey(reports));
+    const { nodes, groups, problems, events } = clusterStatusOf(survey(reports));
     return [nodes.map(({ name }) => name).join(), groups[0]?.leader, problems[0]?.message, events[0]?.message];
   };
   deepEqual(
-    pictureAt((at) => `10.0.0.1:700${at}`),
+    clusterStatusAt((at) => `10.0.0.1:700${at}`),
     ["cyd,web:7000,web:7001", "web:7000", "web:7001: no disk space", "web:7000 became leader"],
   );
-  equal(pictureAt((at) => `10.0.0.${at}:7000`)[1], `web#${idOf("ada").slice(0, 10)}`);
+  equal(clusterStatusAt((at) => `10.0.0.${at}:7000`)[1], `web#${idOf("ada").slice(0, 10)}`);
 });
 
 test("a dead voter is not said to be back when it is replaced, or when a node of 0.2.0 loses its quorum", () => {
@@ -337,7 +340,7 @@ test("a dead voter is not said to be back when it is replaced, or when a node of
       ...later,
       event("over", "voter-lost", idOf("cyd"), 9_000),
     ];
-    return pictureOf(survey([{ ...report("ada", [view]), events }]))
+    return clusterStatusOf(survey([{ ...report("ada", [view]), events }]))
       .events.map(({ message }) => message)
       .slice(1);
   };

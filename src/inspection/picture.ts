@@ -2,17 +2,17 @@ import { pairText } from "../groups/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { nodeNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
-import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
-import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
-import { type PictureRotation, pictureRotation } from "./picture-rotation.ts";
-import { type PictureService, pictureServices } from "./picture-services.ts";
-import { type PictureStream, pictureStreams } from "./picture-streams.ts";
+import { type AdmissionSummary, summarizeAdmissions } from "./picture-access.ts";
+import { type CollectionsSummary, summarizeCollections } from "./picture-collections.ts";
+import { type RotationSummary, summarizeRotation } from "./picture-rotation.ts";
+import { type ServiceSummary, summarizeServices } from "./picture-services.ts";
+import { type StreamSummary, summarizeStreams } from "./picture-streams.ts";
 import { problemKind } from "./problem-kinds.ts";
 import type { ReportedEvent } from "./reported-events.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
 /** Two nodes that have at least one link through a relay. All three are given by name. */
-export interface PictureRelayedLink {
+export interface RelayedLinkSummary {
   readonly between: readonly [string, string];
   readonly relay: string;
 }
@@ -21,31 +21,31 @@ export interface PictureRelayedLink {
 export type NetworkVerdict = "well" | "degraded" | "down" | "unknown";
 
 /** A network, as all nodes that answered see it together. Plain JSON. */
-export interface Picture {
+export interface ClusterStatus {
   readonly verdict: NetworkVerdict;
   /** The verdict in a few words. */
   readonly summary: string;
   /** Problems that need attention, worst first. Empty only if the network is healthy or no node could be queried. */
-  readonly problems: readonly PictureProblem[];
+  readonly problems: readonly ProblemSummary[];
   /** Information and advice that do not affect the verdict. */
   readonly notes: readonly string[];
-  readonly groups: readonly PictureGroup[];
-  readonly nodes: readonly PictureNode[];
+  readonly groups: readonly GroupSummary[];
+  readonly nodes: readonly NodeSummary[];
   /** Undefined if no link between these nodes is relayed. */
-  readonly relayedLinks?: readonly PictureRelayedLink[] | undefined;
+  readonly relayedLinks?: readonly RelayedLinkSummary[] | undefined;
   /** Who is admitted by what. Undefined if no node has `require`, or if the picture is of one group. */
-  readonly admissions?: readonly PictureAdmission[] | undefined;
+  readonly admissions?: readonly AdmissionSummary[] | undefined;
   /** Undefined unless the secret is being rotated. Its message is the first of the notes. */
-  readonly rotation?: PictureRotation | undefined;
+  readonly rotation?: RotationSummary | undefined;
   /** Streams that any node produces or consumes, by their names. Empty if the picture is of one group. */
-  readonly streams: readonly PictureStream[];
+  readonly streams: readonly StreamSummary[];
   /** Services that any node serves or calls, by their names. Empty if the picture is of one group. */
-  readonly services: readonly PictureService[];
+  readonly services: readonly ServiceSummary[];
   /** What happened, the oldest first. Empty unless nodes were asked for it. */
-  readonly events: readonly PictureEvent[];
+  readonly events: readonly EventSummary[];
 }
 
-export interface PictureEvent {
+export interface EventSummary {
   /** By this host's wall clock. */
   readonly atMs: number;
   /** `began` and `over` are about the problem `code`, `leader` is a new leader. */
@@ -56,7 +56,7 @@ export interface PictureEvent {
   readonly group: string | null;
 }
 
-export interface PictureProblem {
+export interface ProblemSummary {
   /** As in `status().problems` of a node. */
   readonly code: string;
   readonly level: "down" | "degraded";
@@ -68,7 +68,7 @@ export interface PictureProblem {
   readonly groups: readonly string[];
 }
 
-export interface PictureGroup extends Pick<GroupReport, "id" | "voters" | "votersConnected"> {
+export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "votersConnected"> {
   /** The short id if the group has its own secret. */
   readonly name: string;
   readonly takesWrites: boolean;
@@ -84,10 +84,10 @@ export interface PictureGroup extends Pick<GroupReport, "id" | "voters" | "voter
   readonly position: number | null;
   readonly perSecond: number | null;
   /** Null if the group runs a custom state machine or has its own secret. */
-  readonly collections: PictureCollections | null;
+  readonly collections: CollectionsSummary | null;
 }
 
-export interface PictureNode {
+export interface NodeSummary {
   /** Null for an address where no node proved its id. */
   readonly id: string | null;
   readonly name: string;
@@ -107,14 +107,14 @@ export interface PictureNode {
   /** The version of mosaik. */
   readonly software: string | null;
   /** The groups that it is in, in the order of the picture's groups. */
-  readonly groups: readonly { readonly id: string; readonly role: PictureRole }[];
+  readonly groups: readonly { readonly id: string; readonly role: RoleSummary }[];
 }
 
 /** A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the role is hidden because the group has its own secret. */
-export type PictureRole = "leads" | "votes" | "follows" | "silent" | "member";
+export type RoleSummary = "leads" | "votes" | "follows" | "silent" | "member";
 
 /** A problem and the node that reported it, with times on this host's clock. */
-interface Told extends ReportedProblem {
+interface NodeProblem extends ReportedProblem {
   readonly by: NodeReport;
 }
 
@@ -131,7 +131,7 @@ const CLOCK_SLACK_MS = 2_000;
  *
  * @param only - restricts the picture to this group and its nodes
  */
-export function pictureOf(survey: Survey, only?: { readonly id: string; readonly name: string }): Picture {
+export function clusterStatusOf(survey: Survey, only?: { readonly id: string; readonly name: string }): ClusterStatus {
   if (survey.reports.length === 0) {
     const nodes = survey.unasked.map((one) => nodeWithoutAnswer(one, undefined));
     return {
@@ -148,7 +148,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
   }
   const names = new Names(survey);
   const views = viewsOf(survey.reports).filter(([id]) => only === undefined || id === only.id);
-  const all = toldBy(survey).filter(({ group }) => only === undefined || group === only.id);
+  const all = reportedBy(survey).filter(({ group }) => only === undefined || group === only.id);
   const groups = views.map(([id, members]) => groupOf(id, members, names, only?.name));
   const lost = lostVoters(survey);
   const { problems, notes } = sortOut(
@@ -166,10 +166,10 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
   const nodes = nodesOf(survey, names)
     .filter(({ id }) => only === undefined || (id !== null && members.has(id)))
     .map((node) => ({ ...node, groups: rolesOf(node, views, groups) }));
-  const relayedLinks = pictureRelayedLinks(survey.reports, names.of, (id) => only === undefined || members.has(id));
-  const rotation = pictureRotation(survey, names.of);
-  const told = survey.reports.map((report) => [report, aheadMs(report)] as const);
-  const admissions = only === undefined ? pictureAdmissions(told, names.of) : [];
+  const relayedLinks = summarizeRelayedLinks(survey.reports, names.of, (id) => only === undefined || members.has(id));
+  const rotation = summarizeRotation(survey, names.of);
+  const reported = survey.reports.map((report) => [report, aheadMs(report)] as const);
+  const admissions = only === undefined ? summarizeAdmissions(reported, names.of) : [];
   return {
     verdict,
     summary: summaryOf(verdict, groups),
@@ -180,8 +180,8 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
     ...(relayedLinks.length === 0 ? {} : { relayedLinks }),
     ...(admissions.length === 0 ? {} : { admissions }),
     ...(rotation === null ? {} : { rotation }),
-    streams: only === undefined ? pictureStreams(survey.reports, names.of) : [],
-    services: only === undefined ? pictureServices(survey.reports, names.of) : [],
+    streams: only === undefined ? summarizeStreams(survey.reports, names.of) : [],
+    services: only === undefined ? summarizeServices(survey.reports, names.of) : [],
     events: eventsOf(survey.reports, groups, names).filter(({ group }) => only === undefined || group === only.name),
   };
 }
@@ -207,7 +207,7 @@ function mostCredible(views: readonly View[]): View | undefined {
   return leaderAmong(onlineAmong(views)) ?? [...views].sort((a, b) => rank(b) - rank(a))[0];
 }
 
-function groupOf(id: string, views: readonly View[], names: Names, knownName: string | undefined): PictureGroup {
+function groupOf(id: string, views: readonly View[], names: Names, knownName: string | undefined): GroupSummary {
   const online = onlineAmong(views);
   const leading = leaderAmong(online);
   const best = mostCredible(views);
@@ -227,7 +227,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     lag: leading?.view.lag ?? null,
     position: largest(views.map(({ view }) => view.position)),
     perSecond: largest(views.map(({ view }) => view.perSecond)),
-    collections: pictureCollections(
+    collections: summarizeCollections(
       [...(best === undefined ? [] : [best]), ...views].map(({ by, view }) => ({
         collections: view.collections,
         aheadMs: aheadMs(by),
@@ -238,10 +238,10 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
 }
 
 function rolesOf(
-  { id }: PictureNode,
+  { id }: NodeSummary,
   views: readonly (readonly [id: string, views: readonly View[]])[],
-  groups: readonly PictureGroup[],
-): PictureNode["groups"] {
+  groups: readonly GroupSummary[],
+): NodeSummary["groups"] {
   return groups.flatMap((group, at) => {
     const role = id === null ? undefined : roleOf(id, group, views[at]?.[1] ?? []);
     return role === undefined ? [] : [{ id: group.id, role }];
@@ -249,7 +249,7 @@ function rolesOf(
 }
 
 /** Undefined for a node that is not in the group. */
-function roleOf(id: string, { takesWrites }: PictureGroup, views: readonly View[]): PictureRole | undefined {
+function roleOf(id: string, { takesWrites }: GroupSummary, views: readonly View[]): RoleSummary | undefined {
   const { voterIds = [], missingIds = [], leader } = mostCredible(views)?.view ?? {};
   if (missingIds.includes(id)) return "silent";
   if (voterIds.includes(id)) return takesWrites && leader === id ? "leads" : "votes";
@@ -269,7 +269,7 @@ function leaderAmong(views: readonly View[]): View | undefined {
 }
 
 /** All problems, with times on this host's clock. For lost voters, only the leader's report counts if it answered. */
-function toldBy({ reports }: Survey): readonly Told[] {
+function reportedBy({ reports }: Survey): readonly NodeProblem[] {
   const leaders = new Map(viewsOf(reports).map(([id, views]) => [id, leaderAmong(onlineAmong(views))?.by.id]));
   return reports.flatMap((by) =>
     by.problems
@@ -282,59 +282,59 @@ function toldBy({ reports }: Survey): readonly Told[] {
 }
 
 /** While a group is available, a member that waits for it or cannot reach its voters has a local problem. */
-function isShared({ code }: ReportedProblem, group: PictureGroup | undefined): boolean {
+function isShared({ code }: ReportedProblem, group: GroupSummary | undefined): boolean {
   const { shared } = problemKind(code);
   return shared === "while-down" ? group?.takesWrites === false : shared === "always";
 }
 
 /** Merges reports of the same fact, and separates the notes, which need no action. */
 function sortOut(
-  all: readonly Told[],
-  groups: readonly PictureGroup[],
+  all: readonly NodeProblem[],
+  groups: readonly GroupSummary[],
   names: Names,
-): { readonly problems: readonly PictureProblem[]; readonly notes: string[] } {
-  const facts = new Map<string, Told[]>();
+): { readonly problems: readonly ProblemSummary[]; readonly notes: string[] } {
+  const facts = new Map<string, NodeProblem[]>();
   for (const one of all) {
     const group = groups.find(({ id }) => id === one.group);
     const by = isShared(one, group) ? "" : one.by.id;
     const fact = JSON.stringify([one.code, one.key, by, sentenceWithout(one, group)]);
     facts.set(fact, [...(facts.get(fact) ?? []), one]);
   }
-  const problems: PictureProblem[] = [];
+  const problems: ProblemSummary[] = [];
   const notes: string[] = [];
-  for (const told of facts.values()) {
-    const concerned = groups.filter(({ id }) => told.some(({ group }) => group === id));
-    const first = (told.find(({ group }) => group === concerned[0]?.id) ?? told[0]) as Told;
+  for (const reported of facts.values()) {
+    const concerned = groups.filter(({ id }) => reported.some(({ group }) => group === id));
+    const first = (reported.find(({ group }) => group === concerned[0]?.id) ?? reported[0]) as NodeProblem;
     const isDown = concerned.some(({ takesWrites }) => !takesWrites);
     const message = messageOf(first, concerned, names);
     if (problemKind(first.code).severity === "note" && !isDown) notes.push(message);
     else {
-      const sinceMs = Math.min(...told.map((one) => one.sinceMs));
+      const sinceMs = Math.min(...reported.map((one) => one.sinceMs));
       const groupNames = concerned.map(({ name }) => name);
       problems.push({ code: first.code, level: isDown ? "down" : "degraded", message, sinceMs, groups: groupNames });
     }
   }
-  const isWorse = ({ level }: PictureProblem): number => (level === "down" ? 0 : 1);
+  const isWorse = ({ level }: ProblemSummary): number => (level === "down" ? 0 : 1);
   return { problems: problems.sort((a, b) => isWorse(a) - isWorse(b) || a.sinceMs - b.sinceMs), notes };
 }
 
 /** The sentence that the members of a group, and those of other groups, have in common. */
-function sentenceWithout({ message }: ReportedProblem, group: PictureGroup | undefined): string {
+function sentenceWithout({ message }: ReportedProblem, group: GroupSummary | undefined): string {
   const text = group === undefined ? message : message.replaceAll(`\`${group.name}\``, "");
   return text.replace(/\d{4}-\d\d-\d\d \d\d:\d\d UTC/g, "");
 }
 
-function messageOf(told: Told, groups: readonly PictureGroup[], names: Names): string {
-  const others = groups.filter(({ id }) => id !== told.group).map(({ name }) => `\`${name}\``);
+function messageOf(reported: NodeProblem, groups: readonly GroupSummary[], names: Names): string {
+  const others = groups.filter(({ id }) => id !== reported.group).map(({ name }) => `\`${name}\``);
   const same = others.length === 0 ? "" : `. The same applies to ${listed(others)}`;
-  return `${isShared(told, groups[0]) ? "" : `${names.of(told.by.id)}: `}${told.message}${same}`;
+  return `${isShared(reported, groups[0]) ? "" : `${names.of(reported.by.id)}: `}${reported.message}${same}`;
 }
 
-function summaryOf(verdict: NetworkVerdict, groups: readonly PictureGroup[]): string {
+function summaryOf(verdict: NetworkVerdict, groups: readonly GroupSummary[]): string {
   const stopped = groups.filter(({ takesWrites }) => !takesWrites).length;
   if (stopped > 0) return `${stopped} of ${groups.length} groups cannot accept writes`;
   if (verdict === "well") return "healthy";
-  const isFragile = ({ voters, votersConnected }: PictureGroup): boolean =>
+  const isFragile = ({ voters, votersConnected }: GroupSummary): boolean =>
     votersConnected < voters && votersConnected * 2 - 2 <= voters;
   return groups.some(isFragile) ? "degraded, one more failure will stop writes" : "degraded, needs attention";
 }
@@ -342,9 +342,9 @@ function summaryOf(verdict: NetworkVerdict, groups: readonly PictureGroup[]): st
 /** Deduplicates events that several nodes report. */
 function eventsOf(
   reports: readonly ReceivedReport[],
-  groups: readonly PictureGroup[],
+  groups: readonly GroupSummary[],
   names: Names,
-): readonly PictureEvent[] {
+): readonly EventSummary[] {
   const all = reports.flatMap((by) =>
     by.events
       .filter((event) => !isFalseReturn(event, by.events))
@@ -361,7 +361,7 @@ function eventsOf(
       (one) => one.type === "began" && one.code === code && one.key === key && one.group === group && one.atMs > atMs,
     );
   const latest = new Map<string, { readonly type: string; readonly atMs: number }>();
-  const events: PictureEvent[] = [];
+  const events: EventSummary[] = [];
   for (const event of all.sort((a, b) => a.atMs - b.atMs)) {
     const { atMs, type, code, key, term } = event;
     const group = groups.find(({ id }) => id === event.group)?.name ?? null;
@@ -393,7 +393,7 @@ function eventText({ type, code, key = "", leader }: ReportedEvent, names: Names
   return type === "over" ? over : began;
 }
 
-function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly PictureNode[] {
+function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly NodeSummary[] {
   const answered = reports.map((report) => ({
     id: report.id,
     name: names.of(report.id),
@@ -413,11 +413,11 @@ function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly Pic
     .map((one) => nodeWithoutAnswer({ ...one, name: names.of(one.id as string) }, names.heardMs(one.id as string)));
   const relays = relayIds(reports);
   return [...answered, ...silent]
-    .map((node): PictureNode => (relays.has(node.id ?? "") ? { ...node, isRelay: true } : node))
+    .map((node): NodeSummary => (relays.has(node.id ?? "") ? { ...node, isRelay: true } : node))
     .sort((a, b) => compare(a.name, b.name));
 }
 
-function nodeWithoutAnswer({ id, name, address, message }: Unasked, heardMs: number | undefined): PictureNode {
+function nodeWithoutAnswer({ id, name, address, message }: Unasked, heardMs: number | undefined): NodeSummary {
   const unknown = { upMs: null, memoryBytes: null, diskFreeBytes: null, software: null, groups: [] };
   const common = { hasAnswered: false, reason: message, heardMs: heardMs ?? null, ...unknown };
   return { id: id ?? null, name: name || address, address: address || null, ...common };
@@ -434,8 +434,8 @@ function lostVoters({ reports }: Survey): {
 }
 
 /** Nodes and addresses without an answer. */
-function notesOfUnasked(survey: Survey, nodes: readonly PictureNode[], lost: ReadonlySet<string>): readonly string[] {
-  const isLost = ({ id }: PictureNode): boolean => id !== null && lost.has(id);
+function notesOfUnasked(survey: Survey, nodes: readonly NodeSummary[], lost: ReadonlySet<string>): readonly string[] {
+  const isLost = ({ id }: NodeSummary): boolean => id !== null && lost.has(id);
   const silent = nodes.filter((node) => !node.hasAnswered);
   const known = silent
     .filter((node) => !isLost(node))
@@ -462,7 +462,7 @@ class Names {
       }
     }
     // Followers count a frozen voter as heard until its connections time out, but the leader notices it within seconds.
-    for (const { code, key, sinceMs } of toldBy(survey)) {
+    for (const { code, key, sinceMs } of reportedBy(survey)) {
       if (code === "voter-lost" && sinceMs < (this.#heardMs.get(key) ?? 0)) this.#heardMs.set(key, sinceMs);
     }
   }
@@ -498,12 +498,12 @@ function relayIds(reports: readonly NodeReport[]): ReadonlySet<string> {
 }
 
 /** Merges the relayed links that both ends report. @param isShown - whether a node is in the picture */
-function pictureRelayedLinks(
+function summarizeRelayedLinks(
   reports: readonly NodeReport[],
   nameOf: (id: string) => string,
   isShown: (id: string) => boolean,
-): readonly PictureRelayedLink[] {
-  const links = new Map<string, PictureRelayedLink>();
+): readonly RelayedLinkSummary[] {
+  const links = new Map<string, RelayedLinkSummary>();
   for (const { id: by, peers } of reports.filter(({ id }) => isShown(id))) {
     for (const { id, relayedBy = [] } of peers.filter((peer) => isShown(peer.id))) {
       const between = [nameOf(by), nameOf(id)].sort() as [string, string];

@@ -7,7 +7,7 @@ import { createEndpoint, MemoryNetwork } from "../transport/index.ts";
 import { NodeSearch } from "./node-search.ts";
 import { InspectionServer } from "./server/inspection-server.ts";
 import { type Survey, Surveyor } from "./survey.ts";
-import { Visitor } from "./visit.ts";
+import { InspectionClient } from "./visit.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const PATIENCE_MS = 1_500;
@@ -69,7 +69,7 @@ async function survey(
         problems: new Problems(env.clock, silentLogger),
         onBug,
         read: async () => [],
-        tell: () => reportOf(name),
+        documentFor: () => reportOf(name),
       }).offer(endpoint);
       await endpoint.listen();
       if (isSilent) wire.silence(announcedBy(name));
@@ -80,11 +80,18 @@ async function survey(
     }
     const identity = identityOf("visitor");
     const transport = wire.transport({ env, identity, address: "10.9.9.9:1" });
-    const visitor = new Visitor({ env, identity, transport, network, secrets });
+    const visitor = new InspectionClient({ env, identity, transport, network, secrets });
     const addresses = at ?? (fake === undefined ? NAMES.map(publishedAt) : []);
     const search = fake && new NodeSearch({ env, bootstrap: "dht", open: fake.open, timeoutMs: 30_000 });
-    const surveyor = new Surveyor({ env, visitor, addresses, search, patienceMs: PATIENCE_MS, timeoutMs: 5_000 });
-    await story(() => surveyor.look(), env, hellos);
+    const surveyor = new Surveyor({
+      env,
+      inspector: visitor,
+      addresses,
+      search,
+      graceMs: PATIENCE_MS,
+      timeoutMs: 5_000,
+    });
+    await story(() => surveyor.poll(), env, hellos);
     await visitor.close();
     for (const close of closing) await close();
     equal(wire.connectionCount, 0, "nothing is left");

@@ -7,12 +7,18 @@ import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
 import { repeatWhileBusy } from "./repeat-while-busy.ts";
 import { type ReportedEvent, readEvents } from "./reported-events.ts";
 import { type GroupHistory, readHistory } from "./reported-history.ts";
-import { NOT_RELAYED, type Visit, VisitError, type VisitFailure, type Visitor } from "./visit.ts";
+import {
+  type InspectionClient,
+  type InspectionFailure,
+  type InspectionLink,
+  NOT_RELAYED,
+  VisitError,
+} from "./visit.ts";
 
 /** A node that has not answered at its addresses within this time is also tried through a relay. */
 const DIRECT_HEAD_START_MS = 500;
 /** The least time for a relayed query, which takes about twice as many round trips over two hops. */
-const RELAYED_PATIENCE_MS = 2_000;
+const RELAYED_GRACE_MS = 2_000;
 const LOOPBACK = /^(127\.|\[::1\])/;
 
 /** The reports of all nodes of a network, and the reason for each missing report. */
@@ -38,12 +44,12 @@ export interface ReceivedReport extends NodeReport {
 }
 
 /** What a survey requests in addition to the reports. */
-export interface LookOptions {
+export interface SurveyRoundOptions {
   /** Ask for the events that nodes remember. */
   readonly hasEvents?: boolean;
   /** Ask for the history of groups, from the time on that this returns for the id of a node, by the node's own clock. */
   readonly historySince?: (node: string) => number;
-  /** With `isPatient`: whether this report makes the remaining nodes unimportant, so that they get only `patienceMs`. */
+  /** With `isPatient`: whether this report makes the remaining nodes unimportant, so that they get only `graceMs`. */
   readonly isEnough?: (report: ReceivedReport) => boolean;
   /** With `isPatient`: replaces `timeoutMs`, for a caller that has used some of it. */
   readonly leftMs?: number | undefined;
@@ -54,7 +60,7 @@ export interface Unasked {
   readonly id: string | undefined;
   readonly name: string;
   readonly address: string;
-  readonly failure: VisitFailure;
+  readonly failure: InspectionFailure;
   /** What the node does, as in "does not answer". */
   readonly message: string;
 }
@@ -73,13 +79,13 @@ interface Target {
 
 export interface SurveyorOptions {
   readonly env: Env;
-  readonly visitor: Visitor;
+  readonly inspector: InspectionClient;
   /** `host:port` or `<peer-id>@host:port` of some nodes. One that answers is enough to find the others. */
   readonly addresses: readonly string[];
   /** Finds further addresses. */
   readonly search?: NodeSearch | undefined;
   /** The timeout for the remaining nodes once one has answered. */
-  readonly patienceMs: number;
+  readonly graceMs: number;
   /** The timeout while no node has answered. */
   readonly timeoutMs: number;
   /** A survey waits `timeoutMs` in total for all nodes, even once one has answered, and dials again if a handshake or a link times out. */
@@ -89,7 +95,7 @@ export interface SurveyorOptions {
 /** Collects reports from all nodes of a network, reusing its links between surveys. */
 export class Surveyor {
   readonly #o: SurveyorOptions;
-  readonly #visits = new Map<string, Visit>();
+  readonly #visits = new Map<string, InspectionLink>();
   /** The node that answered at each configured address. A link only knows its IP address, not the host name. */
   readonly #found = new Map<string, PeerId>();
   readonly #tried = new Set<string>();
@@ -105,7 +111,7 @@ export class Surveyor {
   }
 
   /** The open link to a node that sent a report. Must not be used while a survey is in flight. */
-  visitOf(id: string): Visit | undefined {
+  visitOf(id: string): InspectionLink | undefined {
     const visit = this.#visits.get(id);
     return visit?.isOpen === true ? visit : undefined;
   }
@@ -113,7 +119,7 @@ export class Surveyor {
   /**
    * Must not be called again before it ends. So no node has more than one question of this visitor.
    */
-  async look(options: LookOptions = {}): Promise<Survey> {
+  async poll(options: SurveyRoundOptions = {}): Promise<Survey> {
     for (const [id, visit] of this.#visits) if (!visit.isOpen) this.#visits.delete(id);
     this.#endUs = this.#o.env.clock.monotonicUs() + (options.leftMs ?? this.#o.timeoutMs) * 1_000;
     const kept = { visits: this.#visits, found: this.#found, tried: this.#tried, endUs: this.#endUs };
@@ -127,7 +133,7 @@ export class Surveyor {
 
 /** State kept between surveys. */
 interface Kept {
-  readonly visits: Map<string, Visit>;
+  readonly visits: Map<string, InspectionLink>;
   readonly found: Map<string, PeerId>;
   /** The records of the search that were dialed. They outlive their nodes, so they are not dialed again while any node answers. */
   readonly tried: Set<string>;
@@ -142,11 +148,11 @@ class Round {
   readonly unasked = new Map<string, Unasked>();
   leftOut = 0;
   readonly #o: SurveyorOptions;
-  readonly #visits: Map<string, Visit>;
+  readonly #visits: Map<string, InspectionLink>;
   readonly #found: Map<string, PeerId>;
   readonly #tried: Set<string>;
   readonly #endUs: number;
-  readonly #wanted: LookOptions;
+  readonly #wanted: SurveyRoundOptions;
   /** Nodes that were asked, or wait for it. */
   readonly #known = new Set<string>();
   /** Nodes that have a link over which they are asked, or were. */
@@ -156,7 +162,7 @@ class Round {
   /** Announced addresses that did not answer. They matter only if no node answers. */
   readonly #stale: Unasked[] = [];
   /** For each node, the links to the relays that can reach it. */
-  readonly #relays = new Map<string, readonly Visit[]>();
+  readonly #relays = new Map<string, readonly InspectionLink[]>();
   /** Nodes whose addresses have failed or are slow. */
   readonly #notDirect = new Map<string, Target>();
   /** Nodes that were tried through their relays, or wait for it. */
@@ -166,7 +172,7 @@ class Round {
   #running = 0;
   #onDone: () => void = () => {};
 
-  constructor(options: SurveyorOptions, { visits, found, tried, endUs }: Kept, wanted: LookOptions) {
+  constructor(options: SurveyorOptions, { visits, found, tried, endUs }: Kept, wanted: SurveyRoundOptions) {
     this.#o = options;
     this.#wanted = wanted;
     this.#visits = visits;
@@ -185,16 +191,16 @@ class Round {
     const endSearch = this.#o.search && this.#search(this.#o.search);
     await new Promise<void>((resolve) => {
       this.#onDone = resolve;
-      this.#next();
+      this.#startNextQueries();
     });
     endSearch?.();
-    if (this.reports.size === 0 && this.#o.search !== undefined) this.#explain(this.#o.search);
+    if (this.reports.size === 0 && this.#o.search !== undefined) this.#explainFailure(this.#o.search);
   }
 
   /** Says why a search led to no report. Records also have loopback addresses, which are silent on every other host. */
-  #explain({ empty, unreached }: NodeSearch): void {
-    const telling = this.#stale.filter(({ address, failure }) => failure !== "silent" || !LOOPBACK.test(address));
-    for (const one of telling.length > 0 ? telling : this.#stale) this.unasked.set(one.address, one);
+  #explainFailure({ empty, unreached }: NodeSearch): void {
+    const report = this.#stale.filter(({ address, failure }) => failure !== "silent" || !LOOPBACK.test(address));
+    for (const one of report.length > 0 ? report : this.#stale) this.unasked.set(one.address, one);
     const isUnreached = [...this.unasked.values()].every(({ failure }) => failure === "silent");
     for (const { source: address, message } of [...empty, ...(isUnreached ? unreached : [])])
       this.unasked.set(address, { id: undefined, name: "", address, failure: "silent", message });
@@ -220,12 +226,12 @@ class Round {
     const endWatching = search.watch(() => {
       if (this.reports.size === 0) takeFound();
       this.#isSearching = !search.isOver;
-      this.#next();
+      this.#startNextQueries();
     });
     const deadline = this.#o.env.after(search.timeoutMs, () => {
       endWatching();
       this.#isSearching = false;
-      this.#next();
+      this.#startNextQueries();
     });
     return () => {
       endWatching();
@@ -243,44 +249,44 @@ class Round {
     this.#waiting.push(target);
   }
 
-  #next(): void {
+  #startNextQueries(): void {
     while (this.#running < LIMITS.surveyVisitsAtOnceMax) {
       const target = this.#waiting.shift();
       if (target === undefined) break;
       this.#running++;
-      void this.#ask(target).then(() => {
+      void this.#queryNode(target).then(() => {
         this.#running--;
-        this.#next();
+        this.#startNextQueries();
       });
     }
     if (this.#running === 0 && (this.reports.size > 0 || !this.#isSearching)) this.#onDone();
   }
 
-  async #ask(target: Target): Promise<void> {
+  async #queryNode(target: Target): Promise<void> {
     const { name, addresses, announced, isRelayed = false } = target;
     const controller = new AbortController();
-    const endWaiting = this.#waitFor(target, () =>
+    const endWaiting = this.#startNodeTimeout(target, () =>
       controller.abort(new VisitError("silent", isRelayed ? NOT_RELAYED : "does not answer")),
     );
     const headStart = this.#o.env.after(DIRECT_HEAD_START_MS, () => {
-      this.#noteNotDirect(target);
-      this.#next();
+      this.#markForRelay(target);
+      this.#startNextQueries();
     });
     const expected = target.id ?? announced ?? target.pinned;
     if (expected !== undefined) this.#attempts.set(controller, expected);
-    let visit: Visit | undefined;
+    let visit: InspectionLink | undefined;
     try {
       const attempt = async (): Promise<void> => {
         if (visit !== undefined) this.#linked.delete(visit.id);
         visit = undefined;
-        visit = await this.#visit(target, controller);
-        if (visit !== undefined) await this.#takeReport(visit, controller.signal);
+        visit = await this.#connectToNode(target, controller);
+        if (visit !== undefined) await this.#fetchReport(visit, controller.signal);
       };
       await (this.#o.isPatient === true ? repeatWhileBusy(this.#o.env.clock, controller.signal, attempt) : attempt());
     } catch (cause) {
       const id = visit?.id ?? target.id;
       if (visit === undefined && expected !== undefined && this.#linked.has(expected)) return;
-      this.#noteNotDirect(target);
+      this.#markForRelay(target);
       // A private address may belong to a different host here, so the result of the relayed attempt counts.
       if (visit === undefined && !isRelayed && this.#relayed.has(id ?? "")) return;
       const { failure, message } = cause instanceof VisitError ? cause : new VisitError("refused", `sent ${cause}`);
@@ -294,7 +300,7 @@ class Round {
     }
   }
 
-  #noteNotDirect(target: Target): void {
+  #markForRelay(target: Target): void {
     if (target.id === undefined) return;
     this.#notDirect.set(target.id, target);
     this.#tryRelays(target.id);
@@ -309,11 +315,11 @@ class Round {
   }
 
   /** Calls `giveUp` when a node has had its time. Returns a function that ends the wait. */
-  #waitFor({ isRelayed, announced }: Target, giveUp: () => void): () => void {
+  #startNodeTimeout({ isRelayed, announced }: Target, giveUp: () => void): () => void {
     const { env, timeoutMs, isPatient = false } = this.#o;
-    const patienceMs = Math.max(this.#o.patienceMs, isRelayed ? RELAYED_PATIENCE_MS : 0);
+    const graceMs = Math.max(this.#o.graceMs, isRelayed ? RELAYED_GRACE_MS : 0);
     // A node that was found late still gets the usual time.
-    const sharedMs = Math.max((this.#endUs - env.clock.monotonicUs()) / 1_000, Math.min(patienceMs, timeoutMs));
+    const sharedMs = Math.max((this.#endUs - env.clock.monotonicUs()) / 1_000, Math.min(graceMs, timeoutMs));
     let leftMs = isPatient ? sharedMs : timeoutMs;
     const { isEnough = () => false } = this.#wanted;
     // The records of a search outlive their nodes.
@@ -321,7 +327,7 @@ class Round {
       isPatient && announced === undefined ? [...this.reports.values()].some(isEnough) : this.reports.size > 0;
     let timer: Timer;
     const wait = (): void => {
-      const ms = Math.min(patienceMs, leftMs);
+      const ms = Math.min(graceMs, leftMs);
       leftMs -= ms;
       timer = env.after(ms, () => (canDoWithout() || leftMs <= 0 ? giveUp() : wait()));
     };
@@ -335,7 +341,7 @@ class Round {
    * The first link to a node is used, whether it goes to a configured or an advertised address. Behind a published port, only the
    * former can be reached.
    */
-  async #visit(target: Target, attempt: AbortController): Promise<Visit | undefined> {
+  async #connectToNode(target: Target, attempt: AbortController): Promise<InspectionLink | undefined> {
     const { addresses } = target;
     const id = target.id ?? target.announced ?? target.pinned;
     if (id !== undefined && this.#linked.has(id)) return undefined;
@@ -357,13 +363,13 @@ class Round {
     return visit;
   }
 
-  #dial({ addresses, isRelayed }: Target, id: PeerId | undefined, signal: AbortSignal): Promise<Visit> {
-    const { visitor } = this.#o;
-    if (id === undefined || isRelayed !== true) return visitor.visit(id, addresses, signal);
-    return visitor.visitThrough(this.#relays.get(id) ?? [], id, addresses[0] ?? "", signal);
+  #dial({ addresses, isRelayed }: Target, id: PeerId | undefined, signal: AbortSignal): Promise<InspectionLink> {
+    const { inspector } = this.#o;
+    if (id === undefined || isRelayed !== true) return inspector.visit(id, addresses, signal);
+    return inspector.visitThrough(this.#relays.get(id) ?? [], id, addresses[0] ?? "", signal);
   }
 
-  async #takeReport(visit: Visit, signal: AbortSignal): Promise<void> {
+  async #fetchReport(visit: InspectionLink, signal: AbortSignal): Promise<void> {
     const endListening = whenAborted(signal, () => visit.destroy());
     try {
       const report = readReport(await visit.ask(TOPIC.report));

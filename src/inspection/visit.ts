@@ -25,7 +25,7 @@ import {
 } from "./frames.ts";
 import { type ReadCollection, readCollection } from "./read-collection.ts";
 
-export interface VisitorOptions {
+export interface InspectionClientOptions {
   readonly env: Env;
   readonly identity: Identity;
   /** Only dials. The visitor closes it. */
@@ -37,7 +37,7 @@ export interface VisitorOptions {
 }
 
 /** Why a node could not be queried. */
-export type VisitFailure =
+export type InspectionFailure =
   /** No node answered in time. */
   | "silent"
   /** The node has a different secret. */
@@ -56,10 +56,10 @@ export type VisitFailure =
 /** A node could not be queried. The message is shown to users. */
 export class VisitError extends Error {
   override readonly name = "VisitError";
-  readonly failure: VisitFailure;
+  readonly failure: InspectionFailure;
   /** Why the node rejected a request (`REFUSAL`). Undefined for other failures. */
   readonly code: number | undefined;
-  constructor(failure: VisitFailure, message: string, cause?: unknown, code?: number) {
+  constructor(failure: InspectionFailure, message: string, cause?: unknown, code?: number) {
     super(message, { cause });
     this.failure = failure;
     this.code = code;
@@ -81,22 +81,22 @@ interface Waiting {
  * An inspection client. It proves the network's secret but is not a peer: it is in no catalog or group and does not listen, so no
  * node counts it.
  */
-export class Visitor {
+export class InspectionClient {
   readonly #endpoint: Endpoint;
   readonly #selfId: PeerId;
   readonly #renewal: TicketRenewal;
   /** For each dial through relays that is in flight, the links to those relays. */
-  readonly #relays = new Map<PeerId, readonly Visit[]>();
+  readonly #relays = new Map<PeerId, readonly InspectionLink[]>();
   #tags: readonly string[] = [];
   /** The payload that shows the tickets. Undefined if there is nothing to show. */
   #shown: Uint8Array | undefined;
 
-  constructor({ env, identity, transport, network, secrets, logger = silentLogger }: VisitorOptions) {
+  constructor({ env, identity, transport, network, secrets, logger = silentLogger }: InspectionClientOptions) {
     const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection failed because of a bug");
     this.#selfId = identity.peerId;
     this.#renewal = new TicketRenewal({
       ...{ env, logger, selfId: identity.peerId, problems: new Problems(env.clock, logger), onFailure: onBug },
-      show: (tickets) => this.#show({ tickets, tags: this.#tags }),
+      show: (tickets) => this.#sendCredentials({ tickets, tags: this.#tags }),
     });
     this.#endpoint = createEndpoint({ env, selfId: identity.peerId, transport, network, secrets, logger, onBug });
     this.#endpoint.handle(INSPECTION_PROTOCOL, {
@@ -127,12 +127,12 @@ export class Visitor {
   async present(sources: readonly TicketSource[], tags: readonly string[] = []): Promise<readonly Ticket[]> {
     this.#tags = checkTags(tags);
     const tickets = await this.#renewal.issue(sources);
-    this.#show({ tickets, tags: this.#tags });
+    this.#sendCredentials({ tickets, tags: this.#tags });
     this.#renewal.hold(sources, tickets);
     return tickets;
   }
 
-  #show(shown: ShownTickets): void {
+  #sendCredentials(shown: ShownTickets): void {
     const payload = encodeShown(shown);
     if (payload.length > LIMITS.entryBytesMax)
       throw mosaikError("too-large", `tickets and tags exceed ${LIMITS.entryBytesMax} bytes`);
@@ -145,10 +145,10 @@ export class Visitor {
    * @param id - undefined if any node may answer
    * @throws VisitError; the reason of `signal`
    */
-  async visit(id: PeerId | undefined, addresses: readonly string[], signal: AbortSignal): Promise<Visit> {
+  async visit(id: PeerId | undefined, addresses: readonly string[], signal: AbortSignal): Promise<InspectionLink> {
     try {
       const link = await this.#endpoint.dial({ id, addresses }, INSPECTION_PROTOCOL, { signal, isDirect: true });
-      return new Visit(link, this.#selfId, () => this.#shown);
+      return new InspectionLink(link, this.#selfId, () => this.#shown);
     } catch (cause) {
       signal.throwIfAborted();
       throw visitError(cause);
@@ -161,11 +161,16 @@ export class Visitor {
    * @param address - the node's own address, for messages
    * @throws VisitError; the reason of `signal`
    */
-  async visitThrough(relays: readonly Visit[], id: PeerId, address: string, signal: AbortSignal): Promise<Visit> {
+  async visitThrough(
+    relays: readonly InspectionLink[],
+    id: PeerId,
+    address: string,
+    signal: AbortSignal,
+  ): Promise<InspectionLink> {
     this.#relays.set(id, relays);
     try {
       const link = await this.#endpoint.dial({ id, addresses: [] }, INSPECTION_PROTOCOL, { signal });
-      return new Visit(link, this.#selfId, () => this.#shown, address);
+      return new InspectionLink(link, this.#selfId, () => this.#shown, address);
     } catch (cause) {
       signal.throwIfAborted();
       const error = visitError(cause);
@@ -181,7 +186,7 @@ export class Visitor {
 }
 
 /** An open link to one node, which answers one question after the other. */
-export class Visit {
+export class InspectionLink {
   readonly id: PeerId;
   readonly address: string;
   /** The relay that carries the link. Undefined if it is direct. */

@@ -16,7 +16,7 @@ import {
 } from "./frames.ts";
 import { InspectionServer, type InspectionServerOptions } from "./server/inspection-server.ts";
 import type { Surveyor } from "./survey.ts";
-import { VisitError, Visitor } from "./visit.ts";
+import { InspectionClient, VisitError } from "./visit.ts";
 
 const NETWORK = UniqueId.from("shop");
 const SECRET = "a secret that is long enough";
@@ -35,12 +35,16 @@ interface Bench {
   work(ms: number): void;
   /** Starts a node that answers visitors, and returns its address. */
   node(
-    tell: InspectionServerOptions["tell"],
+    tell: InspectionServerOptions["documentFor"],
     options?: { readonly secret?: string; readonly address?: string; readonly read?: InspectionServerOptions["read"] },
   ): Promise<string>;
   /** Starts a node that handles one protocol by itself. */
   other(protocol: string, onQuestion?: (link: Link, id: number) => void): Promise<string>;
-  visitor(options?: { readonly secret?: string; readonly address?: string; readonly network?: string }): Visitor;
+  inspector(options?: {
+    readonly secret?: string;
+    readonly address?: string;
+    readonly network?: string;
+  }): InspectionClient;
   /** Opens a link without the code of a visitor, for frames that it would never send. */
   link(to: string): Promise<{
     readonly link: Link;
@@ -86,7 +90,7 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
             needsProof: () => secret !== "",
             problems: new Problems(clock, silentLogger),
           };
-          new InspectionServer({ clock, scope, ...gate, tell, read, onBug }).offer(endpoint);
+          new InspectionServer({ clock, scope, ...gate, documentFor: tell, read, onBug }).offer(endpoint);
           await endpoint.listen();
           closing.push(() => scope.close());
           return endpoint.address;
@@ -99,9 +103,9 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
           await endpoint.listen();
           return endpoint.address;
         },
-        visitor: ({ secret = SECRET, address, network = "shop" } = {}) => {
+        inspector: ({ secret = SECRET, address, network = "shop" } = {}) => {
           const secrets = secret === "" ? [] : [new Secret(secret)];
-          const visitor = new Visitor({ env, ...make(address), network: UniqueId.from(network), secrets });
+          const visitor = new InspectionClient({ env, ...make(address), network: UniqueId.from(network), secrets });
           closing.push(() => visitor.close());
           return visitor;
         },
@@ -132,22 +136,22 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
 const failure = (expected: string) => (cause: unknown) => cause instanceof VisitError && cause.failure === expected;
 const sleep = (env: Env, ms: number): Promise<void> => new Promise((resolve) => void env.after(ms, resolve));
 
-check("a visitor gets whole documents, however long, one after the other", async ({ node, visitor }) => {
+check("a visitor gets whole documents, however long, one after the other", async ({ node, inspector }) => {
   const long = "ä".repeat(200_000);
   const address = await node((topic, since) => (topic === 1 ? { long } : { topic, since }));
-  const visit = await visitor().visit(undefined, [address], never());
+  const visit = await inspector().visit(undefined, [address], never());
   deepEqual(await visit.ask(1), { long });
   deepEqual(await visit.ask(4, 70_000), { topic: 4, since: 70_000 });
 });
 
-check("what has no answer is refused, and the node goes on", async ({ node, visitor, bugs }) => {
+check("what has no answer is refused, and the node goes on", async ({ node, inspector, bugs }) => {
   const bug = new Error("a bug");
   const address = await node((topic) => {
     if (topic === 3) throw bug;
     if (topic === 2) return { text: "x".repeat(LIMITS.inspectionAnswerBytesMax) };
     return topic === 1 ? {} : undefined;
   });
-  const visit = await visitor().visit(undefined, [address], never());
+  const visit = await inspector().visit(undefined, [address], never());
   await rejects(visit.ask(9), { message: new RegExp(`${REFUSAL.noAnswer} cannot answer topic 9`) });
   await rejects(visit.ask(2), { message: new RegExp(`${REFUSAL.tooLarge} the response is too large`) });
   await rejects(visit.ask(3), failure("refused"));
@@ -155,27 +159,27 @@ check("what has no answer is refused, and the node goes on", async ({ node, visi
   deepEqual(await visit.ask(1), {});
 });
 
-check("a secret is needed, and the right network", async ({ node, visitor }) => {
+check("a secret is needed, and the right network", async ({ node, inspector }) => {
   const address = await node(() => ({}));
-  const wrong = visitor({ secret: "another secret, long enough" });
+  const wrong = inspector({ secret: "another secret, long enough" });
   await rejects(wrong.visit(undefined, [address], never()), failure("secret"));
-  await rejects(visitor({ secret: "" }).visit(undefined, [address], never()), failure("secret"));
-  await rejects(visitor({ network: "stock" }).visit(undefined, [address], never()), failure("network"));
-  await rejects(visitor().visit(undefined, ["10.0.0.99:1"], never()), failure("silent"));
+  await rejects(inspector({ secret: "" }).visit(undefined, [address], never()), failure("secret"));
+  await rejects(inspector({ network: "stock" }).visit(undefined, [address], never()), failure("network"));
+  await rejects(inspector().visit(undefined, ["10.0.0.99:1"], never()), failure("silent"));
 });
 
-check("a network without a secret is shown to its own machine only", async ({ node, visitor }) => {
+check("a network without a secret is shown to its own machine only", async ({ node, inspector }) => {
   const address = await node(() => ({}), { secret: "", address: "127.0.0.1:1" });
-  await rejects(visitor({ secret: "" }).visit(undefined, [address], never()), failure("refused"));
+  await rejects(inspector({ secret: "" }).visit(undefined, [address], never()), failure("refused"));
   for (const own of ["127.0.0.1:2", "127.9.9.9:2", "[::1]:2"]) {
-    const visit = await visitor({ secret: "", address: own }).visit(undefined, [address], never());
+    const visit = await inspector({ secret: "", address: own }).visit(undefined, [address], never());
     deepEqual(await visit.ask(1), {});
   }
 });
 
-check("a node that does not know the protocol cannot be asked", async ({ other, visitor }) => {
+check("a node that does not know the protocol cannot be asked", async ({ other, inspector }) => {
   const address = await other("mosaik/other/1");
-  await rejects(visitor().visit(undefined, [address], never()), failure("cannot-be-asked"));
+  await rejects(inspector().visit(undefined, [address], never()), failure("cannot-be-asked"));
 });
 
 const text = (words: string): Uint8Array => new TextEncoder().encode(words);
@@ -199,9 +203,9 @@ const lies: readonly (readonly [string, (link: Link, id: number) => void])[] = [
   ],
 ];
 for (const [title, lie] of lies) {
-  check(`an answer that ${title} ends the visit, and nothing else`, async ({ other, visitor, bugs }) => {
+  check(`an answer that ${title} ends the visit, and nothing else`, async ({ other, inspector, bugs }) => {
     const address = await other(INSPECTION_PROTOCOL, lie);
-    const one = visitor();
+    const one = inspector();
     const visit = await one.visit(undefined, [address], never());
     await rejects(visit.ask(1), { message: /closed the connection: 400/ });
     ok((await one.visit(undefined, [address], never())).isOpen);
@@ -220,7 +224,7 @@ check("ten answers a second, however many questions come", async ({ node, link, 
     Array.from({ length: 21 }, (_, at) => at + 1),
   );
   const [first, second] = frames as [[number, Uint8Array, number], [number, Uint8Array, number]];
-  ok(second[2] - first[2] >= LIMITS.visitorIntervalMs * 1_000);
+  ok(second[2] - first[2] >= LIMITS.inspectorIntervalMs * 1_000);
 });
 
 check("after an answer that took long, the node has ten times as long for its own work", async (bench) => {
@@ -256,15 +260,18 @@ check("a read whose parts took long is followed by the same pause", async ({ nod
   equal(frames.length, 6);
 });
 
-check("for the ninth visitor the one goes that was silent for longest", async ({ node, visitor }) => {
+check("for the ninth visitor the one goes that was silent for longest", async ({ node, inspector }) => {
   const address = await node(() => ({}));
   const visits = [];
-  for (let count = 0; count < LIMITS.visitorsMax; count++) {
-    visits.push(await visitor().visit(undefined, [address], never()));
+  for (let count = 0; count < LIMITS.inspectorsMax; count++) {
+    visits.push(await inspector().visit(undefined, [address], never()));
   }
-  const [first, second] = visits as [Awaited<ReturnType<Visitor["visit"]>>, Awaited<ReturnType<Visitor["visit"]>>];
+  const [first, second] = visits as [
+    Awaited<ReturnType<InspectionClient["visit"]>>,
+    Awaited<ReturnType<InspectionClient["visit"]>>,
+  ];
   await first.ask(1);
-  const ninth = await visitor().visit(undefined, [address], never());
+  const ninth = await inspector().visit(undefined, [address], never());
   deepEqual(await ninth.ask(1), {});
   await rejects(second.ask(1), { message: /429 too many inspection clients/ });
   deepEqual(await first.ask(1), {});
@@ -279,9 +286,9 @@ check("a visitor that asks nothing is closed after half a minute", async ({ node
 });
 
 check("a question that cannot be decoded ends its link alone, and unknown frames are skipped", async (bench) => {
-  const { node, visitor, link, bugs } = bench;
+  const { node, inspector, link, bugs } = bench;
   const address = await node(() => ({}));
-  const visit = await visitor().visit(undefined, [address], never());
+  const visit = await inspector().visit(undefined, [address], never());
   const hostile = await link(address);
   hostile.link.send(200, Uint8Array.of(1, 2, 3));
   hostile.link.send(INSPECTION_FRAME.ask, Uint8Array.of(0xff));
@@ -292,7 +299,7 @@ check("a question that cannot be decoded ends its link alone, and unknown frames
 
 const REQUEST = { group: UniqueId.from("stock"), collection: "flags", key: "a", isCurrent: true, known: 7 } as const;
 
-check("a read gets its request, and an answer in parts", async ({ node, visitor }) => {
+check("a read gets its request, and an answer in parts", async ({ node, inspector }) => {
   const item = { key: "a", position: 9, value: "AQI=" };
   const text = JSON.stringify({ version: 1, kind: "map", position: 9, size: 1, items: [item] });
   const asked: unknown[] = [];
@@ -301,7 +308,7 @@ check("a read gets its request, and an answer in parts", async ({ node, visitor 
     asked.push(request, own.verify(link.remoteId, exportedFor(link, request.group), proof));
     return [text.slice(0, 20), text.slice(20)];
   };
-  const visit = await visitor().visit(undefined, [await node(() => ({}), { read })], never());
+  const visit = await inspector().visit(undefined, [await node(() => ({}), { read })], never());
   for (const secret of [own, undefined]) {
     const { kind, items } = await visit.read(REQUEST, secret);
     deepEqual([kind, items[0]?.key, items[0]?.value], ["map", "a", Buffer.from([1, 2])]);
@@ -309,7 +316,7 @@ check("a read gets its request, and an answer in parts", async ({ node, visitor 
   deepEqual(asked, [REQUEST, true, REQUEST, false]);
 });
 
-check("a read that waits ends when its visitor goes, or asks for more", async ({ node, visitor, link, bugs }) => {
+check("a read that waits ends when its visitor goes, or asks for more", async ({ node, inspector, link, bugs }) => {
   const ended: (() => void)[] = [];
   let count = 0;
   const read: InspectionServerOptions["read"] = (_link, _request, signal) => {
@@ -322,7 +329,7 @@ check("a read that waits ends when its visitor goes, or asks for more", async ({
     });
   };
   const address = await node(() => ({}), { read });
-  const goes = await visitor().visit(undefined, [address], never());
+  const goes = await inspector().visit(undefined, [address], never());
   const gone = new Promise<void>((resolve) => ended.push(resolve));
   const waiting = rejects(goes.read(REQUEST, undefined), failure("refused"));
   await goes.close();
@@ -335,7 +342,7 @@ check("a read that waits ends when its visitor goes, or asks for more", async ({
   deepEqual([count, bugs], [2, []]);
 });
 
-check("an answer may take long while it goes on, and one that stops is late", async ({ env, other, visitor }) => {
+check("an answer may take long while it goes on, and one that stops is late", async ({ env, other, inspector }) => {
   const pieces = ['{"version":1,"kind":"map","pos', 'ition":9,"size":0', ',"items":[]}'];
   let count = pieces.length;
   const answer = async (link: Link, id: number): Promise<void> => {
@@ -345,7 +352,7 @@ check("an answer may take long while it goes on, and one that stops is late", as
     }
   };
   const address = await other(INSPECTION_PROTOCOL, (link, id) => void answer(link, id));
-  const visit = await visitor().visit(undefined, [address], never());
+  const visit = await inspector().visit(undefined, [address], never());
   const report = {
     id: visit.id,
     name: "ada",
@@ -354,7 +361,7 @@ check("an answer may take long while it goes on, and one that stops is late", as
     peers: [],
   };
   const surveyor = {
-    look: async () => ({ reports: [report], unasked: [] }),
+    poll: async () => ({ reports: [report], unasked: [] }),
     visitOf: () => (visit.isOpen ? visit : undefined),
   };
   const reader = new CollectionReader(env, surveyor as unknown as Surveyor, REQUEST.group, undefined);
@@ -363,7 +370,7 @@ check("an answer may take long while it goes on, and one that stops is late", as
   count = 1;
   // The second time its link is closed.
   await rejects(reader.read(request, never()), { failure: "not-read", message: /^ada does not answer/ });
-  const again = await visitor().visit(undefined, [address], never());
+  const again = await inspector().visit(undefined, [address], never());
   const fresh = new CollectionReader(
     env,
     { ...surveyor, visitOf: () => again } as unknown as Surveyor,

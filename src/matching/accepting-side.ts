@@ -44,8 +44,8 @@ export class AcceptingSide<Client> {
     this.#unsubscribe = [
       directory.onChange(({ entry }) => this.refresh(entry.id)),
       directory.onSelfChange(() => this.refresh(directory.selfId)),
-      directory.onRejudge(() => {
-        this.#admission.rejudge(this.#driver.nowMs);
+      directory.onReevaluate(() => {
+        this.#admission.reevaluate(this.#driver.nowMs);
         this.#driver.settle();
         onChange(undefined);
       }),

@@ -8,7 +8,7 @@ import { RuleCheck } from "./rule.ts";
 import type { TicketVerdict } from "./ticket-review.ts";
 
 /** `tick` must run at least this often, because a timer cannot run for as long as some tickets are valid. */
-const LOOK_AGAIN_MS = 3_600_000;
+const RECHECK_MS = 3_600_000;
 
 export type AdmissionDecision =
   | { readonly type: "refuse"; readonly code: number; readonly reason: string }
@@ -78,7 +78,7 @@ export class ConsumerAdmission<Key> {
    */
   enter(key: Key, candidate: Candidate | undefined, nowMs: number): AdmissionDecision {
     assert(!this.#owners.has(key), "a consumer can only take one slot");
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     if (candidate === undefined) return refusal(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
     if (this.#owners.size >= this.#max) return refusal(CLOSE.streamNoCapacity, "the producer has no free slot");
     const client = this.#clientOf(candidate);
@@ -94,7 +94,7 @@ export class ConsumerAdmission<Key> {
 
   /** Called when the link of a consumer has ended. */
   leave(key: Key, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     this.#release(key);
   }
 
@@ -105,22 +105,22 @@ export class ConsumerAdmission<Key> {
 
   /** Called when the entry or the round trip of a peer changed. Peers without a consumer here are ignored. */
   onPeer(candidate: Candidate, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     if (this.#clients.has(candidate.peer.id)) this.#clientOf(candidate);
   }
 
   /** Applies the rule to all peers again, including those that have left the catalog. */
-  rejudge(nowMs: number): void {
-    this.#at(nowMs);
+  reevaluate(nowMs: number): void {
+    this.#advanceClock(nowMs);
     for (const client of this.#clients.values()) {
-      client.rejudge(this.#check.fit(client.candidate.peer, client.candidate.isTooFar), this.#nowMs);
+      client.reevaluate(this.#check.fit(client.candidate.peer, client.candidate.isTooFar), this.#nowMs);
       this.#touched.add(client);
     }
   }
 
   /** Called when the peer left the catalog. */
   onGone(id: PeerId, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     const client = this.#clients.get(id);
     if (client !== undefined) client.isGone = true;
   }
@@ -130,7 +130,7 @@ export class ConsumerAdmission<Key> {
    * clock.
    */
   onVerdict(id: PeerId, version: EntryVersion, verdict: TicketVerdict, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     const client = this.#clients.get(id);
     if (client === undefined) return;
     client.review?.answer(version, verdict, this.#nowMs);
@@ -138,7 +138,7 @@ export class ConsumerAdmission<Key> {
   }
 
   tick(nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
   }
 
   /**
@@ -155,7 +155,7 @@ export class ConsumerAdmission<Key> {
   /** When to call `tick`: immediately, if events came since the last `takeEffects`. Undefined: no need. */
   get nextAtMs(): number | undefined {
     if (!this.#isDecided) return this.#nowMs;
-    return this.#dueMs === Number.POSITIVE_INFINITY ? undefined : Math.min(this.#dueMs, this.#nowMs + LOOK_AGAIN_MS);
+    return this.#dueMs === Number.POSITIVE_INFINITY ? undefined : Math.min(this.#dueMs, this.#nowMs + RECHECK_MS);
   }
 
   /** The first error that `where` threw, returned once. */
@@ -163,7 +163,7 @@ export class ConsumerAdmission<Key> {
     return this.#check.takeProblem();
   }
 
-  #at(nowMs: number): void {
+  #advanceClock(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs);
     this.#isDecided = false;
   }
@@ -189,14 +189,14 @@ export class ConsumerAdmission<Key> {
     this.#touched.clear();
     for (const client of clients) {
       client.review?.tick(this.#nowMs);
-      if (client.consumers.size > 0) this.#judge(client);
+      if (client.consumers.size > 0) this.#evaluateClient(client);
       if (client.isForgettable) this.#forget(client);
       else for (const atMs of client.dates) if (atMs > this.#nowMs) this.#dueMs = Math.min(this.#dueMs, atMs);
     }
     this.#isDecided = true;
   }
 
-  #judge(client: ConsumerPeer<Key>): void {
+  #evaluateClient(client: ConsumerPeer<Key>): void {
     const { id, review, candidate, consumers } = client;
     const reason = client.objection(this.#nowMs);
     if (reason !== undefined) {
@@ -211,8 +211,8 @@ export class ConsumerAdmission<Key> {
       this.#effects.push({ type: "validate", id, candidate });
     }
     if (!client.isSettled(this.#nowMs)) return;
-    for (const [key, standing] of consumers) {
-      if (standing === "admitted") continue;
+    for (const [key, verdict] of consumers) {
+      if (verdict === "admitted") continue;
       consumers.set(key, "admitted");
       this.#effects.push({ type: "admit", key });
     }

@@ -21,7 +21,7 @@ export class ConsumerPeer<Key> {
     this.#candidate = candidate;
     this.#fit = fit;
     this.review = options.needsTickets ? new TicketReview(candidate.version) : undefined;
-    this.#measure(options.nowMs);
+    this.#trackUnmeasured(options.nowMs);
   }
 
   get candidate(): Candidate {
@@ -33,14 +33,14 @@ export class ConsumerPeer<Key> {
     this.review?.onVersion(candidate.version, isSameToValidators(this.#candidate, candidate));
     this.#candidate = candidate;
     this.#fit = fit;
-    this.#measure(nowMs);
+    this.#trackUnmeasured(nowMs);
   }
 
   /** Takes a new result of the rule for the same entry, and asks the validators again. */
-  rejudge(fit: Fit, nowMs: number): void {
+  reevaluate(fit: Fit, nowMs: number): void {
     this.review?.again();
     this.#fit = fit;
-    this.#measure(nowMs);
+    this.#trackUnmeasured(nowMs);
   }
 
   /** The code for an `objection`. A consumer that waits for a key server retries as soon as one that waits for a slot. */
@@ -62,7 +62,7 @@ export class ConsumerPeer<Key> {
     if (this.#unmeasuredSinceMs !== undefined && nowMs >= this.#unmeasuredSinceMs + MEASURE_MS_MAX) {
       return "the round trip could not be measured";
     }
-    return this.review?.standing === "refused" ? "the producer rejected this consumer's tickets" : undefined;
+    return this.review?.status === "refused" ? "the producer rejected this consumer's tickets" : undefined;
   }
 
   /** Whether its consumers can be admitted now. */
@@ -76,7 +76,7 @@ export class ConsumerPeer<Key> {
     return [this.review?.nextAtMs ?? never, (this.#unmeasuredSinceMs ?? never) + MEASURE_MS_MAX];
   }
 
-  #measure(nowMs: number): void {
+  #trackUnmeasured(nowMs: number): void {
     if (this.#fit !== "unmeasured") this.#unmeasuredSinceMs = undefined;
     else this.#unmeasuredSinceMs ??= nowMs;
   }

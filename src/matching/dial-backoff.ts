@@ -105,7 +105,7 @@ export class DialBackoff {
   onEnded(ended: RetryReason, nowMs: number): void {
     if (this.#hadSettled(nowMs)) {
       this.#failures = 0;
-      this.#beginAnew();
+      this.#restart();
     }
     this.#acceptedMs = undefined;
     this.#ended = ended;
@@ -118,7 +118,7 @@ export class DialBackoff {
   /** Called when the consumer itself ended the link. */
   onDropped(nowMs: number): void {
     if (this.#acceptedMs !== undefined) this.#failures = 0;
-    if (this.#hadSettled(nowMs)) this.#beginAnew();
+    if (this.#hadSettled(nowMs)) this.#restart();
     this.#acceptedMs = undefined;
     this.#ended = undefined;
     this.#cuts += 1;
@@ -130,7 +130,7 @@ export class DialBackoff {
     if (this.#ended === undefined || !PACES[this.#ended].cutShortBy.includes(change)) return;
     const isNewLife = change === "life" && nowMs - this.#lifeMs >= LIFE_MS;
     if (change === "life") this.#lifeMs = nowMs;
-    if (isNewLife) this.#beginAnew();
+    if (isNewLife) this.#restart();
     // A peer controls its own entry and start time, so their changes raise the back-off. Changes of our own entry do
     // not.
     const isOnceMore = change !== "self" && !isNewLife;
@@ -142,7 +142,7 @@ export class DialBackoff {
     return this.#acceptedMs !== undefined && nowMs - this.#acceptedMs >= SETTLED_MS;
   }
 
-  #beginAnew(): void {
+  #restart(): void {
     this.#rows.clear();
     this.#cuts = 0;
   }

@@ -82,8 +82,8 @@ export class DialingSide<OwnDial extends Dial> {
     const { directory } = context;
     this.#unsubscribe = [
       directory.onChange(({ entry }) => this.refresh(entry.id)),
-      directory.onRejudge(() => {
-        this.#selection.rejudge(this.nowMs);
+      directory.onReevaluate(() => {
+        this.#selection.reevaluate(this.nowMs);
         this.#driver.settle();
         onChange(undefined);
       }),

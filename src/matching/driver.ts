@@ -1,8 +1,8 @@
 import {
   type EntryVersion,
-  judgeTickets,
+  evaluateTickets,
   type PeerDirectory,
-  type Standing,
+  type PeerVerdict,
   type TicketValidator,
 } from "../discovery/index.ts";
 import { type Env, type Logger, type Scope, Throttle, type Timer } from "../env/index.ts";
@@ -87,7 +87,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
       }
     }
     this.#isSettling = false;
-    this.#tellProblem();
+    this.#reportProblem();
     this.#timer?.cancel();
     const { nextAtMs } = core;
     if (nextAtMs === undefined) return;
@@ -103,7 +103,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
     this.#timer?.cancel();
   }
 
-  #tellProblem(): void {
+  #reportProblem(): void {
     const { context, core, whose } = this.#o;
     const problem = core.takeProblem();
     if (problem === undefined) return;
@@ -115,16 +115,16 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
     const { context, core, validators, whose } = this.#o;
     const { env, logger } = context;
     // Not a task of the scope, because a scope waits for its tasks, and a user's validator may never answer.
-    judgeTickets(validators, candidate, { clock: env.clock, logger })
-      .then((standing) => {
+    evaluateTickets(validators, candidate, { clock: env.clock, logger })
+      .then((verdict) => {
         if (this.#isOver) return;
-        if (standing.type === "undecided") this.#warnUndecided(standing.reason);
-        if (standing.type !== "admitted")
+        if (verdict.type === "undecided") this.#warnUndecided(verdict.reason);
+        if (verdict.type !== "admitted")
           logger.debug(
-            { peer: UniqueId.short(id), reason: standing.reason },
+            { peer: UniqueId.short(id), reason: verdict.reason },
             `a ${whose.end} rejected a peer's tickets`,
           );
-        core.onVerdict(id, candidate.version, this.#verdictOf(standing), this.nowMs);
+        core.onVerdict(id, candidate.version, this.#verdictOf(verdict), this.nowMs);
         this.settle();
       })
       .catch(context.onBug);
@@ -139,9 +139,9 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   }
 
   /** Tickets expire by the wall clock, but the core's timers use the monotonic clock. */
-  #verdictOf(standing: Standing): TicketVerdict {
-    if (standing.type !== "admitted") return standing.type;
-    const leftMs = standing.untilMs - this.#o.context.env.clock.wallMs();
+  #verdictOf(verdict: PeerVerdict): TicketVerdict {
+    if (verdict.type !== "admitted") return verdict.type;
+    const leftMs = verdict.untilMs - this.#o.context.env.clock.wallMs();
     return { validUntilMs: Number.isFinite(leftMs) ? this.nowMs + leftMs : undefined };
   }
 }

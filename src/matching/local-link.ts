@@ -68,7 +68,7 @@ class LocalEnd implements PeerLink {
   #end: LinkClose | undefined;
   #isPaused = false;
   #isScheduled = false;
-  #isTold = false;
+  #isReported = false;
   /** Whether `send` returned false, and `onDrain` has not been called since. */
   #awaitsDrain = false;
 
@@ -124,7 +124,7 @@ class LocalEnd implements PeerLink {
   }
 
   async close(code: number, reason: string): Promise<void> {
-    if (this.#isTold || this.#end?.by === "us") return;
+    if (this.#isReported || this.#end?.by === "us") return;
     // This also holds if the other end closed first. Frames that it sent before are dropped then.
     this.#end = { code, reason, by: "us" };
     this.#frames = [];
@@ -155,19 +155,19 @@ class LocalEnd implements PeerLink {
       const frame = this.#frames.shift();
       if (frame === undefined) break;
       this.#bytes -= frame.payload.length;
-      this.#guard(() => handlers.onFrame(frame.kind, frame.payload));
+      this.#runGuarded(() => handlers.onFrame(frame.kind, frame.payload));
     }
     if (this.#frames.length === 0 && this.other.#awaitsDrain && this.other.isOpen) {
       this.other.#awaitsDrain = false;
-      this.#guard(() => this.other.#handlers?.onDrain?.());
+      this.#runGuarded(() => this.other.#handlers?.onDrain?.());
     }
     const end = this.#end;
-    if (end === undefined || this.#isTold || (this.#isPaused && end.by !== "us") || this.#frames.length > 0) return;
-    this.#isTold = true;
-    this.#guard(() => handlers.onClose(end));
+    if (end === undefined || this.#isReported || (this.#isPaused && end.by !== "us") || this.#frames.length > 0) return;
+    this.#isReported = true;
+    this.#runGuarded(() => handlers.onClose(end));
   }
 
-  #guard(handler: () => void): void {
+  #runGuarded(handler: () => void): void {
     try {
       handler();
     } catch (cause) {

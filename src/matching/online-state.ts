@@ -52,8 +52,9 @@ export class OnlineState {
     Record<"subscribed" | "unsubscribed", (rule?: PeerCount & Wait) => Promise<void>> = {
     online: (wait = {}) => this.#until(() => this.#isOnline, wait),
     offline: (wait = {}) => this.#until(() => !this.#isOnline, wait),
-    subscribed: (options = {}) => this.#untilPeers(options, (rule) => !this.#isClosed && this.#has(rule)),
-    unsubscribed: (options = {}) => this.#untilPeers(options, (rule) => this.#isClosed || !this.#has(rule, mayFit)),
+    subscribed: (options = {}) => this.#untilPeers(options, (rule) => !this.#isClosed && this.#hasEnoughPeers(rule)),
+    unsubscribed: (options = {}) =>
+      this.#untilPeers(options, (rule) => this.#isClosed || !this.#hasEnoughPeers(rule, mayFit)),
   };
 
   async #untilPeers({ signal, ...count }: PeerCount & Wait, holds: (rule: PeerCount) => boolean): Promise<void> {
@@ -86,13 +87,13 @@ export class OnlineState {
 
   #isMet(): boolean {
     try {
-      return this.#has(this.#o.onlineWhen);
+      return this.#hasEnoughPeers(this.#o.onlineWhen);
     } catch {
       return false;
     }
   }
 
-  #has(rule: PeerCount, matches: typeof fits = fits): boolean {
+  #hasEnoughPeers(rule: PeerCount, matches: typeof fits = fits): boolean {
     const { minimumOf = 1 } = rule;
     let count = 0;
     for (const { peer } of this.#o.connected()) {

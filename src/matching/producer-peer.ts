@@ -14,7 +14,7 @@ export interface ProducerPeerView {
   readonly state: Phase | "waiting";
   readonly fit: Fit;
   /** Undefined if the consumer asks for no tickets. */
-  readonly tickets: TicketReview["standing"] | undefined;
+  readonly tickets: TicketReview["status"] | undefined;
   /** Consecutive failures since the producer last accepted us. */
   readonly failures: number;
   /** The close code of its last link. */
@@ -78,7 +78,7 @@ export class ProducerPeer {
     const { candidate } = facts;
     this.#facts = facts;
     this.isGone = false;
-    this.#measure(nowMs);
+    this.#trackUnmeasured(nowMs);
     this.review?.onVersion(candidate.version, isSameToValidators(before, candidate));
     if (hasRestarted(before, candidate)) this.backoff.onChange("life", nowMs);
     else if (isOlder(before, candidate)) this.backoff.onChange("entry", nowMs);
@@ -89,7 +89,7 @@ export class ProducerPeer {
     return this.#unmeasuredSinceMs === undefined ? Number.NEGATIVE_INFINITY : this.#unmeasuredSinceMs + MEASURE_MS_MAX;
   }
 
-  #measure(nowMs: number): void {
+  #trackUnmeasured(nowMs: number): void {
     if (this.fit !== "unmeasured") this.#unmeasuredSinceMs = undefined;
     else this.#unmeasuredSinceMs ??= nowMs;
   }
@@ -106,7 +106,7 @@ export class ProducerPeer {
   objection(nowMs: number): string | undefined {
     const isBeingMeasured = this.isLinked && nowMs < this.measuredByMs;
     if (this.fit !== "fits" && !isBeingMeasured) return "the producer does not match the consumer's rule";
-    return this.review?.standing === "refused" ? "its tickets are not accepted" : undefined;
+    return this.review?.status === "refused" ? "its tickets are not accepted" : undefined;
   }
 
   isSettled(nowMs: number): boolean {
@@ -125,7 +125,7 @@ export class ProducerPeer {
       peer: this.id,
       state: isWaiting ? "waiting" : this.#phase,
       fit: this.fit,
-      tickets: this.review?.standing,
+      tickets: this.review?.status,
       failures: this.backoff.failures,
       lastCode: this.lastCode,
     };

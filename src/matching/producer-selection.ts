@@ -26,7 +26,7 @@ const STAY_MS_MIN = 5_000;
  */
 const SPREADS_WITHIN_MS = 10_000;
 /** `tick` must run at least this often, because a timer cannot run for as long as some tickets are valid. */
-const LOOK_AGAIN_MS = 3_600_000;
+const RECHECK_MS = 3_600_000;
 /**
  * A score is clearly better if the difference is more than this part of the larger score. Smaller differences are
  * noise, and moving a link has a cost.
@@ -77,7 +77,7 @@ export class ProducerSelection {
   /** Linked peers that `onGone` removed. The next decision disconnects them. */
   readonly #leaving = new Set<PeerId>();
   /** Peers that rejected us because they do not have our entry. The next decision introduces us. */
-  readonly #strangers = new Set<PeerId>();
+  readonly #unknownPeers = new Set<PeerId>();
   #effects: ProducerSelectionEffect[] = [];
   #nowMs = Number.NEGATIVE_INFINITY;
   /** When our own entry last changed, or when the consumer started. Undefined before the first event. */
@@ -93,7 +93,7 @@ export class ProducerSelection {
 
   /** Called when a peer started advertising the stream, or its entry or round trip changed. */
   onPeer(candidate: Candidate, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     const { peer } = candidate;
     const known = this.#sources.get(peer.id);
     // A peer that left the catalog and came back may have restarted its version count.
@@ -104,8 +104,8 @@ export class ProducerSelection {
   }
 
   /** Applies the rule to all producers again, including those that have left the catalog. */
-  rejudge(nowMs: number): void {
-    this.#at(nowMs);
+  reevaluate(nowMs: number): void {
+    this.#advanceClock(nowMs);
     for (const source of this.#sources.values()) {
       const { candidate, isGone } = source;
       this.onPeer(candidate, nowMs);
@@ -119,7 +119,7 @@ export class ProducerSelection {
    * last known entry counts.
    */
   onLost(id: PeerId, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     const source = this.#sources.get(id);
     if (source !== undefined) source.isGone = true;
   }
@@ -131,24 +131,24 @@ export class ProducerSelection {
 
   /** Called when a peer stopped advertising the stream, or left the catalog. Its link is ended, if it has one. */
   onGone(id: PeerId, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     const source = this.#sources.get(id);
     if (source === undefined) return;
     if (source.isLinked) this.#leaving.add(id);
-    this.#strangers.delete(id);
+    this.#unknownPeers.delete(id);
     this.#sources.delete(id);
   }
 
   /** Called when our own entry changed. Producers that rejected us may accept us now. */
   onSelfChanged(nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     this.#selfChangedMs = this.#nowMs;
     for (const { backoff } of this.#sources.values()) backoff.onChange("self", this.#nowMs);
   }
 
   /** Called when the producer admitted this consumer. */
   onAccepted(id: PeerId, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     const source = this.#sources.get(id);
     if (source?.phase !== "connecting") return;
     source.become("connected", this.#nowMs);
@@ -157,12 +157,12 @@ export class ProducerSelection {
 
   /** Called when a link ended or a dial failed. A dial that failed without a close code has `unexpectedClose`. */
   onClosed(id: PeerId, close: Pick<LinkClose, "code">, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     if (this.#leaving.delete(id)) return;
     const source = this.#sources.get(id);
     if (!source?.isLinked) return;
-    this.#end(source, close.code, this.#meaningOf(close.code));
-    if (close.code === CLOSE.unknownPeer) this.#strangers.add(id);
+    this.#end(source, close.code, this.#classifyRejection(close.code));
+    if (close.code === CLOSE.unknownPeer) this.#unknownPeers.add(id);
   }
 
   /**
@@ -170,12 +170,12 @@ export class ProducerSelection {
    * clock.
    */
   onVerdict(id: PeerId, version: EntryVersion, verdict: TicketVerdict, nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
     this.#sources.get(id)?.review?.answer(version, verdict, this.#nowMs);
   }
 
   tick(nowMs: number): void {
-    this.#at(nowMs);
+    this.#advanceClock(nowMs);
   }
 
   /**
@@ -204,35 +204,35 @@ export class ProducerSelection {
     return sources.map((source) => source.view(this.#nowMs));
   }
 
-  #at(nowMs: number): void {
+  #advanceClock(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs);
     this.#selfChangedMs ??= this.#nowMs;
     this.#isDecided = false;
   }
 
   /** A rejection soon after our entry changed may be about the previous entry, so the producer is asked again soon. */
-  #meaningOf(code: number): RetryReason {
+  #classifyRejection(code: number): RetryReason {
     const isSpreading = this.#nowMs - (this.#selfChangedMs ?? this.#nowMs) < SPREADS_WITHIN_MS;
     return code === CLOSE.streamNotAllowed && isSpreading ? "early-refusal" : retryReasonOf(code);
   }
 
   #decide(): void {
     for (const id of this.#leaving) this.#disconnect(id, "the peer no longer produces this stream");
-    for (const id of this.#strangers) this.#effects.push({ type: "introduce", id });
+    for (const id of this.#unknownPeers) this.#effects.push({ type: "introduce", id });
     this.#leaving.clear();
-    this.#strangers.clear();
+    this.#unknownPeers.clear();
     for (const source of this.#sources.values()) {
       source.review?.tick(this.#nowMs);
-      this.#proceed(source);
+      this.#advancePhase(source);
     }
-    this.#trim();
-    this.#fill();
+    this.#dropSurplusSources();
+    this.#fillFreeSlots();
     this.#isDecided = true;
     this.#nextAtMs = this.#earliestMs();
   }
 
   /** Moves a source with a slot to its next phase, or takes its slot away. */
-  #proceed(source: ProducerPeer): void {
+  #advancePhase(source: ProducerPeer): void {
     const nowMs = this.#nowMs;
     if (source.phase === "idle") return source.review?.rest();
     const objection = source.objection(nowMs);
@@ -246,7 +246,7 @@ export class ProducerSelection {
     else this.#validate(source);
   }
 
-  #trim(): void {
+  #dropSurplusSources(): void {
     const connected = [...this.#sources.values()].filter(({ phase }) => phase === "connected");
     for (let excess = connected.length - this.#max; excess > 0; excess -= 1) {
       const worst = worstOf(connected);
@@ -256,7 +256,7 @@ export class ProducerSelection {
     }
   }
 
-  #fill(): void {
+  #fillFreeSlots(): void {
     const all = [...this.#sources.values()];
     const open = all.filter((source) => source.isOpen(this.#nowMs)).sort(compareRanks);
     const placed = all.filter(({ phase }) => phase !== "idle");
@@ -268,10 +268,10 @@ export class ProducerSelection {
 
     const [next] = open;
     if (next === undefined || placed.length + started.length !== this.#max) return;
-    if (slow.length > 0 || this.#isWorthAMove(next, placed)) this.#start(next);
+    if (slow.length > 0 || this.#isWorthSwitching(next, placed)) this.#start(next);
   }
 
-  #isWorthAMove(next: ProducerPeer, placed: readonly ProducerPeer[]): boolean {
+  #isWorthSwitching(next: ProducerPeer, placed: readonly ProducerPeer[]): boolean {
     const worst = worstOf(placed.filter(({ phase }) => phase === "connected"));
     if (worst === undefined || this.#nowMs < worst.sinceMs + STAY_MS_MIN) return false;
     return isClearlyBetter(next.score, worst.score);
@@ -314,13 +314,13 @@ export class ProducerSelection {
   #earliestMs(): number | undefined {
     let earliestMs = Number.POSITIVE_INFINITY;
     for (const source of this.#sources.values()) {
-      for (const atMs of this.#datesOf(source)) if (atMs > this.#nowMs) earliestMs = Math.min(earliestMs, atMs);
+      for (const atMs of this.#deadlinesOf(source)) if (atMs > this.#nowMs) earliestMs = Math.min(earliestMs, atMs);
     }
-    return earliestMs === Number.POSITIVE_INFINITY ? undefined : Math.min(earliestMs, this.#nowMs + LOOK_AGAIN_MS);
+    return earliestMs === Number.POSITIVE_INFINITY ? undefined : Math.min(earliestMs, this.#nowMs + RECHECK_MS);
   }
 
   /** When this source may need a decision. Some of these times may have passed. */
-  #datesOf({ phase, sinceMs, fit, backoff, review, measuredByMs }: ProducerPeer): readonly number[] {
+  #deadlinesOf({ phase, sinceMs, fit, backoff, review, measuredByMs }: ProducerPeer): readonly number[] {
     const reviewMs = review?.nextAtMs ?? Number.POSITIVE_INFINITY;
     switch (phase) {
       case "idle":

@@ -27,7 +27,7 @@ export class RuleCheck {
     if (isTooFar) return "unfit";
     const isUnmeasured = this.#rule.maxRttMs !== undefined && peer.rttMs === undefined;
     const rule = isUnmeasured ? { ...this.#rule, maxRttMs: undefined } : this.#rule;
-    if (!this.#try(() => fits(peer, rule), false)) return "unfit";
+    if (!this.#callGuarded(() => fits(peer, rule), false)) return "unfit";
     return isUnmeasured ? "unmeasured" : "fits";
   }
 
@@ -35,7 +35,7 @@ export class RuleCheck {
   score(peer: Peer): number {
     const prefer = this.#prefer;
     if (prefer === undefined) return 0;
-    const score: unknown = this.#try(() => prefer(peer), Number.NEGATIVE_INFINITY);
+    const score: unknown = this.#callGuarded(() => prefer(peer), Number.NEGATIVE_INFINITY);
     return typeof score === "number" && !Number.isNaN(score) ? score : Number.NEGATIVE_INFINITY;
   }
 
@@ -46,7 +46,7 @@ export class RuleCheck {
     return this.#problem;
   }
 
-  #try<T>(call: () => T, otherwise: T): T {
+  #callGuarded<T>(call: () => T, otherwise: T): T {
     try {
       return call();
     } catch (cause) {

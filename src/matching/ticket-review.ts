@@ -6,7 +6,7 @@ import {
   UNDECIDED_AGAIN_MS,
 } from "../discovery/index.ts";
 
-/** The result of `judgeTickets`, with the expiry on the monotonic clock. `validUntilMs` is undefined if the tickets never expire. */
+/** The result of `evaluateTickets`, with the expiry on the monotonic clock. `validUntilMs` is undefined if the tickets never expire. */
 export type TicketVerdict = { readonly validUntilMs: number | undefined } | "refused" | "undecided";
 
 /**
@@ -27,8 +27,8 @@ export class TicketReview {
    */
   #from: EntryVersion;
   #to: EntryVersion;
-  #standing: "unknown" | "valid" | "refused" = "unknown";
-  /** Whether `#standing` is a verdict on the peer's current credentials. */
+  #verdict: "unknown" | "valid" | "refused" = "unknown";
+  /** Whether `#verdict` is a verdict on the peer's current credentials. */
   #isOfNow = false;
   #isUndecided = false;
   /** The open question was asked before `again`, so another one follows its answer. */
@@ -50,18 +50,18 @@ export class TicketReview {
    * Stays `valid` while valid tickets are checked again. A rejection becomes `unknown` when the peer presents different
    * credentials, or when a new check starts.
    */
-  get standing(): "unknown" | "valid" | "refused" {
-    return this.#standing;
+  get status(): "unknown" | "valid" | "refused" {
+    return this.#verdict;
   }
 
   /** Whether the standing is `refused` only because a validator cannot decide now. */
   get isUndecided(): boolean {
-    return this.#standing === "refused" && this.#isUndecided;
+    return this.#verdict === "refused" && this.#isUndecided;
   }
 
   /** Whether the tickets are valid and need no new check. */
   isSettled(nowMs: number): boolean {
-    return this.#standing === "valid" && this.#isOfNow && nowMs < this.#endsAtMs;
+    return this.#verdict === "valid" && this.#isOfNow && nowMs < this.#endsAtMs;
   }
 
   /** @param isSame - whether validators see no difference to the previous version */
@@ -72,14 +72,14 @@ export class TicketReview {
     if (isSame) return;
     this.#isOfNow = false;
     this.#askAtMs = Number.NEGATIVE_INFINITY;
-    if (this.#standing === "refused") this.#standing = "unknown";
+    if (this.#verdict === "refused") this.#verdict = "unknown";
   }
 
   /** Asks again although the credentials are unchanged, because the validators' answer may differ now. */
   again(): void {
     this.#isAskedTooEarly = this.#asked !== undefined;
     this.#askAtMs = Number.NEGATIVE_INFINITY;
-    if (this.#standing === "refused") this.#standing = "unknown";
+    if (this.#verdict === "refused") this.#verdict = "unknown";
   }
 
   /** Whether a question is open. */
@@ -96,19 +96,19 @@ export class TicketReview {
     this.#asked = this.#to;
     this.#isAskedTooEarly = false;
     this.#openSinceMs ??= nowMs;
-    if (this.#standing === "refused") this.#standing = "unknown";
+    if (this.#verdict === "refused") this.#verdict = "unknown";
   }
 
   answer(version: EntryVersion, verdict: TicketVerdict, nowMs: number): void {
     if (this.#asked !== undefined && compareVersions(version, this.#asked) === 0) this.#asked = undefined;
     const counts = compareVersions(version, this.#from) >= 0 && compareVersions(version, this.#to) <= 0;
     if (!counts) return;
-    this.#take(verdict, nowMs);
+    this.#applyVerdict(verdict, nowMs);
     if (this.#isAskedTooEarly) this.#askAtMs = nowMs + BETWEEN_MS_MIN;
   }
 
-  #take(verdict: TicketVerdict, nowMs: number): void {
-    if (verdict === "undecided") return this.#wait(nowMs);
+  #applyVerdict(verdict: TicketVerdict, nowMs: number): void {
+    if (verdict === "undecided") return this.#keepUndecided(nowMs);
     const endsAtMs = verdict === "refused" ? nowMs : (verdict.validUntilMs ?? Number.POSITIVE_INFINITY);
     // Negated, so that NaN counts as expired.
     if (!(endsAtMs > nowMs)) this.#refuse(nowMs);
@@ -141,8 +141,8 @@ export class TicketReview {
   }
 
   /** Valid tickets stay valid until they expire. Others count as rejected until the next question. */
-  #wait(nowMs: number): void {
-    if (this.#standing === "valid" && nowMs < this.#endsAtMs) this.#settle("valid");
+  #keepUndecided(nowMs: number): void {
+    if (this.#verdict === "valid" && nowMs < this.#endsAtMs) this.#settle("valid");
     else this.#refuse(nowMs);
     this.#isUndecided = true;
     this.#askAtMs = nowMs + UNDECIDED_AGAIN_MS;
@@ -155,8 +155,8 @@ export class TicketReview {
     this.#askAtMs = nowMs + REFUSED_AGAIN_MS;
   }
 
-  #settle(standing: "valid" | "refused"): void {
-    this.#standing = standing;
+  #settle(verdict: "valid" | "refused"): void {
+    this.#verdict = verdict;
     this.#isOfNow = true;
     this.#openSinceMs = undefined;
   }

@@ -56,9 +56,9 @@ test("reads what belongs together once at a time", () => {
 test("reads once at a time what series that come and go share", () => {
   const registry = new MetricsRegistry();
   let reads = 0;
-  const figures = registry.readOnce(() => new Map([["a", ++reads]]));
+  const stats = registry.readOnce(() => new Map([["a", ++reads]]));
   for (const metric of [sent, open]) {
-    registry.registerEach(metric, () => [...figures()].map(([stream, value]) => [{ stream }, value]));
+    registry.registerEach(metric, () => [...stats()].map(([stream, value]) => [{ stream }, value]));
   }
   for (const count of [1, 2]) {
     deepEqual(registry.text().match(/^\w+\{.*$/gm), [`open{stream="a"} ${count}`, `sent{stream="a"} ${count}`]);

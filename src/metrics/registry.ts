@@ -66,20 +66,20 @@ export class MetricsRegistry {
   }
 
   /** Adds series that share one reading. */
-  registerTogether<Figures>(
-    collect: () => Figures,
-    series: readonly (readonly [metric: Metric, of: (figures: Figures) => number])[],
+  registerTogether<Stats>(
+    collect: () => Stats,
+    series: readonly (readonly [metric: Metric, of: (stats: Stats) => number])[],
   ): void {
-    const figures = this.readOnce(collect);
-    for (const [metric, of] of series) this.register(metric, () => of(figures()));
+    const stats = this.readOnce(collect);
+    for (const [metric, of] of series) this.register(metric, () => of(stats()));
   }
 
   /** Lets several series share one reading. @returns a function that calls `collect` once for each `text()`, however often it is called */
-  readOnce<Figures>(collect: () => Figures): () => Figures {
-    let last: { readonly collection: number; readonly figures: Figures } | undefined;
+  readOnce<Stats>(collect: () => Stats): () => Stats {
+    let last: { readonly collection: number; readonly stats: Stats } | undefined;
     return () => {
-      if (last?.collection !== this.#collections) last = { collection: this.#collections, figures: collect() };
-      return last.figures;
+      if (last?.collection !== this.#collections) last = { collection: this.#collections, stats: collect() };
+      return last.stats;
     };
   }
 

@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { UniqueId } from "../identity/index.ts";
 import { NetworkMetrics } from "./metrics.ts";
 
-const figures = { consumers: 1, itemsSent: 2, bytesSent: 3, itemsDropped: 4, itemsReceived: 5, itemsInvalid: 6 };
+const stats = { consumers: 1, itemsSent: 2, bytesSent: 3, itemsDropped: 4, itemsReceived: 5, itemsInvalid: 6 };
 
 function metricsWith(streams: object): NetworkMetrics {
   const traffic = { sentBytes: 0, receivedBytes: 0 };
   const endpoint = { links: new Set(), secrets: [], traffic, counters: { refused: new Map() } };
   const discovery = { directory: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0, admission: {} };
-  const services = { figuresOfEach: new Map() };
+  const services = { statsOfEach: new Map() };
   const id = UniqueId.from("shop");
   const node = { network: "shop", networkId: id, name: "ada", peerId: id, endpoint, discovery, streams, services };
   return new NetworkMetrics({ ...node, disk: undefined, ticketEndMs: () => Number.POSITIVE_INFINITY } as never);
@@ -18,10 +18,10 @@ function metricsWith(streams: object): NetworkMetrics {
 test("the streams of a node are read once for each text", () => {
   let reads = 0;
   const metrics = metricsWith({
-    figures,
-    get figuresOfEach() {
+    stats,
+    get statsOfEach() {
       reads++;
-      return new Map([["prices", figures]]);
+      return new Map([["prices", stats]]);
     },
   });
   match(metrics.text(), /^mosaik_stream_values_sent_total\{network="shop",stream="prices"\} 2$/m);
@@ -37,9 +37,9 @@ test("calls that wait for locks are counted once for each text, and left out whi
       return 3;
     },
   };
-  const metrics = metricsWith({ figures, figuresOfEach: new Map() });
-  const lockFigures = [doors, { name: "gates", lost: 0, waiting: undefined }];
-  metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockFigures });
+  const metrics = metricsWith({ stats, statsOfEach: new Map() });
+  const lockStats = [doors, { name: "gates", lost: 0, waiting: undefined }];
+  metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockStats });
   const text = metrics.text();
   match(text, /^mosaik_lock_waiters\{group="carts",locks="doors",network="shop"\} 3$/m);
   match(text, /^mosaik_leases_lost_total\{group="carts",locks="gates",network="shop"\} 0$/m);
@@ -58,8 +58,8 @@ test("the queues of a hidden group are left out, and queues are read once per sc
     oldestWaitingMs: 5,
     attempts: { done: 0, failed: 0 },
   };
-  const metrics = metricsWith({ figures, figuresOfEach: new Map() });
-  metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockFigures: [] }, () => {
+  const metrics = metricsWith({ stats, statsOfEach: new Map() });
+  metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockStats: [] }, () => {
     reads++;
     return [mail];
   });

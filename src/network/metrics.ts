@@ -1,4 +1,4 @@
-import type { QueueFigures } from "../collections/index.ts";
+import type { QueueStats } from "../collections/index.ts";
 import type { DiscoveryService } from "../discovery/index.ts";
 import { VERSION } from "../env/index.ts";
 import { type JoinedMember, startOf } from "../groups/index.ts";
@@ -7,8 +7,8 @@ import { INSPECTION_PROTOCOL } from "../inspection/index.ts";
 import { peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { type Labels, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS, type Value } from "../metrics/index.ts";
 import type { RelayServer } from "../relay/index.ts";
-import type { ServiceFigures, ServiceRegistry } from "../services/index.ts";
-import type { DiskFigures } from "../storage/index.ts";
+import type { ServiceRegistry, ServiceStats } from "../services/index.ts";
+import type { DiskStats } from "../storage/index.ts";
 import type { StreamRegistry } from "../streams/index.ts";
 import type { CountingEndpoint } from "../transport/index.ts";
 import { CLOSE, type Link } from "../wire/index.ts";
@@ -32,7 +32,7 @@ interface NodeParts {
   /** Whether a ticket of this node should have been renewed, and was not. */
   readonly isTicketOverdue: () => boolean;
   /** Undefined without a data directory. */
-  readonly disk: DiskFigures | undefined;
+  readonly disk: DiskStats | undefined;
 }
 
 type Series = readonly (readonly [metric: Metric, collect: () => Value])[];
@@ -50,7 +50,7 @@ export class NetworkMetrics {
   readonly #registry: MetricsRegistry;
   /** The metrics of version 0.1.0, whose labels have the first digits of ids. */
   readonly #released: MetricsRegistry;
-  readonly #disk: DiskFigures | undefined;
+  readonly #disk: DiskStats | undefined;
 
   constructor(parts: NodeParts) {
     this.#disk = parts.disk;
@@ -83,11 +83,11 @@ export class NetworkMetrics {
 
   /** Adds the metrics of one group. Returns a function that removes them, for when the node leaves the group. */
   addGroup({ name, id, member }: JoinedMember): () => void {
-    const { figures, events } = member;
+    const { stats, events } = member;
     const labels = { group: name };
     const failed = this.#registry.registerEach(
       METRICS.groupCommandsFailed,
-      () => [...figures.failed].map(([code, count]) => [{ code }, count]),
+      () => [...stats.failed].map(([code, count]) => [{ code }, count]),
       labels,
     );
     const removals = [
@@ -106,8 +106,8 @@ export class NetworkMetrics {
           () => (member.state === "joining" ? undefined : member.position - startOf(member.incarnation).position),
         ],
         [METRICS.groupCommandsWaiting, () => member.proposer.pending],
-        [METRICS.groupCommandSeconds, () => figures.calls],
-        [METRICS.groupApplySeconds, () => figures.turns],
+        [METRICS.groupCommandSeconds, () => stats.calls],
+        [METRICS.groupApplySeconds, () => stats.turns],
         [METRICS.groupMachineHalted, () => Number(member.raftNode?.replica.failure !== undefined)],
         [METRICS.groupStorage, () => this.#disk?.groupBytes.get(id)],
         [METRICS.groupStorageFull, () => Number(member.diskSpace.isFull)],
@@ -137,18 +137,18 @@ export class NetworkMetrics {
     group: string,
     sizes: { readonly bytes: number; readonly bytesMax: number },
     member: {
-      readonly lockFigures: readonly {
+      readonly lockStats: readonly {
         readonly name: string;
         readonly lost: number;
         readonly waiting: number | undefined;
       }[];
     },
-    readQueues: () => readonly QueueFigures[] = () => [],
+    readQueues: () => readonly QueueStats[] = () => [],
   ): () => void {
     const eachLocks = (metric: Metric, field: "lost" | "waiting"): (() => void) =>
       this.#registry.registerEach(
         metric,
-        () => member.lockFigures.map((figures) => [{ locks: figures.name }, figures[field]]),
+        () => member.lockStats.map((stats) => [{ locks: stats.name }, stats[field]]),
         { group },
       );
     const removals = [
@@ -165,12 +165,12 @@ export class NetworkMetrics {
     };
   }
 
-  #addQueues(group: string, read: () => readonly QueueFigures[]): readonly (() => void)[] {
+  #addQueues(group: string, read: () => readonly QueueStats[]): readonly (() => void)[] {
     const queues = this.#registry.readOnce(read);
-    const add = (metric: Metric, of: (figures: QueueFigures) => number): (() => void) =>
+    const add = (metric: Metric, of: (stats: QueueStats) => number): (() => void) =>
       this.#registry.registerEach(metric, () => queues().map((one) => [{ queue: one.name }, of(one)]), { group });
     const addBy = (metric: Metric, label: string, field: "counts" | "attempts"): (() => void) => {
-      const seriesOf = (one: QueueFigures) =>
+      const seriesOf = (one: QueueStats) =>
         Object.entries(one[field]).map(([value, count]) => [{ queue: one.name, [label]: value }, count] as const);
       return this.#registry.registerEach(metric, () => queues().flatMap(seriesOf), { group });
     };
@@ -217,26 +217,24 @@ export class NetworkMetrics {
 
   /** Consumers come and go, so each stream has one series, however many use it. It is removed with the last producer and consumer. */
   #addStreams(streams: StreamRegistry): void {
-    type Figures = typeof streams.figuresOfEach extends ReadonlyMap<string, infer One> ? One : never;
-    const figuresOfEach = this.#registry.readOnce(() => streams.figuresOfEach);
-    const add = (metric: Metric, of: (figures: Figures) => number | undefined): unknown =>
-      this.#registry.registerEach(metric, () =>
-        [...figuresOfEach()].map(([stream, figures]) => [{ stream }, of(figures)]),
-      );
-    add(METRICS.streamConsumers, (figures) => figures.consumers);
-    add(METRICS.streamValuesSent, (figures) => figures.itemsSent);
-    add(METRICS.streamSentBytes, (figures) => figures.bytesSent);
-    add(METRICS.streamValuesMissed, (figures) => figures.itemsDropped);
-    add(METRICS.streamValuesReceived, (figures) => figures.itemsReceived);
-    add(METRICS.streamValuesInvalid, (figures) => figures.itemsInvalid);
+    type Stats = typeof streams.statsOfEach extends ReadonlyMap<string, infer One> ? One : never;
+    const statsOfEach = this.#registry.readOnce(() => streams.statsOfEach);
+    const add = (metric: Metric, of: (stats: Stats) => number | undefined): unknown =>
+      this.#registry.registerEach(metric, () => [...statsOfEach()].map(([stream, stats]) => [{ stream }, of(stats)]));
+    add(METRICS.streamConsumers, (stats) => stats.consumers);
+    add(METRICS.streamValuesSent, (stats) => stats.itemsSent);
+    add(METRICS.streamSentBytes, (stats) => stats.bytesSent);
+    add(METRICS.streamValuesMissed, (stats) => stats.itemsDropped);
+    add(METRICS.streamValuesReceived, (stats) => stats.itemsReceived);
+    add(METRICS.streamValuesInvalid, (stats) => stats.itemsInvalid);
   }
 
   /** A service has the series of a caller or a server only while this node has that role. */
   #addServices(services: ServiceRegistry): void {
-    const figuresOfEach = this.#registry.readOnce(() => [...services.figuresOfEach]);
-    const having = (role: "clients" | "servers") => figuresOfEach().filter(([, figures]) => figures[role].length > 0);
-    const add = (metric: Metric, role: "clients" | "servers", of: (figures: ServiceFigures) => Value): unknown =>
-      this.#registry.registerEach(metric, () => having(role).map(([service, figures]) => [{ service }, of(figures)]));
+    const statsOfEach = this.#registry.readOnce(() => [...services.statsOfEach]);
+    const having = (role: "clients" | "servers") => statsOfEach().filter(([, stats]) => stats[role].length > 0);
+    const add = (metric: Metric, role: "clients" | "servers", of: (stats: ServiceStats) => Value): unknown =>
+      this.#registry.registerEach(metric, () => having(role).map(([service, stats]) => [{ service }, of(stats)]));
     this.#registry.registerEach(METRICS.serviceCalls, () =>
       having("clients").flatMap(([service, { calls, callsFailed, callErrors }]) =>
         [["ok", calls - callsFailed] as const, ...callErrors].map(
@@ -245,12 +243,12 @@ export class NetworkMetrics {
       ),
     );
     add(METRICS.serviceServers, "clients", ({ clients }) => new Set(clients.flatMap(({ ready }) => ready)).size);
-    add(METRICS.serviceCallSeconds, "clients", (figures) => figures.callDurations);
-    add(METRICS.serviceCallsInFlight, "clients", (figures) => figures.sent);
-    add(METRICS.serviceCallsQueued, "clients", (figures) => figures.waiting);
-    add(METRICS.serviceHandlersStarted, "servers", (figures) => figures.handled);
-    add(METRICS.serviceHandlersFailed, "servers", (figures) => figures.handledFailed);
-    add(METRICS.serviceHandlersRunning, "servers", (figures) => figures.running);
+    add(METRICS.serviceCallSeconds, "clients", (stats) => stats.callDurations);
+    add(METRICS.serviceCallsInFlight, "clients", (stats) => stats.sent);
+    add(METRICS.serviceCallsQueued, "clients", (stats) => stats.waiting);
+    add(METRICS.serviceHandlersStarted, "servers", (stats) => stats.handled);
+    add(METRICS.serviceHandlersFailed, "servers", (stats) => stats.handledFailed);
+    add(METRICS.serviceHandlersRunning, "servers", (stats) => stats.running);
   }
 
   #addReleased({ endpoint, discovery, streams }: NodeParts): void {
@@ -258,20 +256,20 @@ export class NetworkMetrics {
     this.#released.register(RELEASED_METRICS.gossipNeighbors, () => discovery.neighbourCount);
     this.#released.register(RELEASED_METRICS.catalogSize, () => discovery.directory.peers().length + 1);
     this.#released.registerTogether(
-      () => streams.figures,
+      () => streams.stats,
       [
-        [RELEASED_METRICS.producersActive, (figures) => figures.producers],
-        [RELEASED_METRICS.producerConsumers, (figures) => figures.producerConsumers],
-        [RELEASED_METRICS.producerConsumersAccepted, (figures) => figures.consumersAccepted],
-        [RELEASED_METRICS.producerConsumersRejected, (figures) => figures.consumersRejected],
-        [RELEASED_METRICS.producerItemsSent, (figures) => figures.itemsSent],
-        [RELEASED_METRICS.producerItemsDropped, (figures) => figures.itemsDropped],
-        [RELEASED_METRICS.producerBytesSent, (figures) => figures.bytesSent],
-        [RELEASED_METRICS.consumersActive, (figures) => figures.consumers],
-        [RELEASED_METRICS.consumerProducers, (figures) => figures.consumerProducers],
-        [RELEASED_METRICS.consumerItemsReceived, (figures) => figures.itemsReceived],
-        [RELEASED_METRICS.consumerBytesReceived, (figures) => figures.bytesReceived],
-        [RELEASED_METRICS.consumerItemsInvalid, (figures) => figures.itemsInvalid],
+        [RELEASED_METRICS.producersActive, (stats) => stats.producers],
+        [RELEASED_METRICS.producerConsumers, (stats) => stats.producerConsumers],
+        [RELEASED_METRICS.producerConsumersAccepted, (stats) => stats.consumersAccepted],
+        [RELEASED_METRICS.producerConsumersRejected, (stats) => stats.consumersRejected],
+        [RELEASED_METRICS.producerItemsSent, (stats) => stats.itemsSent],
+        [RELEASED_METRICS.producerItemsDropped, (stats) => stats.itemsDropped],
+        [RELEASED_METRICS.producerBytesSent, (stats) => stats.bytesSent],
+        [RELEASED_METRICS.consumersActive, (stats) => stats.consumers],
+        [RELEASED_METRICS.consumerProducers, (stats) => stats.consumerProducers],
+        [RELEASED_METRICS.consumerItemsReceived, (stats) => stats.itemsReceived],
+        [RELEASED_METRICS.consumerBytesReceived, (stats) => stats.bytesReceived],
+        [RELEASED_METRICS.consumerItemsInvalid, (stats) => stats.itemsInvalid],
       ],
     );
   }

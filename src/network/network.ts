@@ -115,11 +115,11 @@ export const Network: {
   }
 
   static create(this: void, name: string, options: NetworkOptions = {}): Promise<Network> {
-    return tellingOfAwait(create(name, options));
+    return withAwaitHint(create(name, options));
   }
 
   static fromEnv(this: void, name: string, overrides: NetworkOptions = {}): Promise<Network> {
-    return tellingOfAwait(fromEnv(name, overrides));
+    return withAwaitHint(fromEnv(name, overrides));
   }
 
   static [Symbol.hasInstance](value: unknown): boolean {
@@ -145,7 +145,7 @@ async function create(name: string, options: NetworkOptions, warnings: readonly 
 }
 
 /** Makes a forgotten `await` fail with an explanation, because the promise has none of the network's fields. */
-function tellingOfAwait(network: Promise<Network>): Promise<Network> {
+function withAwaitHint(network: Promise<Network>): Promise<Network> {
   const get = (): never => {
     throw wrongCall("Network", "the network is still a promise: write `await Network.create(...)`");
   };

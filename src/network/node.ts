@@ -40,11 +40,11 @@ import {
 } from "../groups/index.ts";
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
-import { OperatorDesk, performTask } from "../operate/index.ts";
+import { AdminServer, performTask } from "../operate/index.ts";
 import { Relays } from "../relay/index.ts";
 import { type LoadSearch, loadRealSearch, rendezvousOf, type Searcher } from "../rendezvous/index.ts";
 import { giveUpOnAbort, ServiceRegistry, type Services } from "../services/index.ts";
-import type { DataDirectory, DiskFigures, StorageFactory } from "../storage/index.ts";
+import type { DataDirectory, DiskStats, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
 import { INTERNALS, type NodeInternals } from "./internals.ts";
@@ -82,7 +82,7 @@ export interface World {
   /** Stores the known voters of the node's groups. Default: they are forgotten when the process exits. */
   readonly notes?: SmallFile | undefined;
   /** Default: no disk metrics. */
-  readonly disk?: DiskFigures | undefined;
+  readonly disk?: DiskStats | undefined;
   /** The directory of the operator socket. Default: the node cannot be operated from another process. */
   readonly dataDir?: Pick<DataDirectory, "path" | "isInUse"> | undefined;
   /** Backups that groups start from. Default: none. */
@@ -130,7 +130,7 @@ export class Node {
   readonly #events: EventLog;
   readonly #problems: Problems;
   readonly #rememberedVoters: RememberedVoters;
-  readonly #operatorDesk: OperatorDesk | undefined;
+  readonly #adminServer: AdminServer | undefined;
   readonly #world: World;
   readonly #options: CheckedOptions;
   /** What adapters have to finish before the node is ready. */
@@ -194,7 +194,7 @@ export class Node {
     });
     this.#collections = this.#makeCollections(env, identity.peerId, logger);
     this.#metrics = this.#makeMetrics(name, options);
-    this.#operatorDesk = this.#makeOperatorDesk(logger);
+    this.#adminServer = this.#makeAdminServer(logger);
     this.#offerInternals(options);
     if (options.inspection) this.#offerInspection(options);
     for (const part of [this, this.#streams, this.#services, this.#groups, this.#collections]) bindMethods(part);
@@ -308,14 +308,14 @@ export class Node {
     });
   }
 
-  #makeOperatorDesk(logger: Logger): OperatorDesk | undefined {
+  #makeAdminServer(logger: Logger): AdminServer | undefined {
     const { dataDir: directory } = this.#world;
     if (directory === undefined) return undefined;
     const { directory: peers } = this.#discovery;
     const { voters: knownVoters } = this.#rememberedVoters;
     const node = { networkId: this.id, groups: this.#groups, directory: peers, knownVoters };
     const perform = performTask.bind(undefined, node);
-    return new OperatorDesk({ directory, scope: this.#scope, logger, perform });
+    return new AdminServer({ directory, scope: this.#scope, logger, perform });
   }
 
   #sleep(ms: number, wait: Wait): Promise<void> {
@@ -342,7 +342,7 @@ export class Node {
       this.#problems.tick();
     });
     this.#rememberedVoters.start(this.#scope, this.#discovery.discovery);
-    this.#operatorDesk?.open();
+    this.#adminServer?.open();
   }
 
   get discovery(): Discovery {
@@ -460,10 +460,10 @@ export class Node {
   /** True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it is killed. */
   #isLastMember(): boolean {
     const joined = this.#groups.members.filter(({ member }) => member.raftNode?.role === "voter");
-    const hasHeir = joined.some(({ member: { bonds, raftNode } }) =>
+    const hasSuccessor = joined.some(({ member: { bonds, raftNode } }) =>
       bonds.all.some(({ status }) => status.incarnation === raftNode?.incarnation && !status.isLeaving),
     );
-    return joined.length > 0 && !hasHeir;
+    return joined.length > 0 && !hasSuccessor;
   }
 
   async #close(cause: MosaikError | undefined): Promise<void> {
@@ -471,7 +471,7 @@ export class Node {
     this.#groups.drain();
     if (slot !== undefined && dataDir === undefined && cause === undefined)
       await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isLastMember());
-    this.#operatorDesk?.close();
+    this.#adminServer?.close();
     // Servers and workers go first, because their running handlers may use everything else.
     if (this.#collections.hasQueueTasks) await Promise.all([this.#collections.drain(), this.#services.drain()]);
     else if (this.#services.hasServers) await this.#services.drain();

@@ -214,7 +214,7 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
   checkArguments(name, options);
   const secrets = secretsOf(options.secret);
   const require = checkAdmissionRule("require", options.require);
-  const listen = asTyped(options.listen) ?? (keepsStrangersOut({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");
+  const listen = asTyped(options.listen) ?? (restrictsAccess({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");
   checkListen({ secrets, require, listen }, options.insecure);
   const advertise = checkAdvertise(options.advertise);
   const bootstrap = checkBootstrapItems(options.bootstrap);
@@ -270,7 +270,7 @@ export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
 export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" | "listen">, insecure: unknown): void {
   const { listen } = options;
   const { host } = checkAddress("listen", listen);
-  if (keepsStrangersOut(options) || insecure === true || isLocalHost(host)) return;
+  if (restrictsAccess(options) || insecure === true || isLocalHost(host)) return;
   const given = insecure === undefined ? "" : ` (got ${kindOf(insecure)})`;
   const message = `\`${listen}\` is reachable from other hosts; set a \`secret\`, or \`insecure: true\`${given}`;
   throw mosaikError("insecure-listen", message, { details: { address: listen } });
@@ -299,7 +299,7 @@ function checkMaxRtt(maxRttMs: unknown): number | undefined {
 }
 
 /** Each node chooses its own tags, and a `where` may be a list of those to keep out. So only tickets count. */
-function keepsStrangersOut({ secrets, require }: Pick<CheckedOptions, "secrets" | "require">): boolean {
+function restrictsAccess({ secrets, require }: Pick<CheckedOptions, "secrets" | "require">): boolean {
   return secrets.length > 0 || asList(require.ticket).length > 0;
 }
 
@@ -325,7 +325,7 @@ export function warnOfOptions(
     const address = parseAddress(text.slice(text.indexOf("@") + 1));
     return address === undefined || !isLocalHost(address.host);
   });
-  if (!keepsStrangersOut({ secrets, require }) && listen === undefined && elsewhere.length > 0) {
+  if (!restrictsAccess({ secrets, require }) && listen === undefined && elsewhere.length > 0) {
     const reason =
       "neither `secret` nor `listen` is set, so this node listens only on loopback and other hosts cannot reach it";
     logger.warn({ bootstrap: elsewhere }, reason);

@@ -13,7 +13,7 @@ export interface SmallFile {
 /** How often the latest contacts are written. */
 const WRITE_EVERY_MS = 60_000;
 /** How often a node with peers checks whether it is alone. If so, it dials the known voters immediately, and then with back-off. */
-const LOOK_MS = { firstMs: 5_000, maxMs: 30_000 };
+const CHECK_MS = { firstMs: 5_000, maxMs: 30_000 };
 const DIAL_MS = { firstMs: 500, maxMs: 30_000 };
 /** The number of voters to dial, those with the latest contact first. One that answers is enough to find the others. */
 const DIALLED_MAX = 16;
@@ -69,7 +69,7 @@ export class RememberedVoters {
 
   #dialLater(scope: Scope, discovery: Discovery, backoff: Backoff, round: number): void {
     scope.after(backoffMs(round, backoff), () => {
-      if (discovery.peers().length > 0) return this.#dialLater(scope, discovery, LOOK_MS, 1);
+      if (discovery.peers().length > 0) return this.#dialLater(scope, discovery, CHECK_MS, 1);
       this.#dialAll(discovery);
       this.#dialLater(scope, discovery, backoff, round + 1);
     });

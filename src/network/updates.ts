@@ -55,7 +55,8 @@ export class NetworkUpdates {
     const change = inSlot(this.#init.options.slot, checkNetworkUpdate(given));
     // A revocation must not wait for an issuer that an earlier update is calling.
     const isEmpty = Object.values(change).every((value) => value === undefined);
-    if (isEmpty || (change.tickets === undefined && this.#waiting === undefined)) return this.#apply(change, []).judged;
+    if (isEmpty || (change.tickets === undefined && this.#waiting === undefined))
+      return this.#apply(change, []).evaluated;
     const applied = Promise.resolve(this.#waiting).then(async () =>
       this.#apply(change, await this.#renewal.issue(change.tickets ?? [])),
     );
@@ -65,7 +66,7 @@ export class NetworkUpdates {
         if (this.#waiting === waiting) this.#waiting = undefined;
       });
     this.#waiting = waiting;
-    await (await applied).judged;
+    await (await applied).evaluated;
   }
 
   close(): Promise<void> {
@@ -73,8 +74,8 @@ export class NetworkUpdates {
     return this.#renewal.close();
   }
 
-  /** Everything that can fail comes first. @returns `judged`, which resolves when the rules have been evaluated */
-  #apply(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly judged: Promise<void> } {
+  /** Everything that can fail comes first. @returns `evaluated`, which resolves when the rules have been evaluated */
+  #apply(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly evaluated: Promise<void> } {
     const { endpoint, discovery, options } = this.#init;
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");
     const { secrets = endpoint.secrets, require = this.#require } = change;
@@ -87,6 +88,6 @@ export class NetworkUpdates {
     this.#require = require;
     if (change.secrets !== undefined) endpoint.replaceSecrets(secrets);
     if (change.advertise !== undefined) endpoint.advertise(change.advertise);
-    return { judged: discovery.update(change) };
+    return { evaluated: discovery.update(change) };
   }
 }

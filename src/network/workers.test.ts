@@ -81,13 +81,13 @@ test("a worker warns if pm2's settings can lose an in-memory group", async () =>
 
 test("the last in-memory voter hands its data to a successor that has not joined the group yet", async () => {
   const options = { listen: await listenOn(3), workers: 1 };
-  const notesOf = (node: Network) => node.collections.join("web", { expect: 1 }).collection(defineMap("notes"));
+  const preconditionsOf = (node: Network) => node.collections.join("web", { expect: 1 }).collection(defineMap("notes"));
   await using old = await create(options);
-  await notesOf(old).set("kept", 1);
+  await preconditionsOf(old).set("kept", 1);
   await using next = await create(options);
   const closing = old.close();
   await Promise.race([closing, next.clock.sleep(200)]);
-  const notes = notesOf(next);
+  const notes = preconditionsOf(next);
   await Promise.all([closing, next.when.ready()]);
   equal(notes.get("kept"), 1);
 });

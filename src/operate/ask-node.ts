@@ -73,7 +73,7 @@ async function connectTo(dataDir: string, signal: AbortSignal): Promise<Socket> 
     );
     return socket;
   } catch (cause) {
-    throw new OperatorError("no-node", await whyNobody(dataDir, (cause as NodeJS.ErrnoException).code));
+    throw new OperatorError("no-node", await whyNoNode(dataDir, (cause as NodeJS.ErrnoException).code));
   }
 }
 
@@ -90,7 +90,7 @@ async function connectIn(folder: string, name: string): Promise<Socket> {
 }
 
 /** Explains why no node answers in a data directory, and how to fix it. */
-async function whyNobody(dataDir: string, code: string | undefined): Promise<string> {
+async function whyNoNode(dataDir: string, code: string | undefined): Promise<string> {
   if (process.platform === "win32")
     return "this command is not supported on Windows, where nodes have no operator socket";
   if (code === "EACCES" || code === "EPERM") {

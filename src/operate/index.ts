@@ -1,13 +1,13 @@
 /**
  * Administers a node from its own host, through a socket in its data directory.
  *
- * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `OperatorDesk` listens in the node, and `askNode` connects from
+ * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `AdminServer` listens in the node, and `askNode` connects from
  * a different process. `messages.ts` defines the protocol, and `group-tasks.ts` runs the tasks.
  */
 export { askNode } from "./ask-node.ts";
 export { type OperatedNode, performTask } from "./group-tasks.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
-export { OperatorDesk } from "./operator-desk.ts";
+export { AdminServer } from "./operator-desk.ts";
 export type { RecoveryPlan } from "./recover.ts";
 export type { RemovalPlan } from "./remove.ts";
 export { checkBackup, checkRoomFor, type FoundGroup } from "./restore.ts";

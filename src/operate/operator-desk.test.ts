@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { LIMITS, mosaikError, realEnv, Scope, silentLogger } from "../env/index.ts";
 import { askNode } from "./ask-node.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
-import { OperatorDesk, type OperatorDeskOptions } from "./operator-desk.ts";
+import { AdminServer, type AdminServerOptions } from "./operator-desk.ts";
 
 const REQUEST: OperatorRequest = { task: "lead", group: "orders", node: "ada", isForced: false };
 const never = new AbortController().signal;
@@ -17,7 +17,7 @@ describe("the socket of a data directory", () => {
   let directory: string;
   let scope: Scope;
   let warnings: string[];
-  const desks: OperatorDesk[] = [];
+  const desks: AdminServer[] = [];
 
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), "mosaik-desk-"));
@@ -32,9 +32,9 @@ describe("the socket of a data directory", () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  const open = (options: Partial<OperatorDeskOptions> = {}, at = directory): OperatorDesk => {
+  const open = (options: Partial<AdminServerOptions> = {}, at = directory): AdminServer => {
     const warn = (_fields: object, message: string): void => void warnings.push(message);
-    const desk = new OperatorDesk({
+    const desk = new AdminServer({
       directory: { path: at, isInUse: true },
       scope,
       logger: { ...silentLogger, warn },
@@ -116,7 +116,7 @@ describe("the socket of a data directory", () => {
     });
     const leaving = new AbortController();
     // biome-ignore lint/correctness/useYield: this task never gets that far.
-    const perform: OperatorDeskOptions["perform"] = async function* (_request, signal) {
+    const perform: AdminServerOptions["perform"] = async function* (_request, signal) {
       leaving.abort(new Error("enough"));
       await once(signal, "abort");
       end(signal.reason.message);
@@ -152,7 +152,7 @@ describe("the socket of a data directory", () => {
       begin = resolve;
     });
     // biome-ignore lint/correctness/useYield: this task lasts as long as its operator.
-    const perform: OperatorDeskOptions["perform"] = async function* (_request, signal) {
+    const perform: AdminServerOptions["perform"] = async function* (_request, signal) {
       begin();
       await once(signal, "abort");
       return {};
@@ -170,7 +170,7 @@ describe("the socket of a data directory", () => {
   it("gets an operator's timeout, after which the operator gives up", async () => {
     const asked = new Promise<number | undefined>((resolve) => {
       // biome-ignore lint/correctness/useYield: this task has no bytes.
-      const perform: OperatorDeskOptions["perform"] = async function* ({ timeoutMs }, signal) {
+      const perform: AdminServerOptions["perform"] = async function* ({ timeoutMs }, signal) {
         resolve(timeoutMs);
         await once(signal, "abort");
         return {};
@@ -202,7 +202,7 @@ describe("the socket of a data directory", () => {
 
   it("is closed while the directory is not in use, so that its disk can be unmounted", async () => {
     const hold = { path: directory, isInUse: true };
-    open({ directory: hold, lookEveryMs: 10 });
+    open({ directory: hold, checkEveryMs: 10 });
     const gone = once(await dial(), "close");
     hold.isInUse = false;
     await gone;

@@ -15,14 +15,14 @@ import {
 } from "./messages.ts";
 
 /** How often the socket is re-created if it was deleted, or could not be created on a full disk. */
-const LOOK_EVERY_MS = 5_000;
+const CHECK_EVERY_MS = 5_000;
 /** The number of keep-alives per `LIMITS.operatorIdleMs`, after which an operator gives up. */
 const ALIVE_PER_IDLE = 6;
 const LINE_END = 0x0a;
 /** Tasks that may have taken effect, unless their error states otherwise. */
 const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "recover", "remove"]);
 
-export interface OperatorDeskOptions {
+export interface AdminServerOptions {
   /** The data directory. This process has locked it. */
   readonly directory: Pick<DataDirectory, "path" | "isInUse">;
   readonly scope: Scope;
@@ -36,7 +36,7 @@ export interface OperatorDeskOptions {
   /** Default: `LIMITS.operatorIdleMs`. */
   readonly idleMs?: number;
   /** How often the socket is looked for. Default: 5 s. */
-  readonly lookEveryMs?: number;
+  readonly checkEveryMs?: number;
 }
 
 /**
@@ -44,16 +44,16 @@ export interface OperatorDeskOptions {
  *
  * The node does not depend on it. If the socket cannot be created, the node logs the reason and keeps running.
  */
-export class OperatorDesk {
-  readonly #o: OperatorDeskOptions;
+export class AdminServer {
+  readonly #o: AdminServerOptions;
   readonly #folder: string;
   readonly #sockets = new Set<Socket>();
   #timer: Timer | undefined;
   #listening: { readonly server: Server; readonly at: SocketFolder } | undefined;
   /** The reason in the last warning. */
-  #told = "";
+  #reported = "";
 
-  constructor(options: OperatorDeskOptions) {
+  constructor(options: AdminServerOptions) {
     this.#o = options;
     this.#folder = `${options.directory.path}/${OPERATOR_FOLDER}`;
   }
@@ -62,8 +62,8 @@ export class OperatorDesk {
   open(): void {
     // A named pipe would be open to all users on the host.
     if (process.platform === "win32") return;
-    this.#look();
-    this.#timer = this.#o.scope.everyAligned(this.#o.lookEveryMs ?? LOOK_EVERY_MS, () => this.#look());
+    this.#checkSocket();
+    this.#timer = this.#o.scope.everyAligned(this.#o.checkEveryMs ?? CHECK_EVERY_MS, () => this.#checkSocket());
   }
 
   /** Aborts all responses immediately. Never throws. */
@@ -79,7 +79,7 @@ export class OperatorDesk {
     }
   }
 
-  #look(): void {
+  #checkSocket(): void {
     if (!this.#o.directory.isInUse) {
       this.#stopListening();
       for (const socket of this.#sockets) socket.destroy();
@@ -91,7 +91,7 @@ export class OperatorDesk {
       prepareFolder(this.#folder);
       this.#listen();
     } catch (cause) {
-      this.#tell(cause);
+      this.#warnOnce(cause);
     }
   }
 
@@ -104,10 +104,10 @@ export class OperatorDesk {
     server.maxConnections = 2 * LIMITS.operatorsMax;
     server.on("error", (cause) => {
       this.#stopListening();
-      this.#tell(cause);
+      this.#warnOnce(cause);
     });
     server.on("listening", () => {
-      this.#told = "";
+      this.#reported = "";
     });
     this.#listening = { server, at };
     // See `directory-lock.ts` for `exclusive`.
@@ -124,10 +124,10 @@ export class OperatorDesk {
   }
 
   /** Warns once for the same reason. */
-  #tell(cause: unknown): void {
+  #warnOnce(cause: unknown): void {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    if (reason === this.#told) return;
-    this.#told = reason;
+    if (reason === this.#reported) return;
+    this.#reported = reason;
     const text = "cannot open the operator socket, so commands such as `mosaik backup` cannot reach this node";
     this.#o.logger.warn({ folder: this.#folder }, `${text}: ${reason}`);
   }

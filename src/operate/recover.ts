@@ -21,7 +21,7 @@ export interface RecoveryPlan {
 export function planRecovery(node: Voters, joined: JoinedMember): RecoveryPlan {
   const { name, member } = joined;
   const voters = reportVoters(node, joined);
-  const refusal = member.founder.recovery.refusal();
+  const refusal = member.formation.recovery.refusal();
   return {
     group: name,
     position: member.position,
@@ -42,7 +42,7 @@ export async function recover(
   isForced: boolean,
   signal: AbortSignal,
 ): Promise<{ readonly group: string; readonly position: number }> {
-  await member.founder.recovery.run(isForced ? "no-answer" : "none", TIMEOUT_MS, signal);
+  await member.formation.recovery.run(isForced ? "no-answer" : "none", TIMEOUT_MS, signal);
   // The new history starts at a much higher position, and the operator wants to know how much of the old one was kept.
   return { group: name, position: member.raftNode?.replica.origins.at(-1)?.position ?? member.position };
 }

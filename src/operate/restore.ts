@@ -21,7 +21,7 @@ export function findForRestore({ groups, networkId }: OperatedNode, name: string
   return {
     id: idOfName(networkId, name),
     hasBegun: joined?.member.incarnation !== undefined,
-    isRestoring: joined?.member.founder.restore.isWaiting === true,
+    isRestoring: joined?.member.formation.restore.isWaiting === true,
   };
 }
 

@@ -20,7 +20,7 @@ export class Configuration {
   }
 
   get voters(): readonly MemberId[] {
-    return this.#history[this.#history.length - 1]?.voters ?? NOBODY;
+    return this.#history[this.#history.length - 1]?.voters ?? NO_MEMBERS;
   }
 
   /** The index of the entry that defines the current voters, or 0 if there is none. */
@@ -45,7 +45,7 @@ export class Configuration {
 
   /** Returns the voters at this index, which must not be below that of the last `forgetBefore`. */
   votersAt(index: Index): readonly MemberId[] {
-    return this.#history.findLast((established) => established.index <= index)?.voters ?? NOBODY;
+    return this.#history.findLast((established) => established.index <= index)?.voters ?? NO_MEMBERS;
   }
 
   /** True if the member is a voter, or was one before changes that are not known to be committed. */
@@ -75,4 +75,4 @@ function sorted(voters: readonly MemberId[]): readonly MemberId[] {
   return [...new Set(voters)].sort();
 }
 
-const NOBODY: readonly MemberId[] = Object.freeze([]);
+const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);

@@ -59,7 +59,7 @@ export class Follower {
       this.#refuseOldTerm(from, request.prev.index);
       return;
     }
-    this.#onLeaderHeard(from);
+    this.#onLeaderContact(from);
     this.#append(from, request);
   }
 
@@ -73,7 +73,7 @@ export class Follower {
       this.#refuseOldTerm(from, place.index);
       return;
     }
-    this.#onLeaderHeard(from);
+    this.#onLeaderContact(from);
     if (core.log.has(place)) core.commit = Math.max(core.commit, place.index);
     const answer: Answer = { to: from, term, index: core.commit, round };
     this.#question = later(this.#question, answer);
@@ -89,7 +89,7 @@ export class Follower {
   onInstalled(snapshot: SnapshotMark): void {
     const core = this.#core;
     if (core.role === "leader" || snapshot.index <= core.commit) return;
-    this.#onNewer(Math.max(core.term, snapshot.term));
+    this.#onNewerTerm(Math.max(core.term, snapshot.term));
     if (core.log.has(snapshot)) core.commit = snapshot.index;
     else core.restartAt(snapshot);
     this.#snapshotWanted = undefined;
@@ -100,14 +100,14 @@ export class Follower {
   }
 
   /** Accepts committed entries from another member. A quorum has them on disk, so no reply is needed. */
-  onLearnt({ prev, entries, commit }: Extract<Input, { type: "learn" }>): void {
+  onLearned({ prev, entries, commit }: Extract<Input, { type: "learn" }>): void {
     const core = this.#core;
     if (core.role === "leader") return;
     const term = Math.max(core.term, prev.term, entries[entries.length - 1]?.term ?? 0);
     const plan = planAppend(core.log, core.commit, { prev, entries, term });
     if (plan.type !== "fits") return;
-    if (plan.missing.length > 0 || term > core.term) this.#onNewer(term);
-    this.#take(plan);
+    if (plan.missing.length > 0 || term > core.term) this.#onNewerTerm(term);
+    this.#storeEntries(plan);
     core.commit = Math.max(core.commit, Math.min(commit, plan.matched));
   }
 
@@ -138,12 +138,12 @@ export class Follower {
    * Cancels a campaign when newer entries arrive. The ballot counts the voters of the log that the campaign started
    * with, so votes for the newer log could elect a second leader in this term.
    */
-  #onNewer(term: Term): void {
+  #onNewerTerm(term: Term): void {
     const core = this.#core;
     if (term > core.term || core.ballot !== undefined) core.becomeFollower(term, core.leader);
   }
 
-  #onLeaderHeard(from: MemberId): void {
+  #onLeaderContact(from: MemberId): void {
     const core = this.#core;
     assert(core.role !== "leader", `term ${core.term} must have only one leader, got ${core.self} and ${from}`);
     if (core.role !== "follower" || core.leader !== from) core.becomeFollower(core.term, from);
@@ -165,14 +165,14 @@ export class Follower {
       this.#reply(from, { type: "append-reply", term, round, conflict: plan.hint, index: prev.index });
       return;
     }
-    this.#take(plan);
+    this.#storeEntries(plan);
     core.commit = Math.max(core.commit, Math.min(request.commit, plan.matched));
     const answer: Answer = { to: from, term, index: plan.matched, round };
     if (entries.length > 0) this.#promise = later(this.#promise, answer);
     else this.#question = later(this.#question, answer);
   }
 
-  #take({ truncateFrom, missing }: AppendPlan & { type: "fits" }): void {
+  #storeEntries({ truncateFrom, missing }: AppendPlan & { type: "fits" }): void {
     if (truncateFrom !== undefined) this.#core.truncateFrom(truncateFrom);
     for (const entry of missing) this.#core.append(entry);
   }

@@ -19,10 +19,10 @@
  * `quorum.ts` each implement one part. `rest.ts` replaces the heartbeats of hibernating groups.
  * `docs/internals/raft.md` explains the design.
  */
-export { decodeLeaderNote } from "./lease.ts";
+export { decodeLeaderAnnouncement } from "./lease.ts";
 export { bytesOf } from "./log.ts";
 export { mergePendingMessages } from "./pending-messages.ts";
 export { majority } from "./quorum.ts";
 export { Raft } from "./raft.ts";
-export { type Beat, PairRest, type RestSession, type SeatChange } from "./rest.ts";
+export { type Beat, HibernationHeartbeat, type RestSession, type SeatChange } from "./rest.ts";
 export * from "./types.ts";

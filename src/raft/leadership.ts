@@ -1,5 +1,5 @@
 import type { Core } from "./core.ts";
-import { encodeLeaderNote, type LeaderLease, RoundTimes } from "./lease.ts";
+import { encodeLeaderAnnouncement, type LeaderLease, RoundTimes } from "./lease.ts";
 import { isSingleChange, majority } from "./quorum.ts";
 import { ReadIndex } from "./read-index.ts";
 import { Replication } from "./replication.ts";
@@ -38,7 +38,7 @@ export class Leadership {
     if (neverLeads === true) return undefined;
     // Later leaders learn of this lease from the first entry of this term, so that entry must be committed.
     if (leaseMs === undefined || this.#isReleased || !this.#hasCommittedInTerm) return undefined;
-    const untilMs = this.#isAlone ? Number.POSITIVE_INFINITY : this.#answeredMs + leaseMs;
+    const untilMs = this.#isOnlyVoter ? Number.POSITIVE_INFINITY : this.#answeredMs + leaseMs;
     return { fromMs: this.#core.formerLeases.overMs, untilMs };
   }
 
@@ -85,7 +85,10 @@ export class Leadership {
   /** A leader can commit entries of earlier terms only through an entry from the current term (Raft paper, section 8). */
   begin(): void {
     const { leaseMs, self: leader } = this.#core.options;
-    this.#append({ kind: ENTRY_NOOP, data: leaseMs === undefined ? NO_DATA : encodeLeaderNote({ leader, leaseMs }) });
+    this.#append({
+      kind: ENTRY_NOOP,
+      data: leaseMs === undefined ? NO_DATA : encodeLeaderAnnouncement({ leader, leaseMs }),
+    });
     this.#noteIndex = this.#core.log.lastIndex;
   }
 
@@ -155,11 +158,11 @@ export class Leadership {
     }
     const answered = this.replication.roundOfMajority();
     this.reads.confirm(answered, confirmed);
-    this.#answeredMs = this.#isAlone
+    this.#answeredMs = this.#isOnlyVoter
       ? core.nowMs
       : Math.max(this.#answeredMs, this.#roundTimes.begunAt(answered) ?? this.#answeredMs);
     this.replication.flush(core.commit, core.snapshot);
-    this.#roundTimes.note(this.replication.round, core.nowMs);
+    this.#roundTimes.record(this.replication.round, core.nowMs);
     this.#flushTransfer();
     // A leader that removed itself leads until its removal is committed (the thesis, section 4.2.2).
     if (!core.isVoter && core.configuration.index <= core.commit) core.becomeFollower(core.term, undefined);
@@ -193,7 +196,7 @@ export class Leadership {
     return isSettled && isSingleChange(configuration.voters, voters);
   }
 
-  get #isAlone(): boolean {
+  get #isOnlyVoter(): boolean {
     return this.#core.isVoter && this.#core.voters.length === 1;
   }
 

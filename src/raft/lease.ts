@@ -16,19 +16,19 @@ export interface LeaderLease {
 }
 
 /** The announcement of a leader in the first entry of its term. */
-export interface LeaderNote {
+export interface LeaderAnnouncement {
   readonly leader: MemberId;
   readonly leaseMs: number;
 }
 
-/** The first byte of a no-op's data if the rest is a `LeaderNote`. Version 0.1.0 members write no data, and ignore all. */
+/** The first byte of a no-op's data if the rest is a `LeaderAnnouncement`. Version 0.1.0 members write no data, and ignore all. */
 export const NOOP_LEADER = 1;
 /** The longest lease. Longer announced leases are capped at this. */
 const LEASE_MS_MAX = 3_600_000;
 /** The maximum clock drift between two members, as a fraction of the elapsed time. */
 const CLOCK_MARGIN = 1 / 10;
 
-export function encodeLeaderNote({ leader, leaseMs }: LeaderNote): Uint8Array {
+export function encodeLeaderAnnouncement({ leader, leaseMs }: LeaderAnnouncement): Uint8Array {
   const name = Buffer.from(leader);
   const data = new Uint8Array(5 + name.length);
   data[0] = NOOP_LEADER;
@@ -38,7 +38,7 @@ export function encodeLeaderNote({ leader, leaseMs }: LeaderNote): Uint8Array {
 }
 
 /** Returns undefined if the data announce no leader. */
-export function decodeLeaderNote(data: Uint8Array): LeaderNote | undefined {
+export function decodeLeaderAnnouncement(data: Uint8Array): LeaderAnnouncement | undefined {
   if (data.length < 5 || data[0] !== NOOP_LEADER) return undefined;
   const leaseMs = new DataView(data.buffer, data.byteOffset).getUint32(1, true);
   return { leader: Buffer.from(data.subarray(5)).toString() as MemberId, leaseMs: Math.min(leaseMs, LEASE_MS_MAX) };
@@ -79,14 +79,14 @@ export class FormerLeases {
 
   /** Called when the first entry of a term is appended. */
   onTerm({ term, data }: Pick<Entry, "term" | "data">, nowMs: number): void {
-    const note = decodeLeaderNote(data);
+    const note = decodeLeaderAnnouncement(data);
     const { leaseMs = this.#ownMs, leader } = note ?? {};
     this.#follow({ term, leaseMs, isSelf: leader === this.#self, hasNote: note !== undefined }, nowMs);
   }
 
   /** Called for later no-ops of a term, because the log may start after the first one. */
   onNoop({ term, data }: Pick<Entry, "term" | "data">): void {
-    const note = decodeLeaderNote(data);
+    const note = decodeLeaderAnnouncement(data);
     if (note === undefined || this.#last?.term !== term) return;
     this.#last = { term, leaseMs: note.leaseMs, isSelf: note.leader === this.#self, hasNote: true };
   }
@@ -121,7 +121,7 @@ export class RoundTimes {
   }
 
   /** Records that all rounds up to `round` have started. Rounds not seen before started now. */
-  note(round: number, nowMs: number): void {
+  record(round: number, nowMs: number): void {
     const latest = this.#begun[this.#begun.length - 1];
     // Reads start a round in every step, so only some are stored. An older time only shortens the lease slightly.
     if (round > this.#last && (latest === undefined || nowMs - latest.ms >= this.#resolutionMs)) {

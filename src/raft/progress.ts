@@ -120,13 +120,13 @@ export class Progress {
    * The follower rejected an append.
    *
    * @param index - the `prev.index` that did not match
-   * @param meetingPoint - the leader's last entry that the follower may have too
+   * @param matchPoint - the leader's last entry that the follower may have too
    * @param sinceRound - a round that no message has yet
    */
-  onRefused(index: Index, round: number, meetingPoint: LogPosition, sinceRound: number): void {
+  onRefused(index: Index, round: number, matchPoint: LogPosition, sinceRound: number): void {
     // An entry that matched once matches for the whole term.
     if (round < this.#sinceRound || index <= this.#match || this.#state === "snapshot") return;
-    this.#becomeProbe(Math.max(this.#match, Math.min(meetingPoint.index, index - 1)) + 1, sinceRound);
+    this.#becomeProbe(Math.max(this.#match, Math.min(matchPoint.index, index - 1)) + 1, sinceRound);
   }
 
   status(): ProgressStatus {

@@ -220,7 +220,7 @@ export class Raft {
         election.onVoterReachable(this.#core, input.peer);
         break;
       case "learn":
-        this.#follower.onLearnt(input);
+        this.#follower.onLearned(input);
         break;
       case "compact":
         assert(input.snapshot <= this.#delivered, "a snapshot must cover only delivered entries");

@@ -83,8 +83,8 @@ export class Replication {
     if (reply.conflict === undefined) {
       follower.onAccepted(reply.index, reply.round, this.#log.base.index);
     } else {
-      const meetingPoint = this.#log.lastNotAbove(reply.conflict);
-      follower.onRefused(reply.index, reply.round, meetingPoint, this.#round + 1);
+      const matchPoint = this.#log.lastNotAbove(reply.conflict);
+      follower.onRefused(reply.index, reply.round, matchPoint, this.#round + 1);
     }
   }
 

@@ -55,7 +55,7 @@ const NEVER = Number.NEGATIVE_INFINITY;
 /** Later beats are dated by the last recorded one, which only shortens a lease. */
 const UNECHOED_MAX = 64;
 
-export class PairRest<Offer, Holder> {
+export class HibernationHeartbeat<Offer, Holder> {
   readonly #events: RestEvents<Offer, Holder>;
   #session: RestSession<Offer, Holder>;
 

@@ -24,7 +24,7 @@ export interface Entry extends LogPosition {
 }
 /**
  * The no-op that a leader appends at the start of its term (Raft paper, section 8). Its data are empty or a
- * `LeaderNote`. Users of the core may append no-ops with other notes. The first byte identifies the kind of note
+ * `LeaderAnnouncement`. Users of the core may append no-ops with other notes. The first byte identifies the kind of note
  * (`NOOP_LEADER` is 1).
  */
 export const ENTRY_NOOP = 0;
@@ -150,7 +150,7 @@ export type Input =
   | { readonly type: "hard-state-persisted"; readonly writeId: number }
   /**
    * Ticks resume after hibernation. `silentTicks` is how long ago the leader, or each follower, was last known to hold
-   * its seat (see `PairRest`). `electionTicks` is a new random timeout, which runs from then.
+   * its seat (see `HibernationHeartbeat`). `electionTicks` is a new random timeout, which runs from then.
    */
   | { readonly type: "woken"; readonly silentTicks: ReadonlyMap<MemberId, number>; readonly electionTicks: number }
   /** Part of a message from this member has arrived. On a slow connection, a large message can outlast an election timeout. */

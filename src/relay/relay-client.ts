@@ -89,7 +89,7 @@ export class RelayClient {
       known.pause?.cancel();
       Object.assign(known, { startMs: version.startMs, failures: 0, pause: undefined });
     } else return;
-    this.#choose();
+    this.#dialBestRelays();
   }
 
   #add(id: PeerId, startMs: number): void {
@@ -106,7 +106,7 @@ export class RelayClient {
   }
 
   /** Dials the best relays. One that is slow or has failed does not count, so the next one is dialed too. */
-  #choose(): void {
+  #dialBestRelays(): void {
     let missing = RELAYS;
     for (const candidate of this.#candidates) {
       if (missing === 0) return;
@@ -130,11 +130,11 @@ export class RelayClient {
     const peer = { id, addresses: directory.get(id)?.addresses ?? [] };
     const slow = scope.after(SLOW_MS, () => {
       candidate.isSlow = true;
-      this.#choose();
+      this.#dialBestRelays();
     });
     try {
       const link = await endpoint.dial(peer, RELAY_PROTOCOL, { signal: scope.signal, isDirect: true });
-      return this.#adopt(candidate, new RelayLink(link, transport));
+      return this.#adoptLink(candidate, new RelayLink(link, transport));
     } catch (cause) {
       if (scope.isClosed) return new DialError("unreachable", "the network is closed");
       if (!(cause instanceof DialError || cause instanceof LinkRefused)) throw cause;
@@ -149,7 +149,7 @@ export class RelayClient {
     }
   }
 
-  #adopt(candidate: Candidate, relayLink: RelayLink): RelayLink {
+  #adoptLink(candidate: Candidate, relayLink: RelayLink): RelayLink {
     const { clock } = this.#o.env;
     const upUs = clock.monotonicUs();
     candidate.dialing = undefined;
@@ -163,7 +163,7 @@ export class RelayClient {
       if (this.#o.directory.get(candidate.id)?.isRelay !== true) this.#forget(candidate);
       const isSteady = clock.monotonicUs() - upUs >= STEADY_US;
       if (isSteady) candidate.failures = 0;
-      if (isSteady && close.code === CLOSE.success) this.#choose();
+      if (isSteady && close.code === CLOSE.success) this.#dialBestRelays();
       else this.#onFailed(candidate, close.reason, close);
     });
     return relayLink;
@@ -180,15 +180,15 @@ export class RelayClient {
           : "it is full, so add another";
       logger.info({ problem }, `cannot connect to the relay ${relay}; ${fix}`);
     }
-    const bounds = this.#linked().length === 0 ? URGENT_RETRY_MS : RETRY_MS;
+    const bounds = this.#connectedRelays().length === 0 ? URGENT_RETRY_MS : RETRY_MS;
     candidate.pause = scope.after(backoffMs(candidate.failures, bounds, env.random), () => {
       candidate.pause = undefined;
-      this.#choose();
+      this.#dialBestRelays();
     });
-    this.#choose();
+    this.#dialBestRelays();
   }
 
-  #linked(): readonly Candidate[] {
+  #connectedRelays(): readonly Candidate[] {
     return this.#candidates.filter(({ link }) => link !== undefined);
   }
 
@@ -196,7 +196,7 @@ export class RelayClient {
     const { scope, directory, logger } = this.#o;
     this.#announcing ??= scope.after(ANNOUNCE_AFTER_MS, () => {
       this.#announcing = undefined;
-      const named = this.#linked().slice(0, RELAYS);
+      const named = this.#connectedRelays().slice(0, RELAYS);
       try {
         directory.advertiseRelays(named.map(({ id }) => id));
       } catch (cause) {
@@ -207,6 +207,6 @@ export class RelayClient {
   }
 
   #releaseSurplus(): void {
-    for (const { link } of this.#linked().slice(RELAYS)) link?.release();
+    for (const { link } of this.#connectedRelays().slice(RELAYS)) link?.release();
   }
 }

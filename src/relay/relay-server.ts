@@ -81,7 +81,7 @@ export class RelayServer {
     if (target?.isOpen !== true || target.isSilent || from?.isOpen === false || from?.remoteId === to)
       throw new DialError("unreachable", "the peer is not connected to the relay");
     const links = from === undefined ? [target] : [from, target];
-    this.#requireRoom(links, isEssential);
+    this.#requireCapacity(links, isEssential);
     const circuit = { splice: this.#transport.splice(), links, isEssential };
     this.#add(circuit);
     const [dialerToken, token] = circuit.splice.tokens;
@@ -89,7 +89,7 @@ export class RelayServer {
     return dialerToken;
   }
 
-  #requireRoom(links: readonly Link[], isEssential: boolean): void {
+  #requireCapacity(links: readonly Link[], isEssential: boolean): void {
     const check = (circuits: ReadonlySet<OpenCircuit>, max: number, scope: string): void => {
       const ordinaryMax = (max * LIMITS.circuitsOrdinaryPercent) / 100;
       const isFull = circuits.size >= max;

@@ -1,7 +1,7 @@
 import type { Clock, Scope, Timer } from "../env/index.ts";
 
 /** One timer for the deadlines of many calls. A call that ends in time costs one comparison, and no timer. */
-export class Alarm {
+export class DeadlineTimer {
   readonly #clock: Clock;
   readonly #scope: Scope;
   readonly #onDue: (nowMs: number) => number;

@@ -1,5 +1,5 @@
 import { atEndOfTurn, CallMap, type Scope } from "../env/index.ts";
-import type { Alarm } from "./alarm.ts";
+import type { DeadlineTimer } from "./alarm.ts";
 
 /** Handlers may block the event loop for this long, plus the time of one of them. */
 const SLICE_MS = 4;
@@ -14,13 +14,13 @@ const UNTIMED_MAX = 16;
 export class Backlog<Call, Entry> {
   readonly #entries = new CallMap<Call, Entry>();
   readonly #scope: Scope;
-  readonly #alarm: Alarm;
+  readonly #alarm: DeadlineTimer;
   readonly #start: (call: Call, entry: Entry, nowMs: number) => void;
   /** Adds up across frames, because many of them may arrive in one tick. */
   #spentMs = 0;
   #untimed = 0;
 
-  constructor(scope: Scope, alarm: Alarm, start: (call: Call, entry: Entry, nowMs: number) => void) {
+  constructor(scope: Scope, alarm: DeadlineTimer, start: (call: Call, entry: Entry, nowMs: number) => void) {
     this.#scope = scope;
     this.#alarm = alarm;
     this.#start = start;
@@ -49,7 +49,7 @@ export class Backlog<Call, Entry> {
       const endMs = this.#alarm.nowMs;
       this.#spentMs += endMs - lastMs;
       lastMs = endMs;
-      if (this.#spentMs >= SLICE_MS) return this.#rest();
+      if (this.#spentMs >= SLICE_MS) return this.#yieldToEventLoop();
       if (this.#untimed >= UNTIMED_MAX) return this.#timeMicrotasks(endMs);
     }
   }
@@ -59,13 +59,13 @@ export class Backlog<Call, Entry> {
       const { nowMs } = this.#alarm;
       this.#spentMs += nowMs - startMs;
       this.#untimed = 0;
-      if (this.#spentMs >= SLICE_MS) this.#rest();
+      if (this.#spentMs >= SLICE_MS) this.#yieldToEventLoop();
       else this.run(nowMs);
     });
   }
 
   /** Takes two ticks, because the first may come before Node has polled its sockets again. */
-  #rest(): void {
+  #yieldToEventLoop(): void {
     this.#scope.after(0, () =>
       this.#scope.after(0, () => {
         this.#spentMs = 0;

@@ -3,13 +3,13 @@ import { LIMITS, mosaikError, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { CapturedContext } from "../tracing/index.ts";
 import { tryValidate } from "../wire/index.ts";
-import { Alarm } from "./alarm.ts";
+import { DeadlineTimer } from "./alarm.ts";
 import { errorOf, noReply, noServer } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
-import { WakeUp } from "./wake-up.ts";
+import { StallDetector } from "./wake-up.ts";
 
 /** How often an idempotent call is sent again after its link broke or its server became unresponsive. */
 const REPEATS_MAX = 2;
@@ -19,7 +19,7 @@ const FAILURES_COUNT_MS = 1_000;
 /**
  * Takes the calls of one client to servers, and ends each exactly once.
  *
- * A call returns to the queue in only two ways. `#passOn` needs the server's word that the call did not start. `#repeat`
+ * A call returns to the queue in only two ways. `#requeueUnstarted` needs the server's word that the call did not start. `#retryCall`
  * has no such proof, so it takes only idempotent calls.
  *
  * An unresponsive server keeps a call that is repeated (`others`), and the first answer wins. A call is queued only
@@ -27,9 +27,9 @@ const FAILURES_COUNT_MS = 1_000;
  */
 export class Dispatcher {
   readonly links: ServerLinks;
-  readonly alarm: Alarm;
+  readonly alarm: DeadlineTimer;
   readonly #context: ServiceContext;
-  readonly #wakeUp: WakeUp;
+  readonly #wakeUp: StallDetector;
   /** The calls that wait, by `to`, so that a call for an absent server delays no others. No queue is empty. */
   readonly #queues = new Map<PeerId | undefined, CallQueue>();
   /** Links with open calls, or that may get some. */
@@ -46,13 +46,13 @@ export class Dispatcher {
 
   constructor(context: ServiceContext, scope: Scope, require: AdmissionRule, onChange: () => void) {
     this.#context = context;
-    this.alarm = new Alarm(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
-    this.#wakeUp = new WakeUp(scope, this.alarm, () => this.#sendWaiting());
+    this.alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.#wakeUp = new StallDetector(scope, this.alarm, () => this.#sendWaiting());
     this.links = new ServerLinks({
       ...{ context, scope, require, onChange },
       onMessage: (server, message) => this.#onMessage(server, message),
       onRoom: () => this.#sendWaiting(),
-      onSilent: (server) => this.#onSilent(server),
+      onSilent: (server) => this.#onUnresponsive(server),
       onResponsive: (server) => this.#onResponsive(server),
       onClosed: (server) => this.#onClosed(server),
     });
@@ -63,7 +63,7 @@ export class Dispatcher {
     this.openBytes += call.request.length;
     this.alarm.setBy(call.deadlineMs);
     this.links.use();
-    const server = this.waiting === 0 && !this.#wakeUp.isBehind(nowMs) ? this.#choose(call.to, nowMs) : undefined;
+    const server = this.waiting === 0 && !this.#wakeUp.isBehind(nowMs) ? this.#chooseServer(call.to, nowMs) : undefined;
     if (server !== undefined) return this.#send(call, server, nowMs);
     this.#enqueue(call);
     this.#sendWaiting();
@@ -110,7 +110,7 @@ export class Dispatcher {
   // ── Sending ──
 
   /** The server with the fewest open and recently failed calls, and among those the nearest. Undefined if none has room. */
-  #choose(to: PeerId | undefined, nowMs: number): ServerLink | undefined {
+  #chooseServer(to: PeerId | undefined, nowMs: number): ServerLink | undefined {
     let best: ServerLink | undefined;
     for (const server of this.links.ready) {
       if (server.failuresUntilMs <= nowMs) server.failures = 0;
@@ -139,7 +139,7 @@ export class Dispatcher {
       let oldest: OutgoingCall | undefined;
       let chosen: ServerLink | undefined;
       for (const [to, queue] of this.#queues) {
-        const server = this.#choose(to, nowMs);
+        const server = this.#chooseServer(to, nowMs);
         const call = server && queue.pick(nowMs, this.#typicalMs);
         if (call !== undefined && (oldest === undefined || call.id < oldest.id)) [oldest, chosen] = [call, server];
       }
@@ -182,7 +182,7 @@ export class Dispatcher {
       return;
     }
     if (type === MESSAGE.drained) {
-      for (const unanswered of [...server.calls.keys()]) this.#passOn(server, unanswered);
+      for (const unanswered of [...server.calls.keys()]) this.#requeueUnstarted(server, unanswered);
       return;
     }
     const call = server.calls.get(id);
@@ -192,7 +192,7 @@ export class Dispatcher {
     if (type === MESSAGE.notStarted) {
       if (server.granted === undefined) server.outbox.add(MESSAGE.wait);
       server.granted ??= 0;
-      return this.#passOn(server, id);
+      return this.#requeueUnstarted(server, id);
     }
     if (type === MESSAGE.aborted) {
       const why = "its deadline passed, the server shut down, or this client no longer matches the server's `require`";
@@ -221,13 +221,13 @@ export class Dispatcher {
   }
 
   /** Queues a call again that its server did not start. */
-  #passOn(server: ServerLink, id: number): void {
-    const call = this.#takeFrom(server, id);
+  #requeueUnstarted(server: ServerLink, id: number): void {
+    const call = this.#detachCall(server, id);
     if (call !== undefined) this.#enqueue(call);
   }
 
   /** Removes a call from a server that will not answer it. Returns the call if it needs another server now. */
-  #takeFrom(server: ServerLink, id: number): OutgoingCall | undefined {
+  #detachCall(server: ServerLink, id: number): OutgoingCall | undefined {
     const call = server.calls.get(id);
     server.calls.delete(id);
     if (call?.others === undefined) return call;
@@ -249,12 +249,12 @@ export class Dispatcher {
     call.server = server;
   }
 
-  #onSilent(server: ServerLink): void {
+  #onUnresponsive(server: ServerLink): void {
     for (const call of server.calls.values()) {
       if (call?.server !== server) continue;
       const responsive = call.others?.find(({ link }) => !link.isSilent);
       if (responsive !== undefined) this.#returnTo(responsive, call);
-      else if (this.#repeat(server, call)) call.others = [...(call.others ?? []), server];
+      else if (this.#retryCall(server, call)) call.others = [...(call.others ?? []), server];
     }
     this.#sendWaiting();
   }
@@ -276,15 +276,15 @@ export class Dispatcher {
 
   /** Repeats or fails a call that may have run on this server, and will get no reply from it. */
   #onLost(server: ServerLink, id: number, why: string): void {
-    const call = this.#takeFrom(server, id);
-    if (call === undefined || this.#repeat(server, call)) return;
+    const call = this.#detachCall(server, id);
+    if (call === undefined || this.#retryCall(server, call)) return;
     const other = call.others?.[0];
     if (other !== undefined) this.#returnTo(other, call);
     else this.#end(call, false, noReply(this.#context, server.id, why));
   }
 
   /** Queues a call again that may have run on this server. Returns false if that is not allowed. */
-  #repeat(server: ServerLink, call: OutgoingCall): boolean {
+  #retryCall(server: ServerLink, call: OutgoingCall): boolean {
     const { service, counters } = this.#context;
     if (!service.idempotent || call.losses >= REPEATS_MAX) return false;
     call.losses++;

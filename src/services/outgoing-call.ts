@@ -61,19 +61,19 @@ export class CallQueue {
       this.#returned = call;
     }
     if (this.#skipped !== undefined && this.#skipped.id > call.id) this.#skipped = previous;
-    this.#join(previous, call);
-    this.#join(call, next);
+    this.#linkNeighbours(previous, call);
+    this.#linkNeighbours(call, next);
   }
 
   remove(call: OutgoingCall): void {
     if (this.#returned === call) this.#returned = undefined;
     if (this.#skipped === call) this.#skipped = call.previous;
-    this.#join(call.previous, call.next);
+    this.#linkNeighbours(call.previous, call.next);
     call.previous = undefined;
     call.next = undefined;
   }
 
-  #join(previous: OutgoingCall | undefined, next: OutgoingCall | undefined): void {
+  #linkNeighbours(previous: OutgoingCall | undefined, next: OutgoingCall | undefined): void {
     if (previous === undefined) this.first = next;
     else previous.next = next;
     if (next === undefined) this.#last = previous;

@@ -31,7 +31,7 @@ export type ServicesOptions = Pick<ServiceContext, "env" | "logger" | "problems"
 };
 
 /** One service on this node. Its counters start at 0 when its first client or server opens. */
-export interface ServiceFigures extends Readonly<ServiceCounters> {
+export interface ServiceStats extends Readonly<ServiceCounters> {
   /** More than one only while a previous server is closing. */
   readonly servers: readonly ServerReport[];
   readonly clients: readonly ClientReport[];
@@ -72,7 +72,7 @@ export class ServiceRegistry implements Services {
   constructor(options: ServicesOptions) {
     this.#o = options;
     this.#scope = new Scope(options.env, options.onBug);
-    options.endpoint.handle(SERVICE_PROTOCOL, this.#protocol());
+    options.endpoint.handle(SERVICE_PROTOCOL, this.#protocolHandler());
   }
 
   serve(definition: unknown, handler: unknown, options: Parameters<Services["serve"]>[2] = {}): Handle {
@@ -88,7 +88,7 @@ export class ServiceRegistry implements Services {
       const message = `this node already serves \`${name}\`; close that server first, or rename this service`;
       throw mosaikError("definition-conflict", message, { details: { name } });
     }
-    const context = this.#begin(service);
+    const context = this.#openContext(service);
     const server = new Server(context, { handler: handler as ServerOptions["handler"], require, concurrency });
     const handle = this.#handleOf(server, context);
     this.#servers.set(server, handle);
@@ -113,11 +113,11 @@ export class ServiceRegistry implements Services {
       const message = `a node can have at most ${LIMITS.serviceClientsMax} service clients; call \`connect\` once and keep the client`;
       throw mosaikError("overloaded", message, { hidden: { rejected: [service.name] } });
     }
-    const client = new LocalClient(this.#begin(service), { require, timeoutMs });
+    const client = new LocalClient(this.#openContext(service), { require, timeoutMs });
     this.#clients.add(client);
     void client.closed.then(() => {
       this.#clients.delete(client);
-      this.#end(service.name);
+      this.#closeContext(service.name);
     });
     return client as ServiceClient<In, Reply>;
   }
@@ -136,18 +136,18 @@ export class ServiceRegistry implements Services {
   }
 
   /** The figures of each service that has a server or client on this node, by its name. */
-  get figuresOfEach(): ReadonlyMap<string, ServiceFigures> {
+  get statsOfEach(): ReadonlyMap<string, ServiceStats> {
     const { servers, clients } = this.inspect();
-    const figures = new Map<string, ServiceFigures>();
+    const stats = new Map<string, ServiceStats>();
     for (const [name, { counters }] of this.#counters) {
       const isOwn = (report: { readonly name: string }): boolean => report.name === name;
       const own = { servers: servers.filter(isOwn), clients: clients.filter(isOwn) };
       const running = own.servers.reduce((sum, server) => sum + server.running, 0);
       const open = own.clients.reduce((sum, client) => sum + client.open, 0);
       const waiting = own.clients.reduce((sum, client) => sum + client.waiting, 0);
-      figures.set(name, { ...counters, ...own, running, sent: open - waiting, waiting });
+      stats.set(name, { ...counters, ...own, running, sent: open - waiting, waiting });
     }
-    return figures;
+    return stats;
   }
 
   get hasServers(): boolean {
@@ -192,18 +192,18 @@ export class ServiceRegistry implements Services {
       await draining;
       await server.close();
       this.#servers.delete(server);
-      this.#end(service.name);
+      this.#closeContext(service.name);
     };
     const close = (wait: Wait = {}): Promise<void> => {
       const closing = closer.start(shutDown);
       giveUpOnAbort(wait, closing, () => server.giveUp());
-      return closer.wait(wait, this.#limit(closing, server, wait));
+      return closer.wait(wait, this.#limitCloseTime(closing, server, wait));
     };
     return { closed: closer.closed, close, [Symbol.asyncDispose]: () => close() };
   }
 
   /** Unlike other handles, a server has no bound on its `close`, so it obeys the `timeoutMs` that they all accept. */
-  async #limit(closing: Promise<void>, server: Server, wait: Deadline): Promise<void> {
+  async #limitCloseTime(closing: Promise<void>, server: Server, wait: Deadline): Promise<void> {
     if (wait?.timeoutMs === undefined) return closing;
     const timeoutMs = checkTimeout(wait.timeoutMs);
     const timer = Number.isFinite(timeoutMs) ? this.#scope.after(timeoutMs, () => server.giveUp()) : undefined;
@@ -211,8 +211,8 @@ export class ServiceRegistry implements Services {
     timer?.cancel();
   }
 
-  /** The context of a new client or server. Call `#end` when it has closed. */
-  #begin(service: ServiceRuntime): ServiceContext {
+  /** The context of a new client or server. Call `#closeContext` when it has closed. */
+  #openContext(service: ServiceRuntime): ServiceContext {
     const { env, logger, problems, directory, onBug } = this.#o;
     const id = this.idOf(service.name);
     const shared = this.#counters.get(service.name) ?? { counters: newServiceCounters(env), users: 0 };
@@ -226,7 +226,7 @@ export class ServiceRegistry implements Services {
     };
   }
 
-  #end(name: string): void {
+  #closeContext(name: string): void {
     const shared = this.#counters.get(name);
     if (shared !== undefined && --shared.users === 0) this.#counters.delete(name);
   }
@@ -247,7 +247,7 @@ export class ServiceRegistry implements Services {
     return ours;
   }
 
-  #protocol(): ProtocolHandler {
+  #protocolHandler(): ProtocolHandler {
     const serverOf = (hello: Uint8Array): Server | undefined => {
       const server = this.#serving.get(decodeHello(hello));
       return server?.isClosing === false ? server : undefined;

@@ -164,7 +164,7 @@ export class ServerLinks {
       },
       // A link may drain while a message is being added to it.
       onDrain: () => atEndOfTurn(onRoom),
-      onSilent: () => this.#onSilent(server),
+      onSilent: () => this.#onUnresponsive(server),
       onResponsive: () => this.#onResponsive(server),
       onClose: (close) => {
         void this.#endDraining(server);
@@ -190,7 +190,7 @@ export class ServerLinks {
   }
 
   /** Returns whether to keep the link of an unresponsive server, which may be merely blocked. */
-  #onSilent(server: ServerLink): boolean {
+  #onUnresponsive(server: ServerLink): boolean {
     if (!isAwaited(server)) return false;
     // No probe shows soon whether a circuit is dead, so the server is dialed again meanwhile.
     if (server.link.relay !== undefined) this.#beginDraining(server, CLOSE.keepAliveTimeout);

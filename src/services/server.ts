@@ -4,7 +4,7 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
 import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from "../tracing/index.ts";
 import { tryValidate } from "../wire/index.ts";
-import { Alarm } from "./alarm.ts";
+import { DeadlineTimer } from "./alarm.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
 import type { ServiceContext } from "./context.ts";
@@ -47,7 +47,7 @@ export class Server {
   readonly #scope: Scope;
   readonly #slots: Slots;
   readonly #links: ClientLinks;
-  readonly #alarm: Alarm;
+  readonly #alarm: DeadlineTimer;
   readonly #backlog: Backlog<RunningCall, Arrival>;
   /** Includes the calls of links that have closed. */
   readonly #running = new CallMap<RunningCall, ClientLink>();
@@ -64,15 +64,18 @@ export class Server {
     this.#o = options;
     this.#scope = scope;
     this.#slots = new Slots(options.concurrency, scope);
-    this.#alarm = new Alarm(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
-    this.#backlog = new Backlog(scope, this.#alarm, (running, arrival, nowMs) => this.#onTurn(running, arrival, nowMs));
+    this.#alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.#backlog = new Backlog(scope, this.#alarm, (running, arrival, nowMs) =>
+      this.#onSlotGranted(running, arrival, nowMs),
+    );
     this.#links = new ClientLinks({
       ...{ context, scope, require: options.require, concurrency: options.concurrency },
       onFrame: (client, messages) => this.#onFrame(client, messages),
       onRoom: () => this.#slots.grant(),
       onDraining: (client) => {
         this.#slots.leave(client);
-        for (const running of client.calls.values()) if (running.state === "queued") this.#passOn(running, client);
+        for (const running of client.calls.values())
+          if (running.state === "queued") this.#returnToClient(running, client);
       },
       onRevoked: (client) => this.#abortAll(client, "the caller no longer matches `require`"),
       onClosed: (client) => {
@@ -142,15 +145,15 @@ export class Server {
     this.#backlog.add(running, { client, value, metadata, startByMs: nowMs + 0.9 * (dueMs - nowMs) });
   }
 
-  #onTurn(running: RunningCall, arrival: Arrival, nowMs: number): void {
+  #onSlotGranted(running: RunningCall, arrival: Arrival, nowMs: number): void {
     const { client } = arrival;
     if (running.dueMs <= nowMs) this.#expire(running, client);
-    else if (arrival.startByMs < nowMs || client.outbox.isFull) this.#passOn(running, client);
+    else if (arrival.startByMs < nowMs || client.outbox.isFull) this.#returnToClient(running, client);
     else this.#asyncContext.run(this.#start, running, arrival);
   }
 
   /** Returns a queued call to its client. */
-  #passOn(running: RunningCall, client: ClientLink): void {
+  #returnToClient(running: RunningCall, client: ClientLink): void {
     this.#context.counters.passedOn++;
     client.outbox.add(MESSAGE.notStarted, running.id);
     this.#release(running, client);
@@ -200,7 +203,7 @@ export class Server {
   }
 
   #onReturned(running: RunningCall, client: ClientLink, reply: unknown): void {
-    if (running.state === "awaited") this.#answer(running, client, "reply", reply);
+    if (running.state === "awaited") this.#sendReply(running, client, "reply", reply);
     else client.outbox.add(MESSAGE.aborted, running.id);
     if (running.state === "awaited") running.span?.succeed();
     else running.span?.fail(running.call.reason);
@@ -214,12 +217,12 @@ export class Server {
       if (!isRejection(cause) && !isCausedBy(cause, running.call.reason)) this.#report(client, FAILURE.threw, cause);
     } else if (isRejection(cause)) {
       this.#context.counters.handledRejected++;
-      this.#answer(running, client, "rejection", cause);
+      this.#sendReply(running, client, "rejection", cause);
     } else this.#fail(running, client, FAILURE.threw, cause);
     this.#release(running, client);
   }
 
-  #answer(running: RunningCall, client: ClientLink, part: "reply" | "rejection", value: unknown): void {
+  #sendReply(running: RunningCall, client: ClientLink, part: "reply" | "rejection", value: unknown): void {
     let bytes: Uint8Array;
     try {
       bytes = encodeValue(this.#context.service, part, value);
@@ -228,14 +231,14 @@ export class Server {
       const failure = MosaikError.is(cause, "too-large") ? FAILURE.replyTooLarge : invalid;
       return this.#fail(running, client, failure, cause);
     }
-    if (this.#hasNoRoom(client, bytes.length)) {
+    if (this.#isLinkFull(client, bytes.length)) {
       return this.#fail(running, client, FAILURE.repliesUnread, new Error("the caller reads its replies too slowly"));
     }
     client.outbox.add(part === "reply" ? MESSAGE.reply : MESSAGE.rejected, running.id, 0, bytes);
   }
 
   /** A full link starts no more calls, but those that are running may still have large replies. */
-  #hasNoRoom({ link, outbox }: ClientLink, bytes: number): boolean {
+  #isLinkFull({ link, outbox }: ClientLink, bytes: number): boolean {
     if (!outbox.isFull) return false;
     let total = bytes;
     for (const other of this.#links.all) total += other.link.queuedBytes;

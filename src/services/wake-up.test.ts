@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import { WakeUp } from "./wake-up.ts";
+import { StallDetector } from "./wake-up.ts";
 
 test("a caller that blocks in every tick holds its calls for only one more task", () => {
   const alarm = { nowMs: 0 };
@@ -13,7 +13,7 @@ test("a caller that blocks in every tick holds its calls for only one more task"
     }
   };
   let releasedMs: number | undefined;
-  const wakeUp = new WakeUp({ after, everyAligned: () => {} } as never, alarm as never, () => {
+  const wakeUp = new StallDetector({ after, everyAligned: () => {} } as never, alarm as never, () => {
     releasedMs = alarm.nowMs;
   });
   alarm.nowMs = 2_000;

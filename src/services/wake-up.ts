@@ -1,5 +1,5 @@
 import type { Scope } from "../env/index.ts";
-import type { Alarm } from "./alarm.ts";
+import type { DeadlineTimer } from "./alarm.ts";
 
 const CHECK_MS = 1_000;
 /** A gap between two checks that counts as a block. It is below `closeTimeoutMs`, after which a closing server is gone. */
@@ -11,14 +11,14 @@ const READ_MS = 5;
  * Detects that this process was blocked, and has not read its sockets since. A server may have closed or died meanwhile.
  * A call that is written to its link would fail with an unknown outcome, whereas one that waits can go to another server.
  */
-export class WakeUp {
+export class StallDetector {
   readonly #scope: Scope;
-  readonly #alarm: Alarm;
+  readonly #alarm: DeadlineTimer;
   readonly #onCaughtUp: () => void;
   #checkedMs: number;
   #isBehind = false;
 
-  constructor(scope: Scope, alarm: Alarm, onCaughtUp: () => void) {
+  constructor(scope: Scope, alarm: DeadlineTimer, onCaughtUp: () => void) {
     this.#scope = scope;
     this.#alarm = alarm;
     this.#onCaughtUp = onCaughtUp;

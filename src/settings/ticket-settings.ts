@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
-import { flawOfKeyText, isPem, type PeerId, parseKeyJson, savedText } from "../identity/index.ts";
+import { isPem, type PeerId, parseKeyJson, problemWithKeyText, savedText } from "../identity/index.ts";
 import { isOn, isWrongSetting, type NodeSettings, wrongSetting } from "./variables.ts";
 
 export type TicketFunction = (self: PeerId) => Promise<Ticket>;
@@ -148,8 +148,9 @@ export function readKey(file: Given): string | Uint8Array {
   const json = parseKeyJson(text) as { readonly kty?: unknown; readonly k?: unknown } | null | undefined;
   if (json?.kty === "oct" && typeof json.k === "string") return Buffer.from(json.k, "base64url");
   if (isPem(text) || /^[{[]/.test(text)) return text;
-  const flaw = text === "" ? "is empty" : flawOfKeyText(text);
-  const advice = flaw === undefined ? '; a shared secret is `{"kty":"oct","k":"<base64url>"}`' : `, but it ${flaw}`;
+  const problem = text === "" ? "is empty" : problemWithKeyText(text);
+  const advice =
+    problem === undefined ? '; a shared secret is `{"kty":"oct","k":"<base64url>"}`' : `, but it ${problem}`;
   throw wrongSetting(`${file.name} must contain a PEM or JWK key${advice}`);
 }
 

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { MosaikError, wrongCall } from "../env/index.ts";
-import { flawOfSecret, plainSecret } from "../identity/index.ts";
+import { plainSecret, problemWithSecret } from "../identity/index.ts";
 
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -116,8 +116,8 @@ export class NodeSettings {
     if (text === undefined) return undefined;
     if (inline !== undefined && plainSecret(inline) !== plainSecret(text))
       this.warnings.add(`${variable} is ignored, because ${name} names a different secret; set only one of them`);
-    const flaw = flawOfSecret(text);
-    if (flaw !== undefined) this.warnings.add(`the secret in ${name} ${flaw}`);
+    const problem = problemWithSecret(text);
+    if (problem !== undefined) this.warnings.add(`the secret in ${name} ${problem}`);
     const lines = text.split("\n").filter((line) => /[^\s\0]/.test(line)).length;
     if (lines > 1) {
       const fix = "if peers reject it, remove comments and all other lines but the secret";

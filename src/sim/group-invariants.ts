@@ -169,14 +169,14 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onStart(source: MonitorSource, hardState: HardState, entries: readonly Entry[], start?: LogStart): void {
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const facts = entries.map(factOf);
       const base = start?.base.index ?? 0;
       this.#names.set(source.member, this.#options.nameOf(source));
       this.#present.set(`${source.peer}/${source.group}`, source);
       this.#time.onStart(source, entries);
       if (this.#stale.has(source.member)) return;
-      if (start !== undefined) this.#noteImport(source, start);
+      if (start !== undefined) this.#recordImport(source, start);
       this.#starts.set(source.member, this.startsOf(source.member) + 1);
       this.#logs.set(source.member, { facts: [...facts], base, committed: start?.snapshot.index ?? 0 });
       this.#positions.set(source.member, 0);
@@ -187,7 +187,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /** An incarnation that starts with a snapshot of entry 1 was restored from a backup. No member has seen that entry. */
-  #noteImport({ incarnation }: MonitorSource, { snapshot }: LogStart): void {
+  #recordImport({ incarnation }: MonitorSource, { snapshot }: LogStart): void {
     if (incarnation === undefined || snapshot.index !== 1 || this.#observers.has(incarnation)) return;
     const { index, term, voters } = snapshot;
     this.#observers.set(incarnation, new RaftInvariants([{ index, term, digest: "backup", voters }]));
@@ -217,11 +217,11 @@ export class GroupInvariants implements GroupMonitor {
 
   onHardStateDurable(source: MonitorSource, writeId: number, hardState: HardState): void {
     this.#durability.onHardStateDurable(source.member, writeId);
-    this.#guard(() => this.#observer(source).onHardState(source.member, hardState.term, hardState.votedFor));
+    this.#runGuarded(() => this.#observer(source).onHardState(source.member, hardState.term, hardState.votedFor));
   }
 
   onVote(source: MonitorSource, term: Term, candidate: MemberId): void {
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const key = `${source.incarnation}/${source.member}/${term}`;
       const earlier = this.#votes.get(key) ?? candidate;
       this.#votes.set(key, earlier);
@@ -231,7 +231,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onTruncate(source: MonitorSource, from: Index): void {
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const log = this.#log(source);
       log.facts.length = Math.min(log.facts.length, Math.max(0, from - log.base - 1));
       this.#stores.onTruncate(source.member, from);
@@ -240,7 +240,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onAppend(source: MonitorSource, entries: readonly Entry[]): void {
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const facts = entries.map(factOf);
       this.#log(source).facts.push(...facts);
       this.#stores.onAppend(this.#name(source), source.member, entries);
@@ -252,11 +252,11 @@ export class GroupInvariants implements GroupMonitor {
   onLeader(source: MonitorSource, term: Term, _voters: readonly MemberId[]): void {
     this.#leaderships++;
     this.#time.onLeader(source, term);
-    this.#guard(() => this.#observer(source).onLeader(source.member, term));
+    this.#runGuarded(() => this.#observer(source).onLeader(source.member, term));
   }
 
   onCommit(source: MonitorSource, index: Index, term: Term): void {
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const log = this.#log(source);
       for (let i = log.committed + 1; i <= index; i++) {
         const fact = log.facts[i - log.base - 1];
@@ -287,9 +287,9 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onApply(source: MonitorSource, entry: Entry, position: number): void {
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const fact = factOf(entry);
-      this.#keep(source, entry);
+      this.#recordApplied(source, entry);
       this.#options.onApply?.(source, fact, position);
       this.#observer(source).onApply(source.member, fact);
       this.#checkPosition(source, entry.index, position);
@@ -299,7 +299,7 @@ export class GroupInvariants implements GroupMonitor {
 
   onRestore(source: MonitorSource, snapshot: SnapshotMark): void {
     this.#restores++;
-    this.#guard(() => {
+    this.#runGuarded(() => {
       this.#logs.set(source.member, { facts: [], base: snapshot.index, committed: snapshot.index });
       this.#stores.onSnapshot(source.member, snapshot.index);
       this.#observer(source).onSnapshot(source.member, snapshot);
@@ -307,12 +307,12 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onRepair(source: MonitorSource, place: SnapshotMark): void {
-    this.#guard(() => this.#observer(source).onRepair(source.member, place));
+    this.#runGuarded(() => this.#observer(source).onRepair(source.member, place));
   }
 
   onCompact(source: MonitorSource, upTo: Index, snapshot: Index): void {
     this.#compactions++;
-    this.#guard(() => {
+    this.#runGuarded(() => {
       const log = this.#log(source);
       log.facts = log.facts.slice(Math.max(0, upTo - log.base));
       log.base = upTo;
@@ -353,7 +353,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onSetAside(source: MonitorSource): void {
-    if (!this.#stale.has(source.member)) this.#guard(() => this.#stores.onSetAside(this.#name(source), source));
+    if (!this.#stale.has(source.member)) this.#runGuarded(() => this.#stores.onSetAside(this.#name(source), source));
     this.#present.delete(`${source.peer}/${source.group}`);
     this.#logs.delete(source.member);
     this.#positions.delete(source.member);
@@ -369,7 +369,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /** Checks that all members have the same position after an entry. A halted state machine keeps its position, so only members that moved are compared. */
-  #checkPlace(source: MonitorSource, index: Index, position: number): void {
+  #checkPositionAfterEntry(source: MonitorSource, index: Index, position: number): void {
     const incarnation = source.incarnation as IncarnationId;
     let places = this.#places.get(incarnation);
     if (places === undefined) this.#places.set(incarnation, (places = new Map()));
@@ -390,7 +390,7 @@ export class GroupInvariants implements GroupMonitor {
     if (difference !== 0) this.#options.onChange?.(difference > 0 ? "promotion" : "removal");
   }
 
-  #keep({ incarnation }: MonitorSource, entry: Entry): void {
+  #recordApplied({ incarnation }: MonitorSource, entry: Entry): void {
     if (incarnation === undefined) return;
     let applied = this.#applied.get(incarnation);
     if (applied === undefined) {
@@ -402,7 +402,7 @@ export class GroupInvariants implements GroupMonitor {
 
   #checkPosition(source: MonitorSource, index: Index, position: number): void {
     const before = this.#positions.get(source.member) ?? position;
-    if (position > before) this.#checkPlace(source, index, position);
+    if (position > before) this.#checkPositionAfterEntry(source, index, position);
     if (position < before) {
       throw new RunViolation(
         "dense-positions",
@@ -448,16 +448,16 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /** Passes a violation to the run. A monitor must not throw into the driver that calls it. */
-  #guard(check: () => void): void {
+  #runGuarded(check: () => void): void {
     try {
       check();
     } catch (violation) {
-      this.#options.onViolation(this.#readable(violation));
+      this.#options.onViolation(this.#withMemberNames(violation));
     }
   }
 
   /** Replaces the ids of members with their names. */
-  #readable(violation: unknown): unknown {
+  #withMemberNames(violation: unknown): unknown {
     if (!(violation instanceof InvariantViolation)) return violation;
     let { message } = violation;
     for (const [member, name] of this.#names) message = message.replaceAll(member, name);

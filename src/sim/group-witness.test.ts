@@ -65,12 +65,12 @@ for (const [what, story, problem] of wrong) {
   test(`the witness catches ${what}`, async () => {
     const { witness, say } = puppet();
     for (const [type, position] of story) await say(type, position);
-    throws(() => witness.judge(), { invariant: "linearizability", message: problem });
+    throws(() => witness.verify(), { invariant: "linearizability", message: problem });
   });
 }
 
 test("calls that overlap may take place in any order", async () => {
   const { witness, say } = puppet();
   await Promise.all([say("query", 0), say("query", 0)]);
-  doesNotThrow(() => witness.judge());
+  doesNotThrow(() => witness.verify());
 });

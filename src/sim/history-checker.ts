@@ -66,7 +66,7 @@ export class HistoryChecker {
   }
 
   /** @throws RunViolation `linearizability` */
-  judge(): void {
+  verify(): void {
     if (this.#witnessed.length === 0) return;
     this.#checkOrder();
     const failures = new FailedCommands();
@@ -84,8 +84,8 @@ export class HistoryChecker {
     if (property === "execute" || property === "executeMany") {
       const resultsOf = (result: unknown) => (property === "execute" ? [result] : (result as readonly unknown[]));
       return (...args: unknown[]) => {
-        const noted = this.#note("command", undefined, () => method(...args), resultsOf);
-        return quiet(noted, args[1]);
+        const recorded = this.#recordCall("command", undefined, () => method(...args), resultsOf);
+        return quiet(recorded, args[1]);
       };
     }
     if (property !== "query") return method;
@@ -93,7 +93,7 @@ export class HistoryChecker {
       const isStrong = options.consistency === undefined || options.consistency === "strong";
       if (!isStrong) return method(query, options);
       return quiet(
-        this.#note(
+        this.#recordCall(
           "query",
           query,
           () => method(query, options),
@@ -104,7 +104,7 @@ export class HistoryChecker {
     };
   }
 
-  async #note(
+  async #recordCall(
     type: Witnessed["type"],
     query: unknown,
     run: () => Promise<{ readonly position: number; readonly result: unknown }>,

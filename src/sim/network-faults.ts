@@ -60,23 +60,23 @@ export class NetworkFaults implements NetworkConditions {
   }
 
   delayUs(from: Address, to: Address): number {
-    let delayUs = this.#draw(this.#usual);
-    for (const { kind, delay, perMillion } of this.#at(from, to)) {
+    let delayUs = this.#randomDelayUs(this.#usual);
+    for (const { kind, delay, perMillion } of this.#faultsBetween(from, to)) {
       if (delay === undefined || this.#isSpared(perMillion)) continue;
-      delayUs += this.#draw(delay);
+      delayUs += this.#randomDelayUs(delay);
       this.#counter.count(kind);
     }
     return delayUs;
   }
 
   cutAt(from: Address, to: Address, length: number): number {
-    const cut = this.#cut(from, to, length);
+    const cut = this.#isPartitioned(from, to, length);
     this.onArrival(from, to, cut);
     return cut;
   }
 
-  #cut(from: Address, to: Address, length: number): number {
-    for (const { kind, isCutting, perMillion } of this.#at(from, to)) {
+  #isPartitioned(from: Address, to: Address, length: number): number {
+    for (const { kind, isCutting, perMillion } of this.#faultsBetween(from, to)) {
       if (isCutting !== true || length < 2 || this.#isSpared(perMillion)) continue;
       this.#counter.count(kind);
       // Half of the pieces are tiny, so that headers and length fields are split, too.
@@ -89,7 +89,7 @@ export class NetworkFaults implements NetworkConditions {
 
   isBlocked(from: Address, to: Address): boolean {
     let isBlocked = false;
-    for (const { kind, isBlocking } of this.#at(from, to)) {
+    for (const { kind, isBlocking } of this.#faultsBetween(from, to)) {
       if (isBlocking !== true) continue;
       isBlocked = true;
       this.#counter.count(kind);
@@ -99,7 +99,7 @@ export class NetworkFaults implements NetworkConditions {
 
   bytesPerSecond(from: Address, to: Address): number | undefined {
     let least: number | undefined;
-    for (const { kind, bytesPerSecond } of this.#at(from, to)) {
+    for (const { kind, bytesPerSecond } of this.#faultsBetween(from, to)) {
       if (bytesPerSecond === undefined) continue;
       this.#counter.count(kind);
       least = Math.min(least ?? bytesPerSecond, bytesPerSecond);
@@ -114,18 +114,18 @@ export class NetworkFaults implements NetworkConditions {
 
   /** True if a fault holds back bytes between these addresses now. This check does not count as an effect of the fault. */
   holds(from: Address, to: Address): boolean {
-    return [...this.#at(from, to)].some(({ isBlocking }) => isBlocking === true);
+    return [...this.#faultsBetween(from, to)].some(({ isBlocking }) => isBlocking === true);
   }
 
   #isSpared(perMillion: number | undefined): boolean {
     return perMillion !== undefined && !this.#random.chance(perMillion, 1_000_000);
   }
 
-  #draw({ fromUs, toUs }: DelayRange): number {
+  #randomDelayUs({ fromUs, toUs }: DelayRange): number {
     return this.#random.between(fromUs, toUs);
   }
 
-  *#at(from: Address, to: Address): Iterable<NetworkFault> {
+  *#faultsBetween(from: Address, to: Address): Iterable<NetworkFault> {
     for (const disturbance of this.#disturbances) if (disturbance.concerns(from, to)) yield disturbance;
   }
 }

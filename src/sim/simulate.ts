@@ -110,7 +110,7 @@ export async function runScenario(
       beginFaults(simulation, faults);
       await scenario(director);
     });
-    director.judge();
+    director.verify();
   } catch (failure) {
     cause = failure;
     hasFailed = true;
@@ -140,8 +140,8 @@ export class Director implements Sim {
   }
 
   /** @throws RunViolation */
-  judge(): void {
-    for (const witness of this.#witnesses) witness.judge();
+  verify(): void {
+    for (const witness of this.#witnesses) witness.verify();
   }
 
   node(name: string, options: NetworkOptions = {}): Promise<SimNode> {

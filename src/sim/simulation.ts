@@ -48,7 +48,7 @@ const NETWORK_NAME = "simulated";
 /** The start of a member's warning that it lost its store to a decayed disk. */
 const DAMAGED = "the group's store was damaged";
 /** A leader's message about replicas that differ, if most of them agree. */
-const MENDED = "replicas differ, so the minority will copy the majority's state";
+const REPAIRED = "replicas differ, so the minority will copy the majority's state";
 /** A leader's message if a voter got a snapshot instead of the command that differed. */
 const OPEN = "replicas differ, and too few voters have reported";
 /** A leader's message if two voters are left, because the others have closed meanwhile. */
@@ -308,7 +308,7 @@ export class SimulatedNode {
 
   /** Changes the address of the node's host, without notifying the process. */
   move(address: string): void {
-    this.#note(`moves to ${address}`);
+    this.#addToTrace(`moves to ${address}`);
     this.#simulation.wire.move(this.#address, address);
     this.#address = address;
   }
@@ -381,7 +381,7 @@ export class SimulatedNode {
     const { env, life } = this.machine;
     const identity = this.#identity;
     this.#simulation.introduce(this.name, identity.peerId);
-    this.#note("starts");
+    this.#addToTrace("starts");
     const others = this.#simulation.nodes.filter((node) => node !== this).map(({ address }) => address);
     const given = { ...this.#options, ...this.#simulation.optionsAtStart(this) };
     const options: NetworkOptions = { listen: this.address, bootstrap: others, insecure: true, ...given };
@@ -418,7 +418,7 @@ export class SimulatedNode {
   /** Kills the process immediately. @param options.silent - the peers are not notified, as after a power loss */
   crash({ silent = false }: { readonly silent?: boolean } = {}): void {
     if (this.#network === undefined) return;
-    this.#note(silent ? "loses power" : "crashes");
+    this.#addToTrace(silent ? "loses power" : "crashes");
     this.#network = undefined;
     this.#groups.clear();
     this.machine.crash();
@@ -433,7 +433,7 @@ export class SimulatedNode {
 
   /** Closes the network gracefully. `exit` then ends the process. */
   async close(): Promise<void> {
-    this.#note("closes");
+    this.#addToTrace("closes");
     await this.network.close();
   }
 
@@ -469,23 +469,23 @@ export class SimulatedNode {
   }
 
   pause(): void {
-    this.#note("is paused");
+    this.#addToTrace("is paused");
     this.machine.pause();
   }
 
   resume(): void {
     if (!this.isPaused) return;
-    this.#note("goes on");
+    this.#addToTrace("goes on");
     this.machine.resume();
   }
 
   #makeDisk(): NodeDisk {
     const random = this.randomFor("disk");
-    const onStep = (step: string): void => this.#note(`disk ${step}`);
+    const onStep = (step: string): void => this.#addToTrace(`disk ${step}`);
     return this.#simulation.makeDisk?.(random, onStep) ?? new SimDisk(this.name, random, onStep);
   }
 
-  #note(what: string): void {
+  #addToTrace(what: string): void {
     this.#simulation.trace.add(this.name, what);
   }
 
@@ -493,7 +493,7 @@ export class SimulatedNode {
    * Only a flipped bit counts as corruption. A member that mistook the effects of a power loss or a failed call for
    * corruption would lose its vote needlessly, and all members could do so at the same time.
    */
-  #onDamaged(): void {
+  #onCorruption(): void {
     if (++this.#damages <= this.#disk.decays) return;
     const violation = new RunViolation("durability", `${this.name} reported corruption, but no bit had flipped`);
     this.#simulation.world.fail(violation);
@@ -503,22 +503,22 @@ export class SimulatedNode {
   #logger(): Logger {
     const note = (fields: object, message: string): void => {
       const { reason } = fields as { readonly reason?: unknown };
-      this.#note(`logs: ${message}${typeof reason === "string" ? `: ${reason}` : ""}`);
+      this.#addToTrace(`logs: ${message}${typeof reason === "string" ? `: ${reason}` : ""}`);
     };
     return {
       ...silentLogger,
       info: note,
       warn: (fields, message) => {
         note(fields, message);
-        if (message.startsWith(DAMAGED)) this.#onDamaged();
+        if (message.startsWith(DAMAGED)) this.#onCorruption();
       },
       error: (fields, message) => {
         const { cause } = fields as { readonly cause?: unknown };
         if (message.startsWith("rival-incarnation") && this.#simulation.invariants.areRivalsAllowed) return;
-        if (message.startsWith(CALL_FAILED)) return this.#note(`logs: ${message}`);
-        if (message === MENDED && this.#simulation.mayDiffer) return this.#simulation.faults.count("drift");
+        if (message.startsWith(CALL_FAILED)) return this.#addToTrace(`logs: ${message}`);
+        if (message === REPAIRED && this.#simulation.mayDiffer) return this.#simulation.faults.count("drift");
         const isUndecided = message.startsWith(OPEN) || message.startsWith(UNDECIDED);
-        if (isUndecided && this.#simulation.mayDiffer) return this.#note(`logs: ${message}`);
+        if (isUndecided && this.#simulation.mayDiffer) return this.#addToTrace(`logs: ${message}`);
         // A `SimDisk` fails permanently, which stops its member. A member with a `FileDisk` continues.
         if (this.#disk instanceof SimDisk && this.#disk.hasFailed && MosaikError.is(cause, "storage-failed")) return;
         const what = cause instanceof Error ? (cause.stack ?? cause.message) : JSON.stringify(fields);

@@ -12,13 +12,13 @@ const MILLION = 1_000_000;
 const ROUNDING_MS = 2;
 
 /** The group's time in an entry, and the real time when it was seen. */
-interface Sighting {
+interface TimeSample {
   readonly timeMs: number;
   readonly atUs: number;
 }
 
 /** An entry with commands, and when a member appended it to its log. */
-interface Held extends Sighting {
+interface Held extends TimeSample {
   readonly key: string;
 }
 
@@ -29,7 +29,7 @@ interface MemberTime {
 }
 
 /** The moment at which a leader wrote the time into an entry. */
-interface Stamping extends Sighting {
+interface Stamping extends TimeSample {
   readonly leader: string;
   /** The commands that the leader had appended last. */
   readonly previous: Held | undefined;
@@ -46,7 +46,7 @@ export class TimeInvariants {
   readonly #nowUs: () => number;
   readonly #fail: (message: string) => never;
   /** The time in each incarnation's first entry. All members count from there. */
-  readonly #genesis = new Map<IncarnationId, Sighting>();
+  readonly #genesis = new Map<IncarnationId, TimeSample>();
   readonly #latest = new Map<
     IncarnationId,
     { index: number; timeMs: number; key: string; stamping: Stamping | undefined }
@@ -106,14 +106,14 @@ export class TimeInvariants {
     if (stamping.previous?.key === latest.key) this.#checkBehind(stamping.leader, stamping.previous, stamping);
   }
 
-  #checkAhead(name: string, from: Sighting, now: Sighting): void {
+  #checkAhead(name: string, from: TimeSample, now: TimeSample): void {
     const mostMs = (passedMs(from, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs > mostMs)
       this.#fail(`${name} advanced the time by ${gainedMs} ms while ${passedMs(from, now)} ms passed`);
   }
 
-  #checkBehind(name: string, from: Sighting, now: Sighting): void {
+  #checkBehind(name: string, from: TimeSample, now: TimeSample): void {
     const leastMs = (passedMs(from, now) * (MILLION - DRIFT_PPM_MAX)) / MILLION - ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs < leastMs)
@@ -127,7 +127,7 @@ export class TimeInvariants {
   }
 }
 
-function passedMs(from: Sighting, to: Sighting): number {
+function passedMs(from: TimeSample, to: TimeSample): number {
   return (to.atUs - from.atUs) / 1_000;
 }
 

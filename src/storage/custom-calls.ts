@@ -140,7 +140,7 @@ export async function untilFree(factory: StorageFactory, group: UniqueId): Promi
 }
 
 /** @param end - resolves when the store is no longer open */
-export function noteEnd(factory: StorageFactory, group: UniqueId, end: Promise<unknown>): void {
+export function recordEnd(factory: StorageFactory, group: UniqueId, end: Promise<unknown>): void {
   const groups = ends.get(factory) ?? new Map<UniqueId, Promise<void>>();
   ends.set(factory, groups);
   const done: Promise<void> = end.then(

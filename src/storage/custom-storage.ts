@@ -1,7 +1,7 @@
 import { kindOf } from "../env/index.ts";
 import { hash, UniqueId } from "../identity/index.ts";
 import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
-import { type CustomCalls, noteEnd, untilFree } from "./custom-calls.ts";
+import { type CustomCalls, recordEnd, untilFree } from "./custom-calls.ts";
 import type {
   IncarnationId,
   SetAside,
@@ -30,11 +30,11 @@ export function customStorageFactory(given: StorageFactory, calls: CustomCalls):
       const opening = callOpen(given, group);
       try {
         return new CustomStorage(await calls.run("open", () => opening, wrongStore), calls, (end) =>
-          noteEnd(given, group, end),
+          recordEnd(given, group, end),
         );
       } catch (cause) {
         // The factory may still return a store after it is no longer needed.
-        noteEnd(
+        recordEnd(
           given,
           group,
           opening.then((late) => late.close()),
@@ -76,19 +76,19 @@ class CustomStorage implements Storage {
   }
 
   get incarnation(): IncarnationId | undefined {
-    return this.#look("incarnation");
+    return this.#readFields("incarnation");
   }
   get hardState(): HardState {
-    return this.#look("hardState");
+    return this.#readFields("hardState");
   }
   get snapshot(): SnapshotHead | undefined {
-    return this.#look("snapshot");
+    return this.#readFields("snapshot");
   }
   get last(): LogPosition {
-    return this.#look("last");
+    return this.#readFields("last");
   }
   get available(): { readonly start: Index; readonly end: Index } {
-    return this.#look("available");
+    return this.#readFields("available");
   }
 
   get(index: Index): Promise<Entry | undefined> {
@@ -190,7 +190,7 @@ class CustomStorage implements Storage {
   }
 
   /** Never throws, because these fields are read in the middle of unrelated work that an exception would abort. */
-  #look<Name extends keyof Live>(name: Name): Live[Name] {
+  #readFields<Name extends keyof Live>(name: Name): Live[Name] {
     try {
       const value = this.#given[name];
       const wrong = FIELDS[name](value);

@@ -19,7 +19,7 @@ import type {
  * The base of the stores whose whole content is a `StoreState` in memory. A subclass decides when reads and changes
  * complete: immediately in `MemoryStorage`, and after a simulated delay on a `SimDisk`.
  */
-export abstract class HeldStorage implements Storage {
+export abstract class InMemoryStorageBase implements Storage {
   /** The content that the process sees, including changes that are not durable yet. */
   protected readonly state: StoreState;
   readonly predecessor = undefined;

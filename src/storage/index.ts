@@ -13,7 +13,7 @@ export { customStorageFactory } from "./custom-storage.ts";
 export { isIdentityFile } from "./file/identity-file.ts";
 export {
   type DataDirectory,
-  type DiskFigures,
+  type DiskStats,
   type FileSystem,
   fileStorageFactory,
   groupsIn,

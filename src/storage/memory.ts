@@ -2,7 +2,7 @@ import { type Env, mosaikError } from "../env/index.ts";
 import { ID_BYTES, UniqueId } from "../identity/index.ts";
 import type { Entry, Index } from "../raft/index.ts";
 import { DerivedBytes } from "./derived-bytes.ts";
-import { HeldStorage } from "./held-storage.ts";
+import { InMemoryStorageBase } from "./held-storage.ts";
 import { StoreState } from "./store-state.ts";
 import type { SnapshotPlace, SnapshotWriter, StorageFactory, StoreId, Successor } from "./types.ts";
 
@@ -10,7 +10,7 @@ import type { SnapshotPlace, SnapshotWriter, StorageFactory, StoreId, Successor 
  * A store in memory. Each write counts as durable immediately. After a restart the peer has a new store, and joins its
  * groups as a new member.
  */
-export class MemoryStorage extends HeldStorage {
+export class MemoryStorage extends InMemoryStorageBase {
   readonly #stores: MemoryStores;
   readonly #group: UniqueId;
   #isClosed = false;
@@ -19,7 +19,7 @@ export class MemoryStorage extends HeldStorage {
     super(state);
     this.#stores = stores;
     this.#group = group;
-    state.noteOpening(drawOpeningId(stores.env));
+    state.recordOpening(drawOpeningId(stores.env));
   }
 
   async append(entries: readonly Entry[]): Promise<Index> {

@@ -7,7 +7,7 @@ import type { IncarnationId, StorageWrite, StoreId } from "./types.ts";
 const NOWHERE: LogPosition = { index: 0, term: 0 };
 
 /**
- * The content of one store, in memory and without any durability. Each `HeldStorage` has one. Each change
+ * The content of one store, in memory and without any durability. Each `InMemoryStorageBase` has one. Each change
  * is checked, because a gap in the log or a second incarnation is a bug of the caller, and no disk should keep it.
  */
 export class StoreState {
@@ -102,7 +102,7 @@ export class StoreState {
     this.#boundary = { index, term };
   }
 
-  noteOpening(id: string): void {
+  recordOpening(id: string): void {
     this.#openingIds = [...this.#openingIds, id].slice(-LIMITS.openingIdsMax);
     this.#openingCount++;
   }

@@ -72,11 +72,11 @@ export class LocalConsumer {
       onEnded: (source, close) => this.#onEnded(source, close),
       onChange: () => this.onlineState.update(),
     });
-    this.inbox = new Inbox(checked.maxQueued, () => this.#readOn());
+    this.inbox = new Inbox(checked.maxQueued, () => this.#resumeReading());
     this.onlineState = new OnlineState({
       whose: `the consumer of \`${runtime.name}\``,
       onlineWhen: checked.onlineWhen,
-      connected: () => this.#accepted(),
+      connected: () => this.#onAccepted(),
       measure,
     });
     this.closed = new Promise((resolve) => {
@@ -91,7 +91,7 @@ export class LocalConsumer {
   }
 
   get channels(): readonly Channel[] {
-    return [...this.#accepted()].map(({ id, peer, decoder, sinceUs }) => ({
+    return [...this.#onAccepted()].map(({ id, peer, decoder, sinceUs }) => ({
       peer,
       queued: this.inbox.countOf(id),
       items: decoder.items,
@@ -104,7 +104,7 @@ export class LocalConsumer {
 
   /** The number of producers that admitted this consumer. */
   get producerCount(): number {
-    return [...this.#accepted()].length;
+    return [...this.#onAccepted()].length;
   }
 
   inspect(): object {
@@ -131,7 +131,7 @@ export class LocalConsumer {
     this.#resolveClosed(undefined);
   }
 
-  *#accepted(): Iterable<{
+  *#onAccepted(): Iterable<{
     id: PeerId;
     peer: Peer;
     decoder: StreamDecoder;
@@ -160,7 +160,7 @@ export class LocalConsumer {
       decoder: new StreamDecoder({
         from: id,
         read: (reader, bytes) => readValue(runtime, reader, bytes),
-        validate: (value) => this.#validated(value),
+        validate: (value) => this.#validateValue(value),
         onInvalid: options.onInvalid,
         before: this.#progress.of(id, this.#dialer.nowMs),
       }),
@@ -168,7 +168,7 @@ export class LocalConsumer {
   }
 
   /** Logs the first value that does not match the schema. If none matches, the application would otherwise just wait. */
-  #validated(value: unknown): Validated<unknown> {
+  #validateValue(value: unknown): Validated<unknown> {
     const { runtime } = this.#o;
     const checked = tryValidate(runtime.schema, value);
     if (!checked.ok && !this.#hasWarned) {
@@ -194,11 +194,11 @@ export class LocalConsumer {
       return endpoint.dial({ id, addresses }, STREAM_PROTOCOL, { signal, ...hello });
     });
     const isUnderstood = criteria?.form !== 2 || decodeAbilities(link.remoteSections).valueForm >= 2;
-    return isUnderstood ? link : this.#turnAway(link);
+    return isUnderstood ? link : this.#rejectLink(link);
   }
 
   /** A 0.1.0 producer ignores these criteria, and would send all values. */
-  #turnAway(link: PeerLink): never {
+  #rejectLink(link: PeerLink): never {
     const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read these criteria" };
     link.start({ onFrame: () => {}, onClose: () => {} });
     void link.close(close.code, close.reason);
@@ -238,7 +238,7 @@ export class LocalConsumer {
     const { counters } = this.#context;
     const before = { items: decoder.items, bytes: decoder.bytes, invalid: decoder.invalid };
     try {
-      while (this.inbox.hasRoom && !this.#isResting) {
+      while (this.inbox.hasRoom && !this.#isThrottled) {
         const { invalid } = decoder;
         const arrival = decoder.next(LIMITS.streamRefusedBeforeRestMax - this.#refused);
         this.#countRefused(decoder.invalid - invalid);
@@ -256,11 +256,11 @@ export class LocalConsumer {
       counters.bytesReceived += decoder.bytes - before.bytes;
       counters.itemsInvalid += decoder.invalid - before.invalid;
     }
-    if (decoder.hasFrame || this.#isResting) link?.pause();
+    if (decoder.hasFrame || this.#isThrottled) link?.pause();
   }
 
   /** Whether the schema rejected so many values in this tick that no producer is read until the next one. */
-  get #isResting(): boolean {
+  get #isThrottled(): boolean {
     return this.#refused >= LIMITS.streamRefusedBeforeRestMax;
   }
 
@@ -268,9 +268,9 @@ export class LocalConsumer {
     if (count === 0) return;
     if (this.#refused === 0) {
       this.#scope.after(0, () => {
-        const wasResting = this.#isResting;
+        const wasResting = this.#isThrottled;
         this.#refused = 0;
-        if (wasResting) this.#readOn();
+        if (wasResting) this.#resumeReading();
       });
     }
     this.#refused += count;
@@ -280,7 +280,7 @@ export class LocalConsumer {
    * Continues after the inbox was full or the tick's limit was reached. Unfinished frames come first, then their links
    * are read again.
    */
-  #readOn(): void {
+  #resumeReading(): void {
     for (const source of [...this.#dialer.dials.values()]) {
       if (!source.decoder.hasFrame) {
         source.link?.resume();
@@ -290,13 +290,13 @@ export class LocalConsumer {
       this.#dialer.moveToEnd(source);
       try {
         this.#read(source);
-        if (!source.decoder.hasFrame && !this.#isResting) source.link?.resume();
+        if (!source.decoder.hasFrame && !this.#isThrottled) source.link?.resume();
       } catch (cause) {
         if (!(cause instanceof DecodeError)) throw cause;
         source.link?.resume();
         void source.link?.close(cause.closeCode, cause.message);
       }
-      if (!this.inbox.hasRoom || this.#isResting) return;
+      if (!this.inbox.hasRoom || this.#isThrottled) return;
     }
   }
 

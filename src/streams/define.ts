@@ -98,13 +98,13 @@ export function checkValue({ name, schema }: StreamRuntime, value: unknown): voi
  */
 export function matcherOf({ matches }: StreamRuntime, onProblem: (cause: unknown) => void): StreamRuntime["matches"] {
   if (matches === undefined) return undefined;
-  let isTold = false;
+  let isReported = false;
   return (value, criteria) => {
     try {
       return matches(value, criteria);
     } catch (cause) {
-      if (!isTold) onProblem(cause);
-      isTold = true;
+      if (!isReported) onProblem(cause);
+      isReported = true;
       return false;
     }
   };

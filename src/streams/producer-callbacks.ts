@@ -75,7 +75,7 @@ class KeptValue implements WaitingValue {
     this.#runtime = runtime;
     this.matches = matches;
     this.undelivered = undelivered;
-    this.#value = this.#isLookedAt ? value : undefined;
+    this.#value = this.#needsValues ? value : undefined;
   }
 
   get bytes(): number {
@@ -94,7 +94,7 @@ class KeptValue implements WaitingValue {
    */
   get value(): unknown {
     const value = this.#value;
-    if (!this.#isLookedAt || typeof value !== "object" || value === null) return value;
+    if (!this.#needsValues || typeof value !== "object" || value === null) return value;
     const { bytes } = this.#encoded;
     try {
       if (Buffer.compare(encodeValue(this.#runtime, value).bytes, bytes) === 0) return value;
@@ -109,7 +109,7 @@ class KeptValue implements WaitingValue {
     }
   }
 
-  get #isLookedAt(): boolean {
+  get #needsValues(): boolean {
     return this.matches !== undefined || this.undelivered !== undefined;
   }
 }

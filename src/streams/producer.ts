@@ -74,7 +74,7 @@ export class LocalProducer {
   /** Set when the producer closes. No values are accepted after that. */
   #end: MosaikError | undefined;
   #closing: Promise<void> | undefined;
-  /** Called when a consumer took values or left. `#drained` uses it while the producer closes. */
+  /** Called when a consumer took values or left. `#untilDrained` uses it while the producer closes. */
   #onMoved: () => void = () => {};
 
   constructor(options: LocalProducerOptions) {
@@ -99,7 +99,7 @@ export class LocalProducer {
     this.onlineState = new OnlineState({
       whose: `the producer of \`${runtime.name}\``,
       onlineWhen: checked.onlineWhen,
-      connected: () => this.#served(),
+      connected: () => this.#servedConsumers(),
       measure: () => directory.measure(() => true),
     });
     this.#acceptor = new AcceptingSide({
@@ -109,7 +109,7 @@ export class LocalProducer {
       require: where === undefined ? rest : { ...rest, where: fitsAll },
       maxConsumers,
       onAdmitted: (client) => this.#admit(client),
-      onRevoked: (client, code, reason) => this.#putOut(client, code, reason),
+      onRevoked: (client, code, reason) => this.#evictConsumer(client, code, reason),
       onChange: () => this.#onPresence(),
     });
     this.#scope.every(LIMITS.streamLaneKeptMs, () => this.#fanout.sweep());
@@ -123,7 +123,7 @@ export class LocalProducer {
   }
 
   get channels(): readonly Channel[] {
-    return [...this.#served()].map(({ peer, subscriber: { queue: outlet }, sinceUs }) => ({
+    return [...this.#servedConsumers()].map(({ peer, subscriber: { queue: outlet }, sinceUs }) => ({
       peer,
       queued: outlet.queued,
       items: outlet.items,
@@ -173,11 +173,11 @@ export class LocalProducer {
    */
   async sendLater(value: unknown, hold: (value: unknown) => WaitingValue, signal: AbortSignal): Promise<void> {
     if (this.#end !== undefined) throw this.#end;
-    if (!this.#sends.hasRoom) throw this.#overloaded(value);
+    if (!this.#sends.hasRoom) throw this.#overloadedError(value);
     await this.#sends.wait(hold(value), signal);
   }
 
-  #overloaded(value: unknown): MosaikError {
+  #overloadedError(value: unknown): MosaikError {
     const { size, bytes } = this.#sends;
     if (!this.#isRefusing) {
       const fields = { stream: this.#o.runtime.name, isOnline: this.onlineState.isOnline, waiting: size, bytes };
@@ -229,7 +229,7 @@ export class LocalProducer {
     this.#sends.end(this.#end);
     this.#fanout.flush();
     const drainedByMs = this.#nowMs + LIMITS.streamDrainTimeoutMs;
-    await this.#drained(signal);
+    await this.#untilDrained(signal);
     this.onlineState.close();
     // The rest of the time goes to the links, so that consumers can read what the links still hold.
     const leftMs = signal?.aborted === true ? 0 : drainedByMs - this.#nowMs;
@@ -242,7 +242,7 @@ export class LocalProducer {
   }
 
   /** Resolves when all queues are empty, after `LIMITS.streamDrainTimeoutMs`, or when `signal` aborts. */
-  #drained(signal: AbortSignal | undefined): Promise<void> {
+  #untilDrained(signal: AbortSignal | undefined): Promise<void> {
     const isEmpty = (): boolean => [...this.#clients].every(({ subscriber }) => subscriber?.queue.isEmpty ?? true);
     return new Promise((resolve) => {
       const done = (): void => {
@@ -268,10 +268,10 @@ export class LocalProducer {
   accept(opening: ConsumerHello, from: PeerId): AcceptDecision {
     const { name } = this.#o.runtime.codec;
     criteriaOf(opening);
-    if (this.#end !== undefined) return this.#refused(CLOSE.gracefulShutdown, "the producer is closed");
-    if (opening.codec !== name) return this.#refused(CLOSE.streamMismatch, `the producer uses codec ${name}`);
+    if (this.#end !== undefined) return this.#rejectConsumer(CLOSE.gracefulShutdown, "the producer is closed");
+    if (opening.codec !== name) return this.#rejectConsumer(CLOSE.streamMismatch, `the producer uses codec ${name}`);
     if (!this.#acceptor.isKnown(from))
-      return this.#refused(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
+      return this.#rejectConsumer(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
     return { payload: NOTHING, sections: OUR_SECTIONS };
   }
 
@@ -291,39 +291,40 @@ export class LocalProducer {
       onDrain: () => this.#onDrain(client),
       onClose: () => this.#remove(client),
     });
-    const judgement =
+    const verdict =
       this.#end === undefined
         ? this.#acceptor.enter(client, client.id)
         : ({ type: "refuse", code: CLOSE.gracefulShutdown, reason: "the producer is closed" } as const);
-    if (judgement.type === "refuse") {
-      const { refuse, reason } = this.#refused(judgement.code, judgement.reason);
+    if (verdict.type === "refuse") {
+      const { refuse, reason } = this.#rejectConsumer(verdict.code, verdict.reason);
       void link.close(refuse, reason);
       return;
     }
     this.#clients.add(client);
-    if (judgement.type === "admit") this.#admit(client);
+    if (verdict.type === "admit") this.#admit(client);
     this.#acceptor.settle();
   }
 
-  #refused(refuse: number, reason: string): Refusal {
+  #rejectConsumer(refuse: number, reason: string): Refusal {
     this.#context.counters.consumersRejected++;
     return { refuse, reason };
   }
 
   #admit(client: ConsumerLink): void {
     this.#fanout.afterOffer(() => {
-      if (this.#clients.has(client)) this.#letIn(client);
+      if (this.#clients.has(client)) this.#addConsumer(client);
     });
   }
 
-  #letIn(client: ConsumerLink): void {
+  #addConsumer(client: ConsumerLink): void {
     const { criteria, link, abilities } = client;
     if (criteria !== undefined) this.#warnOfCriteria(client);
-    const onLagging = (): void => this.#putOut(client, CLOSE.streamTooSlow, "the consumer reads too slowly");
+    const onLagging = (): void => this.#evictConsumer(client, CLOSE.streamTooSlow, "the consumer reads too slowly");
     const onUnreadable = (): void => this.#warnOfForm(client);
     const readsAll = abilities.valueForm >= OUR_ABILITIES.valueForm;
     const subscriber = this.#fanout.enter(link, criteria, onLagging, readsAll ? undefined : onUnreadable);
-    if (subscriber === undefined) return this.#putOut(client, CLOSE.streamNoCapacity, "too many different criteria");
+    if (subscriber === undefined)
+      return this.#evictConsumer(client, CLOSE.streamNoCapacity, "too many different criteria");
     const { lane } = subscriber;
     link.send(STREAM_FRAME.accept, encodeAccept({ lane: lane.token, next: lane.batch.next }));
     client.subscriber = subscriber;
@@ -359,7 +360,7 @@ export class LocalProducer {
     this.#onMoved();
   }
 
-  #putOut(client: ConsumerLink, code: number, reason: string): void {
+  #evictConsumer(client: ConsumerLink, code: number, reason: string): void {
     this.#fanout.afterOffer(() => {
       if (!this.#clients.has(client)) return;
       this.#context.counters.consumersRejected++;
@@ -393,7 +394,7 @@ export class LocalProducer {
     if (!this.#sends.isEmpty) this.#serveSoon();
   }
 
-  *#served(): Iterable<{ readonly peer: Peer; readonly subscriber: Subscriber; readonly sinceUs: number }> {
+  *#servedConsumers(): Iterable<{ readonly peer: Peer; readonly subscriber: Subscriber; readonly sinceUs: number }> {
     for (const { id, subscriber, sinceUs } of this.#clients) {
       const peer = this.#context.directory.peer(id) ?? this.#acceptor.peer(id);
       if (subscriber !== undefined && peer !== undefined) yield { peer, subscriber, sinceUs };

@@ -52,7 +52,7 @@ const PRODUCER_FULL =
 /** Opens the producers and consumers of a network on this node, and passes incoming links to the producers. */
 export class StreamRegistry implements Streams {
   readonly #context: Omit<StreamContext, "counters">;
-  readonly #figures = new StreamFigures();
+  readonly #stats = new StreamStats();
   readonly #networkId: UniqueId;
   readonly #produced = new Map<UniqueId, OpenProducer>();
   readonly #consumers = new Set<LocalConsumer>();
@@ -69,7 +69,7 @@ export class StreamRegistry implements Streams {
       connectionCap: new ConnectionCap((id) => shared.logger.warn({ peer: UniqueId.short(id) }, PRODUCER_FULL)),
       dialLocal: (opening) => this.#dialLocal(opening),
     };
-    shared.endpoint.handle(STREAM_PROTOCOL, this.#protocol());
+    shared.endpoint.handle(STREAM_PROTOCOL, this.#protocolHandler());
   }
 
   produce<In, Out, Criteria>(
@@ -85,9 +85,9 @@ export class StreamRegistry implements Streams {
     if (known !== undefined) {
       assertSame(known, runtime, checked);
       if (checked.require.where !== undefined) known.node.restrict(checked.require.where);
-      return this.#handle(known, runtime, checked);
+      return this.#createHandle(known, runtime, checked);
     }
-    const context = { ...this.#context, counters: this.#figures.begin(runtime.name) };
+    const context = { ...this.#context, counters: this.#stats.begin(runtime.name) };
     const node = new LocalProducer({ context, stream: id, runtime, options: checked });
     const produced: OpenProducer = { node, runtime, options: checked, handles: 0, closing: undefined };
     this.#produced.set(id, produced);
@@ -96,10 +96,10 @@ export class StreamRegistry implements Streams {
       this.#context.directory.advertiseStream(id);
     } catch (cause) {
       this.#produced.delete(id);
-      void node.close().then(() => this.#figures.end(runtime.name));
+      void node.close().then(() => this.#stats.end(runtime.name));
       throw cause;
     }
-    return this.#handle(produced, runtime, checked);
+    return this.#createHandle(produced, runtime, checked);
   }
 
   consume<In, Out, Criteria>(
@@ -114,12 +114,12 @@ export class StreamRegistry implements Streams {
       const message = `a node can have at most ${LIMITS.consumersPerNetworkMax} consumers; close the ones that you no longer need`;
       throw mosaikError("overloaded", message, { hidden: { rejected: [runtime.name] } });
     }
-    const context = { ...this.#context, counters: this.#figures.begin(runtime.name) };
+    const context = { ...this.#context, counters: this.#stats.begin(runtime.name) };
     const node = new LocalConsumer({ context, stream: this.#idOf(runtime.name), runtime, options: checked, criteria });
     this.#consumers.add(node);
     return new ConsumerHandle<Out>(node, context.logger, async () => {
       await node.close();
-      if (this.#consumers.delete(node)) this.#figures.end(runtime.name);
+      if (this.#consumers.delete(node)) this.#stats.end(runtime.name);
     });
   }
 
@@ -129,26 +129,26 @@ export class StreamRegistry implements Streams {
   }
 
   /** Totals of all streams, open and closed, for metrics. */
-  get figures() {
-    const figures = {
-      ...this.#figures.total,
+  get stats() {
+    const stats = {
+      ...this.#stats.total,
       producers: this.#produced.size,
       consumers: this.#consumers.size,
       producerConsumers: 0,
       consumerProducers: 0,
     };
-    for (const { node } of this.#produced.values()) figures.producerConsumers += addOpenLinks(figures, node);
-    for (const { producerCount } of this.#consumers) figures.consumerProducers += producerCount;
-    return figures;
+    for (const { node } of this.#produced.values()) stats.producerConsumers += addOpenLinks(stats, node);
+    for (const { producerCount } of this.#consumers) stats.consumerProducers += producerCount;
+    return stats;
   }
 
   /** The figures of each open stream, by its name. `consumers` is undefined where this node does not produce. */
-  get figuresOfEach(): ReadonlyMap<string, StreamCounters & { readonly consumers?: number }> {
-    const all = this.#figures.each;
+  get statsOfEach(): ReadonlyMap<string, StreamCounters & { readonly consumers?: number }> {
+    const all = this.#stats.each;
     const produced = [...this.#produced.values()].map(({ node, runtime: { name } }) => {
-      const figures = all.get(name) as StreamCounters;
-      const consumers = addOpenLinks(figures, node);
-      return [name, { ...figures, consumers }] as const;
+      const stats = all.get(name) as StreamCounters;
+      const consumers = addOpenLinks(stats, node);
+      return [name, { ...stats, consumers }] as const;
     });
     return new Map([...all, ...produced]);
   }
@@ -204,7 +204,7 @@ export class StreamRegistry implements Streams {
     await this.#scope.close();
   }
 
-  #handle<In>(
+  #createHandle<In>(
     produced: OpenProducer,
     runtime: StreamRuntime,
     { undelivered, require }: CheckedProducerOptions,
@@ -223,7 +223,7 @@ export class StreamRegistry implements Streams {
   #closeProduced(id: UniqueId, produced: OpenProducer, signal: AbortSignal | undefined): Promise<void> {
     produced.closing ??= produced.node.close(signal).then(() => {
       this.#produced.delete(id);
-      this.#figures.end(produced.runtime.name);
+      this.#stats.end(produced.runtime.name);
     });
     return produced.closing;
   }
@@ -236,7 +236,7 @@ export class StreamRegistry implements Streams {
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");
   }
 
-  #protocol(): ProtocolHandler {
+  #protocolHandler(): ProtocolHandler {
     const notFound = { refuse: CLOSE.streamNotFound, reason: "this node does not produce this stream" };
     return {
       frameBytesMax: LIMITS.streamFrameBytesMax,
@@ -274,11 +274,11 @@ export class StreamRegistry implements Streams {
 }
 
 /** Adds what the open links of a producer have sent. Returns the number of these links. */
-function addOpenLinks(figures: StreamCounters, { channels }: LocalProducer): number {
+function addOpenLinks(stats: StreamCounters, { channels }: LocalProducer): number {
   for (const { items, bytes, missed } of channels) {
-    figures.itemsSent += items;
-    figures.bytesSent += bytes;
-    figures.itemsDropped += missed;
+    stats.itemsSent += items;
+    stats.bytesSent += bytes;
+    stats.itemsDropped += missed;
   }
   return channels.length;
 }
@@ -340,7 +340,7 @@ function stillClosing(name: string): MosaikError {
 }
 
 /** Counts the activity of a node's streams. Open streams are counted one by one, and closed ones together. */
-class StreamFigures {
+class StreamStats {
   readonly #closed = newStreamCounters();
   readonly #open = new Map<string, { readonly counters: StreamCounters; uses: number }>();
 

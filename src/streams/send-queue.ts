@@ -10,7 +10,7 @@ interface Waiting<In> {
 
 /**
  * Calls of `send` that wait until their value is queued, first come, first served. Before `wait` the caller checks
- * `hasRoom`, which bounds the count and the bytes.
+ * `hasFreeSlot`, which bounds the count and the bytes.
  */
 export class SendQueue<In extends { readonly bytes: number }> {
   readonly #waiting = new Set<Waiting<In>>();

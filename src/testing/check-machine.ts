@@ -87,11 +87,13 @@ class MachineCheck {
     for (let done = 0; done < runs; ) {
       // Rounds end half-way, where the copy is restored.
       const count = Math.min(ROUND, (done < half ? half : runs) - done);
-      const steps = onOtherHost("east", () => Array.from({ length: count }, (_, at) => this.#step(done + at + 1)));
+      const steps = onOtherHost("east", () =>
+        Array.from({ length: count }, (_, at) => this.#runRandomCommand(done + at + 1)),
+      );
       nextMillisecond();
       done += count;
       onOtherHost("west", () => {
-        for (const step of steps) this.#repeat(step);
+        for (const step of steps) this.#replayOnSecondCopy(step);
         if (done === half) this.#restart(done);
       });
     }
@@ -143,7 +145,7 @@ class MachineCheck {
     }
   }
 
-  #step(number: number): Step {
+  #runRandomCommand(number: number): Step {
     const draw = (): number => this.#random.uint32() / 2 ** 32;
     this.#log.timeMs += this.#random.below(STEP_MS_MAX);
     const made = this.#make(draw);
@@ -162,7 +164,7 @@ class MachineCheck {
     return step;
   }
 
-  #repeat(step: Step): void {
+  #replayOnSecondCopy(step: Step): void {
     const outcome = this.#second.apply(step.logged);
     if (outcome.type === "failed")
       throw this.#errorOf(step, `threw on only one of two replicas: ${inspect(outcome.cause)}`, outcome.cause);

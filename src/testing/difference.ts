@@ -4,21 +4,21 @@ import { inspect, types } from "node:util";
 export function differenceOf(name: string, one: unknown, other: unknown): string {
   const items = itemsOf(one);
   const others = itemsOf(other);
-  if (items === undefined || others === undefined || kindOf(one) !== kindOf(other)) return tell(name, one, other);
+  if (items === undefined || others === undefined || kindOf(one) !== kindOf(other)) return report(name, one, other);
   for (const [at, [key, value]] of items.entries()) {
     const [otherKey, otherValue] = others[at] ?? [undefined, undefined];
     if (at >= others.length) return `${name}${stepOf(one, key)} exists in only one of the two`;
     if (!isSame(key, otherKey))
-      return `the entries of ${name} have different keys or a different order: ${tell("the first differing key", key, otherKey)}`;
+      return `the entries of ${name} have different keys or a different order: ${report("the first differing key", key, otherKey)}`;
     if (!isSame(value, otherValue)) return differenceOf(`${name}${stepOf(one, key)}`, value, otherValue);
   }
   const [more] = others[items.length] ?? [];
   return others.length > items.length
     ? `${name}${stepOf(other, more)} exists in only one of the two`
-    : tell(name, one, other);
+    : report(name, one, other);
 }
 
-function tell(name: string, one: unknown, other: unknown): string {
+function report(name: string, one: unknown, other: unknown): string {
   const [a, b] = [one, other].map((value) =>
     inspect(value, { depth: 2, breakLength: Number.POSITIVE_INFINITY }).slice(0, 200),
   );

@@ -64,7 +64,7 @@ class AddressRace<T> {
     signal.throwIfAborted();
     this.#endListening = whenAborted(signal, (reason) => this.#end(() => this.#reject(reason)));
     for (const address of familiesInTurn(addresses).slice(0, LIMITS.addressesMax)) this.#lookUp(address);
-    this.#goOn();
+    this.#failIfExhausted();
   }
 
   #lookUp(address: Address): void {
@@ -83,31 +83,31 @@ class AddressRace<T> {
           if (!this.#seen.has(one)) this.#waiting.push(one);
           this.#seen.add(one);
         }
-        if (this.#timer === undefined) this.#next();
+        if (this.#timer === undefined) this.#tryNextAddress();
       },
       (cause: unknown) => {
-        if (!over()) this.#failed(cause);
+        if (!over()) this.#onAttemptFailed(cause);
       },
     );
   }
 
   /** Tries the next address, if the number of attempts allows it. */
-  #next(): void {
+  #tryNextAddress(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#running.size - this.#lookups < ATTEMPTS_AT_ONCE_MAX) {
       const address = this.#waiting.shift();
-      if (address !== undefined) this.#try(address);
+      if (address !== undefined) this.#tryAddress(address);
     }
-    this.#goOn();
+    this.#failIfExhausted();
   }
 
-  #try(address: Address): void {
+  #tryAddress(address: Address): void {
     const controller = new AbortController();
     this.#running.add(controller);
-    this.#wait(HEAD_START_MS);
+    this.#scheduleNext(HEAD_START_MS);
     const onAnswer = (): void => {
-      if (!this.#isOver && this.#running.has(controller)) this.#wait(HANDSHAKE_HEAD_START_MS);
+      if (!this.#isOver && this.#running.has(controller)) this.#scheduleNext(HANDSHAKE_HEAD_START_MS);
     };
     this.#init.attempt(address, controller.signal, onAnswer).then(
       (winner) => {
@@ -117,42 +117,42 @@ class AddressRace<T> {
       },
       (cause: unknown) => {
         this.#running.delete(controller);
-        if (!this.#isOver) this.#failed(cause);
+        if (!this.#isOver) this.#onAttemptFailed(cause);
       },
     );
   }
 
-  #wait(delayMs: number): void {
+  #scheduleNext(delayMs: number): void {
     const { env } = this.#init;
     this.#timer?.cancel();
     this.#timer = env.after(delayMs, () => {
       // The second timer fires after pending input was read. On a busy host the answer may have arrived already.
-      this.#timer = env.after(0, () => this.#next());
+      this.#timer = env.after(0, () => this.#tryNextAddress());
     });
   }
 
-  #failed(cause: unknown): void {
+  #onAttemptFailed(cause: unknown): void {
     if (this.#init.isFinal(cause)) return this.#end(() => this.#reject(cause));
     this.#failures.push(cause);
-    this.#next();
+    this.#tryNextAddress();
   }
 
   /** Fails the race if no attempt runs and no address is left. */
-  #goOn(): void {
+  #failIfExhausted(): void {
     if (this.#isOver || this.#running.size > 0 || this.#waiting.length > 0) return;
-    const telling = this.#failures.find((cause) => !(cause instanceof DialError));
+    const report = this.#failures.find((cause) => !(cause instanceof DialError));
     const failures = this.#failures.filter((cause) => cause instanceof DialError);
-    this.#end(() => this.#reject(telling ?? combineFailures(failures)));
+    this.#end(() => this.#reject(report ?? combineFailures(failures)));
   }
 
-  #end(tell: () => void): void {
+  #end(notify: () => void): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#timer?.cancel();
     this.#endListening();
     for (const controller of this.#running)
       controller.abort(new DialError("unreachable", "another address connected first"));
-    tell();
+    notify();
   }
 }
 

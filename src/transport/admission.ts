@@ -64,10 +64,10 @@ export class Admission {
     }
     this.#byAddress.set(bucket, here);
     this.#add(here, 1, 1);
-    return this.#slot(bucket, here);
+    return this.#createSlot(bucket, here);
   }
 
-  #slot(bucket: string, here: Usage): Slot {
+  #createSlot(bucket: string, here: Usage): Slot {
     let isHandshaking = true;
     let isReleased = false;
     const endHandshake = (): void => {

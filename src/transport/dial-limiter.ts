@@ -58,16 +58,16 @@ class PeerLimit {
 export class DialLimiter {
   readonly #env: Env;
   readonly #peers = new Map<string, PeerLimit>();
-  readonly #first = new DialSlots(() => this.#hasRoom);
+  readonly #first = new DialSlots(() => this.#hasFreeSlot);
   // One second dial may always run. Otherwise a dial that only we can make could starve behind unresponsive peers.
-  readonly #second = new DialSlots((taken) => taken === 0 || (this.#hasRoom && taken < this.#limit / SECOND_SHARE));
+  readonly #second = new DialSlots((taken) => taken === 0 || (this.#hasFreeSlot && taken < this.#limit / SECOND_SHARE));
   #limit: number = LIMITS.dialsAtOnceMin;
 
   constructor(env: Env) {
     this.#env = env;
   }
 
-  get #hasRoom(): boolean {
+  get #hasFreeSlot(): boolean {
     return this.#first.taken + this.#second.taken < this.#limit;
   }
 
@@ -95,14 +95,14 @@ export class DialLimiter {
         this.#limit = Math.min(LIMITS.dialsAtOnceMax, Math.max(LIMITS.dialsAtOnceMin, this.#limit + change));
         slots.release([this.#first, this.#second]);
       });
-      return await this.#watch(dial, { signal, peerLimit, freePeer, freeNode });
+      return await this.#runDial(dial, { signal, peerLimit, freePeer, freeNode });
     } finally {
       freePeer();
     }
   }
 
   /** Runs a dial that has both slots. Frees them early if it is unanswered or slow, and adapts the limits to its speed. */
-  async #watch<T>(dial: (onAnswer: () => void) => Promise<T>, turn: Turn): Promise<T> {
+  async #runDial<T>(dial: (onAnswer: () => void) => Promise<T>, turn: HeldSlots): Promise<T> {
     const { signal, peerLimit, freePeer, freeNode } = turn;
     const env = this.#env;
     let timer: Timer | undefined;
@@ -142,7 +142,7 @@ export class DialLimiter {
 }
 
 /** The slots of a running dial. Only the first call of each function has an effect. */
-interface Turn {
+interface HeldSlots {
   readonly signal: AbortSignal;
   readonly peerLimit: PeerLimit;
   readonly freePeer: () => void;

@@ -3,7 +3,13 @@ import type { PeerId } from "../identity/index.ts";
 import { type Address, DialError, type DialFailure, type PeerAddress } from "./types.ts";
 
 /** Failures from the most to the least informative. A dial that failed at several addresses reports the first of these that occurred. */
-const MOST_TELLING: readonly DialFailure[] = ["alpn-refused", "handshake-failed", "wrong-peer", "self", "unreachable"];
+const MOST_INFORMATIVE: readonly DialFailure[] = [
+  "alpn-refused",
+  "handshake-failed",
+  "wrong-peer",
+  "self",
+  "unreachable",
+];
 
 /**
  * Tries up to `LIMITS.addressesMax` addresses in order.
@@ -36,7 +42,7 @@ export function combineFailures(failures: readonly DialError[]): DialError {
   const [only] = failures;
   if (only === undefined) return new DialError("unreachable", "the peer has no known address");
   if (failures.length === 1) return only;
-  const failure = MOST_TELLING.find((each) => failures.some((error) => error.failure === each)) ?? "unreachable";
+  const failure = MOST_INFORMATIVE.find((each) => failures.some((error) => error.failure === each)) ?? "unreachable";
   return new DialError(failure, failures.map((error) => error.message).join("; "), new AggregateError(failures));
 }
 

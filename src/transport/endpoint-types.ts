@@ -16,7 +16,7 @@ export interface ProtocolHandler {
    */
   readonly carriedFeature?: number;
   /** True if the protocol accepts links from peers that the `Gate` does not admit, and validates them before sending anything. */
-  readonly judgesItself?: boolean;
+  readonly evaluatesItself?: boolean;
   /** The links may use the places that relays reserve. */
   readonly isEssential?: boolean;
   /** The protocol relies on `isProofOfEnd`. In a network with relays, the endpoint then checks where the peers that dialed it can be reached. */
@@ -47,7 +47,7 @@ export interface CircuitSource {
   addressesOf(peer: PeerId): readonly Address[];
 }
 
-/** Decides which peers are admitted to the network. Checked for every link in both directions, unless its protocol sets `judgesItself`. */
+/** Decides which peers are admitted to the network. Checked for every link in both directions, unless its protocol sets `evaluatesItself`. */
 export interface Gate {
   /** False if only the secret is checked. */
   readonly isRequired: boolean;

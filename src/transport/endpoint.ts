@@ -31,7 +31,7 @@ import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
 import { RefusedPeers } from "./refused-peers.ts";
 import { withProgress } from "./route-race.ts";
 import { Routes, setNewest, type Ways } from "./routes.ts";
-import { SilentHosts } from "./silent-hosts.ts";
+import { UnresponsiveHosts } from "./silent-hosts.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 
@@ -130,7 +130,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #refusals: RefusedPeers;
   readonly #unreached: UnreachablePeers;
   readonly #routes: Routes;
-  readonly #silentHosts: SilentHosts;
+  readonly #silentHosts: UnresponsiveHosts;
   #gate = OPEN_GATE;
   #advertised: readonly Address[] | undefined;
   #isListening = false;
@@ -148,15 +148,15 @@ class LinkEndpoint implements CountingEndpoint {
     this.#limiter = new DialLimiter(options.env);
     this.#carriers = new Carriers({
       env: options.env,
-      isCarried: (protocol) => this.#carriedFeatureOf(protocol) !== 0,
-      onStream: (stream) => this.#onCarried(stream),
+      isCarried: (protocol) => this.#multiplexFeatureOf(protocol) !== 0,
+      onStream: (stream) => this.#onMultiplexedStream(stream),
     });
     const { clock } = options.env;
     const problems = options.problems ?? new Problems(clock, options.logger);
     this.#refusals = new RefusedPeers(clock, problems);
     this.#unreached = new UnreachablePeers(clock, problems);
     const addressesOf = (peer: PeerId): readonly Address[] => this.#routes.source?.addressesOf(peer) ?? [];
-    this.#silentHosts = new SilentHosts(options.env, options.transport, addressesOf);
+    this.#silentHosts = new UnresponsiveHosts(options.env, options.transport, addressesOf);
     const isMovable = ({ relay, protocol }: Link): boolean =>
       relay !== undefined && this.#handlers.get(protocol)?.onDirect !== undefined;
     this.#routes = new Routes({
@@ -234,7 +234,7 @@ class LinkEndpoint implements CountingEndpoint {
     assert(!this.#isListening, "protocols must be registered before the endpoint listens");
     assert(!this.#handlers.has(protocol), "a protocol must have only one handler");
     this.#handlers.set(protocol, handler);
-    if (this.#carriedFeatureOf(protocol) === 0 || this.#handlers.has(CARRIER_PROTOCOL)) return;
+    if (this.#multiplexFeatureOf(protocol) === 0 || this.#handlers.has(CARRIER_PROTOCOL)) return;
     this.#handlers.set(CARRIER_PROTOCOL, {
       frameBytesMax: LIMITS.carrierFrameBytesMax,
       // Bytes that wait on the carrier delay all its streams.
@@ -276,10 +276,10 @@ class LinkEndpoint implements CountingEndpoint {
   dial(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     return this.#handshakes.run(options.signal, async (signal) => {
       if (peer.id === this.#options.selfId) throw new DialError("self", "this node dialed itself");
-      const isGated = this.#handlers.get(protocol)?.judgesItself !== true;
+      const isGated = this.#handlers.get(protocol)?.evaluatesItself !== true;
       if (isGated && peer.id !== undefined && this.#gate.isRefusedBy?.(peer.id) === true)
         throw new LinkRefused({ code: CLOSE.unknownPeer, reason: "the peer does not admit this node", by: "peer" });
-      return this.#dialInTurn(peer, protocol, { ...options, signal }).catch((cause: unknown) => {
+      return this.#dialLink(peer, protocol, { ...options, signal }).catch((cause: unknown) => {
         if (!signal.aborted) this.#unreached.onFailed(peer, cause);
         throw cause;
       });
@@ -348,32 +348,32 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   /** Opens a link over a dedicated connection, or over a carrier. */
-  async #dialInTurn(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
+  async #dialLink(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     const { id } = peer;
-    if (id === undefined || options.isCarried !== true) return this.#dialOwn(peer, protocol, options);
+    if (id === undefined || options.isCarried !== true) return this.#dialDedicated(peer, protocol, options);
     const hasCarrier = (): boolean => this.#carriers.find(id) !== undefined || this.#carriers.isDialling(id);
-    if (!this.#takesCarried(id, protocol) || !hasCarrier()) {
+    if (!this.#allowsMultiplexing(id, protocol) || !hasCarrier()) {
       const link = await this.#limiter.run(turnOf(peer, protocol, options), async (onAnswer) => {
         // Another link may have shown that the peer allows it while this dial waited for its turn.
-        if (!this.#takesCarried(id, protocol)) return this.#dialFastest(peer, protocol, { ...options, onAnswer });
+        if (!this.#allowsMultiplexing(id, protocol)) return this.#dialFastest(peer, protocol, { ...options, onAnswer });
         if (!hasCarrier()) await orAborted(this.#reachCarrier(peer, id, onAnswer), options.signal);
         return undefined;
       });
       if (link !== undefined) return link;
     }
-    return this.#dialCarried(peer, id, protocol, options);
+    return this.#dialMultiplexed(peer, id, protocol, options);
   }
 
   /** True if another link of this protocol shows that the peer allows carriers for it. */
-  #takesCarried(peer: PeerId, protocol: Protocol): boolean {
-    const feature = this.#carriedFeatureOf(protocol);
+  #allowsMultiplexing(peer: PeerId, protocol: Protocol): boolean {
+    const feature = this.#multiplexFeatureOf(protocol);
     for (const link of this.#links) {
       if (link.remoteId === peer && link.protocol === protocol && (link.features & feature) !== 0) return true;
     }
     return false;
   }
 
-  #dialOwn(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
+  #dialDedicated(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     return this.#limiter.run(turnOf(peer, protocol, options), (onAnswer) =>
       this.#dialFastest(peer, protocol, { ...options, onAnswer }),
     );
@@ -389,7 +389,7 @@ class LinkEndpoint implements CountingEndpoint {
     );
   }
 
-  async #dialCarried(peer: PeerAddress, id: PeerId, protocol: Protocol, options: DialOptions): Promise<Link> {
+  async #dialMultiplexed(peer: PeerAddress, id: PeerId, protocol: Protocol, options: DialOptions): Promise<Link> {
     options.signal.throwIfAborted();
     const carrier = await orAborted(this.#reachCarrier(peer, id, noop), options.signal);
     // The carrier may have closed or filled up in the meantime.
@@ -397,7 +397,7 @@ class LinkEndpoint implements CountingEndpoint {
     const { receivedBytes } = carrier.link;
     try {
       const connect = async (): Promise<Connection> => carrier.open(protocol);
-      return await this.#dialInEachForm(protocol, { ...options, onAnswer: noop }, connect);
+      return await this.#dialWithEachSecret(protocol, { ...options, onAnswer: noop }, connect);
     } catch (cause) {
       if (cause instanceof DialError && carrier.link.receivedBytes === receivedBytes) carrier.suspect();
       throw cause;
@@ -417,7 +417,7 @@ class LinkEndpoint implements CountingEndpoint {
     const relayed: Ways["relayed"] = (signal, onProgress, circuit) =>
       withProgress(onProgress, [options.onAnswer], async (onAnswer) => {
         this.#requireNoRefusal(id);
-        return this.#dialInEachForm(protocol, { ...options, signal, onAnswer }, async (either) =>
+        return this.#dialWithEachSecret(protocol, { ...options, signal, onAnswer }, async (either) =>
           this.#options.transport.dialCircuit(id, await circuit(), protocol, either),
         );
       });
@@ -473,7 +473,7 @@ class LinkEndpoint implements CountingEndpoint {
   ): Promise<Link> {
     this.#requireForeign(address);
     if (id !== undefined) this.#requireNoRefusal(id);
-    const link = await this.#dialInEachForm(protocol, options, (either) =>
+    const link = await this.#dialWithEachSecret(protocol, options, (either) =>
       this.#connect(id, address, protocol, either),
     );
     this.#onReached(link.remoteId, address);
@@ -498,7 +498,7 @@ class LinkEndpoint implements CountingEndpoint {
    * Dials again with another secret, or another form of it, after a refusal (see `SecretProofs`). Other dials may change
    * the choice for this peer meanwhile, so the attempts are counted.
    */
-  async #dialInEachForm(protocol: Protocol, options: AttemptOptions, connect: Connect): Promise<Link> {
+  async #dialWithEachSecret(protocol: Protocol, options: AttemptOptions, connect: Connect): Promise<Link> {
     for (let left = this.#secrets.proofs.choiceCount; ; left--) {
       let connection: Connection | undefined;
       try {
@@ -537,10 +537,10 @@ class LinkEndpoint implements CountingEndpoint {
       if (this.#closing !== undefined) throw endpointClosed();
       // The peer may have lost its admission during the hellos.
       this.#requireAdmitted(connection);
-      this.#adopt(link, connection);
+      this.#adoptLink(link, connection);
       return link;
     } catch (cause) {
-      throw this.#refusal(cause, connection);
+      throw this.#dialError(cause, connection);
     }
   }
 
@@ -568,7 +568,7 @@ class LinkEndpoint implements CountingEndpoint {
    * The error for the caller of a failed dial. A peer that closed the connection or did not respond has not rejected us.
    * So that case is a `DialError`, and the next address is tried.
    */
-  #refusal(cause: unknown, connection: Connection): unknown {
+  #dialError(cause: unknown, connection: Connection): unknown {
     if (!(cause instanceof HandshakeError)) {
       connection.destroy();
       return cause;
@@ -584,7 +584,7 @@ class LinkEndpoint implements CountingEndpoint {
   // ── In ──
 
   /** Accepts a stream of a carrier. The transport counts the whole carrier as one connection, so the streams have their own limit. */
-  #onCarried(stream: Connection): void {
+  #onMultiplexedStream(stream: Connection): void {
     if (!this.#carriedHandshakes.begin(stream.remoteId)) return stream.destroy();
     void this.#onConnection(stream).finally(() => this.#carriedHandshakes.end(stream.remoteId));
   }
@@ -615,7 +615,7 @@ class LinkEndpoint implements CountingEndpoint {
     );
     connection.endHandshake();
     if (this.#closing === undefined && this.#mayLink(connection)) {
-      this.#adopt(link, connection);
+      this.#adoptLink(link, connection);
       handler.onLink(link);
     } else {
       link.destroy();
@@ -644,15 +644,15 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   /** The feature bit that allows links of this protocol on a carrier. 0 if there is none. */
-  #carriedFeatureOf(protocol: Protocol): number {
+  #multiplexFeatureOf(protocol: Protocol): number {
     return this.#handlers.get(protocol)?.carriedFeature ?? 0;
   }
 
   #mayLink({ protocol, remoteId }: Connection): boolean {
-    return this.#handlers.get(protocol)?.judgesItself === true || this.#gate.admits(remoteId);
+    return this.#handlers.get(protocol)?.evaluatesItself === true || this.#gate.admits(remoteId);
   }
 
-  #adopt(link: Link, connection: Connection): void {
+  #adoptLink(link: Link, connection: Connection): void {
     this.counters.linksOpened++;
     this.#links.add(link);
     const ofPeer = this.#linksByPeer.get(link.remoteId) ?? new Set();

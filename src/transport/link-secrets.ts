@@ -43,9 +43,9 @@ export class LinkSecrets {
   /** The proofs for one handshake. */
   get forHandshake(): LinkProofs {
     return {
-      prove: (stream) => this.proofs.prove(stream, () => this.#exported(stream)),
+      prove: (stream) => this.proofs.prove(stream, () => this.#exportedKey(stream)),
       verify: (stream, proof) => {
-        const exported = (): Uint8Array => this.#exported(stream);
+        const exported = (): Uint8Array => this.#exportedKey(stream);
         this.#ofStreams.set(stream, new HeldProofs(stream.remoteId, exported, proof));
         return this.proofs.verify(stream, exported, proof);
       },
@@ -74,8 +74,8 @@ export class LinkSecrets {
     this.#refusers.delete(link.remoteId);
     this.#ofLinks.set(link, this.#ofStreams.get(stream));
     // The secrets may have changed during the handshake.
-    if (this.proofs.secrets.length > 1 || this.#wereReplaced) this.#proveOn(link);
-    if (this.#wereReplaced && !this.#hasAny(link.remoteId)) this.#cutLater(link.remoteId, CUTS.firstMs);
+    if (this.proofs.secrets.length > 1 || this.#wereReplaced) this.#sendProofs(link);
+    if (this.#wereReplaced && !this.#hasAny(link.remoteId)) this.#scheduleDisconnect(link.remoteId, CUTS.firstMs);
   }
 
   remove(link: Link): void {
@@ -86,17 +86,17 @@ export class LinkSecrets {
     this.proofs.replace(secrets);
     this.#refusers.clear();
     this.#wereReplaced = true;
-    for (const link of this.#ofLinks.keys()) this.#proveOn(link);
+    for (const link of this.#ofLinks.keys()) this.#sendProofs(link);
     const left = this.#peers().filter((peer) => !this.#hasAny(peer));
     const everyMs = Math.min(CUTS.everyMs, (CUTS.lastMs - CUTS.firstMs) / left.length);
-    for (const [at, peer] of left.entries()) this.#cutLater(peer, CUTS.firstMs + Math.floor(at * everyMs));
+    for (const [at, peer] of left.entries()) this.#scheduleDisconnect(peer, CUTS.firstMs + Math.floor(at * everyMs));
   }
 
   /** Linked peers that have not proved the first secret. They would be disconnected if the other secrets were removed now. */
   get peersWithoutFirst(): readonly PeerId[] {
     const [first, ...others] = this.proofs.secrets;
     if (first === undefined || (others.length === 0 && this.#cuts.size === 0)) return [];
-    return this.#peers().filter((peer) => !this.#has(peer, first));
+    return this.#peers().filter((peer) => !this.#hasProved(peer, first));
   }
 
   close(): void {
@@ -108,21 +108,21 @@ export class LinkSecrets {
     return [...new Set([...this.#ofLinks.keys()].filter(({ isOpen }) => isOpen).map(({ remoteId }) => remoteId))];
   }
 
-  #proveOn(link: Link): void {
-    if (link.isOpen) link.sendProofs(this.proofs.proveAll(this.#exported(link)));
+  #sendProofs(link: Link): void {
+    if (link.isOpen) link.sendProofs(this.proofs.proveAll(this.#exportedKey(link)));
   }
 
-  #has(peer: PeerId, secret: Secret): boolean {
+  #hasProved(peer: PeerId, secret: Secret): boolean {
     return [...this.#init.linksOf(peer)].some(
       (link) => link.isOpen && this.#ofLinks.get(link)?.proves(secret) === true,
     );
   }
 
   #hasAny(peer: PeerId): boolean {
-    return this.proofs.secrets.some((secret) => this.#has(peer, secret));
+    return this.proofs.secrets.some((secret) => this.#hasProved(peer, secret));
   }
 
-  #cutLater(peer: PeerId, delayMs: number): void {
+  #scheduleDisconnect(peer: PeerId, delayMs: number): void {
     if (this.#cuts.has(peer)) return;
     const timer = this.#init.env.after(delayMs, () => {
       this.#cuts.delete(peer);
@@ -132,7 +132,7 @@ export class LinkSecrets {
     this.#cuts.set(peer, timer);
   }
 
-  #exported(stream: Pick<ByteStream, "exportKey">): Uint8Array {
+  #exportedKey(stream: Pick<ByteStream, "exportKey">): Uint8Array {
     return stream.exportKey(EXPORT_LABEL, this.#init.network, 32);
   }
 }

@@ -151,13 +151,13 @@ export class Routes {
       // Callers take a refused connection or a different peer as proof that the process has exited. Private addresses repeat behind each NAT, so
       // that holds only at a host where the peer is known to have been.
       this.checkOwnAddresses();
-      if (this.#hasBeenAt(peer, hosts)) throw directFailure;
+      if (this.#wasSeenAt(peer, hosts)) throw directFailure;
       const isElsewhere = directFailure.failure === "self" || directFailure.failure === "wrong-peer";
       throw new DialError(isElsewhere ? "unreachable" : directFailure.failure, message);
     }
   }
 
-  #hasBeenAt(peer: PeerId, hosts: ReadonlySet<string>): boolean {
+  #wasSeenAt(peer: PeerId, hosts: ReadonlySet<string>): boolean {
     return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
   }
 
@@ -182,7 +182,7 @@ export class Routes {
     const addresses = this.source?.addressesOf(peer) ?? [];
     if (addresses.length === 0 || this.#located.get(peer) === addresses.join()) return;
     setNewest(this.#located, peer, addresses.join());
-    if (!this.#hasBeenAt(peer, new Set(addresses.map(hostOf)))) void this.#o.answersDirectly(peer, addresses, protocol);
+    if (!this.#wasSeenAt(peer, new Set(addresses.map(hostOf)))) void this.#o.answersDirectly(peer, addresses, protocol);
   }
 
   #request(ask: (signal: AbortSignal) => Promise<Circuit>, signal: AbortSignal): Promise<Circuit> {

@@ -15,7 +15,7 @@ const UNUSED_MS = 2 * LIMITS.keepAliveIntervalMs;
  * The link's own socket cannot show this, because TCP retransmits unacknowledged pings for a quarter of an hour. So this
  * opens a `HostProbe`. All links to a peer share one, because each takes a slot in the blocked process's listen backlog.
  */
-export class SilentHosts {
+export class UnresponsiveHosts {
   readonly #env: Env;
   readonly #transport: Pick<Transport, "probe">;
   readonly #addressesOf: (peer: PeerId) => readonly Address[];

@@ -242,7 +242,7 @@ export class FrameDecoder {
     const left = chunk.length - start;
     const size = left < FRAME_HEADER_BYTES ? UNKNOWN : this.#frameBytes(chunk, start);
     if (left < size) {
-      this.#keep(chunk, start, left, size);
+      this.#bufferPartial(chunk, start, left, size);
       this.#nextChunk();
       return undefined;
     }
@@ -289,7 +289,7 @@ export class FrameDecoder {
   /** Moves bytes from the chunk to the incomplete frame, until that has `size` bytes or the chunk is used up. */
   #append(chunk: Uint8Array, size: number): void {
     const taken = Math.min(size - this.#partialBytes, chunk.length - this.#offset);
-    this.#keep(chunk, this.#offset, taken, size);
+    this.#bufferPartial(chunk, this.#offset, taken, size);
     this.#advance(chunk, taken);
   }
 
@@ -297,7 +297,7 @@ export class FrameDecoder {
    * Copies bytes into the incomplete frame. Its buffer grows only as bytes arrive, so a large length in a header costs
    * no memory.
    */
-  #keep(chunk: Uint8Array, start: number, length: number, size: number): void {
+  #bufferPartial(chunk: Uint8Array, start: number, length: number, size: number): void {
     const needed = this.#partialBytes + length;
     if (this.#partial === undefined || this.#partial.length < needed) {
       const ahead = size === UNKNOWN ? FRAME_HEADER_BYTES : needed * PARTIAL_GROWTH;

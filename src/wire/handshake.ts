@@ -42,7 +42,7 @@ export interface LinkOptions {
   readonly isDiscreet?: boolean;
   /** Longest wait for the peer's hello. Default: `LIMITS.handshakeTimeoutMs`. */
   readonly handshakeTimeoutMs?: number;
-  /** Whether an unresponsive peer's process may still be alive. Asked each time `LinkHandlers.onSilent` returns true. Default: false. */
+  /** Whether an unresponsive peer's process may still be alive. Asked each time `LinkHandlers.onUnresponsive` returns true. Default: false. */
   readonly mayBeBlocked?: (link: Link, silentMs: number) => boolean;
   /** Aborts the handshake. Has no effect once the link exists. */
   readonly signal?: AbortSignal;
@@ -209,7 +209,7 @@ class Handshake implements ChannelSink {
   onFrame(kind: number, payload: Uint8Array): void {
     if (kind !== KIND.hello) throw new DecodeError("received a frame before the hello");
     const hello = decodeHello(payload);
-    const verdict = this.#judge(hello);
+    const verdict = this.#validateHello(hello);
     if ("refuse" in verdict) this.refuse(verdict.refuse, verdict.reason);
     else this.#onHello(hello, verdict.version);
   }
@@ -221,7 +221,7 @@ class Handshake implements ChannelSink {
     this.#reject(new HandshakeError(close));
   }
 
-  #judge(hello: Hello): { readonly version: number } | Refusal {
+  #validateHello(hello: Hello): { readonly version: number } | Refusal {
     const { hello: ours, proofs, isDiscreet } = this.#options;
     const isProved = proofs.verify(this.#channel.stream, hello.proof);
     if (isDiscreet === true && (!isProved || hello.network !== ours.network)) {

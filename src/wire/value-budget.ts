@@ -30,7 +30,7 @@ export const MEMORY = {
 const UNCHECKED_KEYS_MAX = FORM_1.itemsMax / 2;
 
 /** A message shows this many steps from each end of a long path. */
-const STEPS_TOLD = 6;
+const STEPS_REPORTED = 6;
 
 /**
  * A value that cannot be written or read. The message continues after the name of the value ("is a function"), and
@@ -61,7 +61,7 @@ export class RefusedValue extends Error {
   messageFor(name: string): string {
     if (this.#isOfWhole) return `${name} ${this.message}`;
     const steps = this.#steps.reverse();
-    if (steps.length > 2 * STEPS_TOLD) steps.splice(STEPS_TOLD, steps.length - 2 * STEPS_TOLD, "…");
+    if (steps.length > 2 * STEPS_REPORTED) steps.splice(STEPS_REPORTED, steps.length - 2 * STEPS_REPORTED, "…");
     return `${name}${steps.join("")} ${this.message}`;
   }
 }

@@ -73,58 +73,58 @@ function refusalOf(cause: unknown): unknown {
 class ValueReader extends ValueBudget<ByteReader> {
   /** Reads a value that cannot be a hole. */
   item(depth: number): unknown {
-    const value = this.#value(depth);
+    const value = this.#readValue(depth);
     if (value === HOLE) throw new DecodeError("an array hole appears outside an array");
     return value;
   }
 
   named(): { readonly name: string; readonly input: unknown } {
-    const count = this.#lengthOf(ARRAY, this.bytes.u8());
+    const count = this.#readLength(ARRAY, this.bytes.u8());
     if (count < 1 || count > 2) throw new DecodeError("neither [name] nor [name, input]");
-    this.#enter(count, 0, MEMORY.array + count * MEMORY.place);
+    this.#enterContainer(count, 0, MEMORY.array + count * MEMORY.place);
     // Higher tokens are long texts, marked texts, and values that are not texts.
-    const name = this.bytes.peek() <= TEXT.token + TEXT.short ? this.#recentText() : this.item(1);
+    const name = this.bytes.peek() <= TEXT.token + TEXT.short ? this.#readRecentText() : this.item(1);
     if (typeof name !== "string") throw new DecodeError("the name in [name, input] is not a string");
     return { name, input: count === 2 ? this.item(1) : undefined };
   }
 
   /** Reads a value or `HOLE`. */
-  #value(depth: number): unknown {
+  #readValue(depth: number): unknown {
     const token = this.bytes.u8();
     if (token < 0x80) return token;
     if (token >= 0xe0) return token - 0x100;
-    if (token < 0x90) return this.#record(token - 0x80, depth);
-    if (token < 0xa0) return this.#array(token - 0x90, depth);
-    if (token < 0xc0) return this.#text(token - 0xa0);
-    return this.#long(token, depth);
+    if (token < 0x90) return this.#readRecord(token - 0x80, depth);
+    if (token < 0xa0) return this.#readArray(token - 0x90, depth);
+    if (token < 0xc0) return this.#readText(token - 0xa0);
+    return this.#readLong(token, depth);
   }
 
-  #long(token: number, depth: number): unknown {
+  #readLong(token: number, depth: number): unknown {
     switch (token) {
       case TEXT.in1:
       case TEXT.in2:
       case TEXT.in4:
-        return this.#text(this.#lengthOf(TEXT, token));
+        return this.#readText(this.#readLength(TEXT, token));
       case BYTES.in1:
       case BYTES.in2:
       case BYTES.in4:
-        return this.#bytes(this.#lengthOf(BYTES, token));
+        return this.#readBytes(this.#readLength(BYTES, token));
       case ARRAY.in2:
       case ARRAY.in4:
-        return this.#array(this.#lengthOf(ARRAY, token), depth);
+        return this.#readArray(this.#readLength(ARRAY, token), depth);
       case RECORD.in2:
       case RECORD.in4:
-        return this.#record(this.#lengthOf(RECORD, token), depth);
+        return this.#readRecord(this.#readLength(RECORD, token), depth);
       case TOKEN.fixext1:
-        return this.#marked(depth);
+        return this.#readMarked(depth);
       case TOKEN.fixext8:
-        return this.#date();
+        return this.#readDate();
       default:
-        return this.#scalar(token);
+        return this.#readScalar(token);
     }
   }
 
-  #scalar(token: number): unknown {
+  #readScalar(token: number): unknown {
     const reader = this.bytes;
     switch (token) {
       case TOKEN.null:
@@ -146,16 +146,16 @@ class ValueReader extends ValueBudget<ByteReader> {
       case TOKEN.int32:
         return within(reader.u32() - 0x100000000, -0x80000000, -0x8001);
       case TOKEN.float64:
-        return this.#float();
+        return this.#readFloat();
       case TOKEN.int64:
       case TOKEN.uint64:
-        return this.#bigint(token);
+        return this.#readBigint(token);
       default:
         throw new DecodeError(`unknown value type (${token})`);
     }
   }
 
-  #float(): number {
+  #readFloat(): number {
     const value = this.bytes.float64();
     if (Object.is(value, -0)) this.requireForm2("is -0");
     else if (Number.isNaN(value)) this.#checkNaN();
@@ -170,14 +170,14 @@ class ValueReader extends ValueBudget<ByteReader> {
     this.requireForm2("is NaN");
   }
 
-  #bigint(token: number): bigint {
+  #readBigint(token: number): bigint {
     const value = this.bytes.u64();
     if (token === TOKEN.int64) return BigInt.asIntN(64, value);
     if (value < INT64_END) throw notOnlyForm("a bigint");
     return value;
   }
 
-  #date(): Date {
+  #readDate(): Date {
     if (this.bytes.u8() !== EXTENSION.date) throw new DecodeError("unknown extension type");
     this.countMemory(MEMORY.date);
     const timeMs = this.bytes.float64();
@@ -189,37 +189,37 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 
   /** Reads the value after a marker (`EXTENSION`). */
-  #marked(depth: number): unknown {
+  #readMarked(depth: number): unknown {
     const type = this.bytes.u8();
     const byte = this.bytes.u8();
-    if (type === EXTENSION.view) return this.#view(byte);
-    if (type === EXTENSION.bigint && byte <= 1) return this.#longBigint(byte === 1);
-    if (type === EXTENSION.undefined && byte === 1) return this.#hole();
+    if (type === EXTENSION.view) return this.#readView(byte);
+    if (type === EXTENSION.bigint && byte <= 1) return this.#readLongBigint(byte === 1);
+    if (type === EXTENSION.undefined && byte === 1) return this.#readHole();
     if (byte !== 0) throw new DecodeError("unknown extension type");
     switch (type) {
       case EXTENSION.undefined:
         return undefined;
       case EXTENSION.map:
-        return this.#map(depth);
+        return this.#readMap(depth);
       case EXTENSION.text:
-        return this.#markedText();
+        return this.#readMarkedText();
       case EXTENSION.text16:
-        return this.#text16();
+        return this.#readText16();
       case EXTENSION.set:
-        return this.#set(depth);
+        return this.#readSet(depth);
       default:
         throw new DecodeError("unknown extension type");
     }
   }
 
-  #hole(): typeof HOLE {
+  #readHole(): typeof HOLE {
     this.requireForm2("has a hole in an array");
     return HOLE;
   }
 
-  #map(depth: number): Map<unknown, unknown> {
-    const places = this.#lengthOf(ARRAY, this.bytes.u8());
-    this.#enter(places, depth, MEMORY.table + places * MEMORY.tablePlace);
+  #readMap(depth: number): Map<unknown, unknown> {
+    const places = this.#readLength(ARRAY, this.bytes.u8());
+    this.#enterContainer(places, depth, MEMORY.table + places * MEMORY.tablePlace);
     if (places % 2 !== 0) throw new DecodeError("a map has a key without a value");
     const keys = this.beginKeys(places / 2);
     const map = new Map<unknown, unknown>();
@@ -231,10 +231,10 @@ class ValueReader extends ValueBudget<ByteReader> {
     return map;
   }
 
-  #set(depth: number): Set<unknown> {
+  #readSet(depth: number): Set<unknown> {
     this.requireForm2("has a Set");
-    const places = this.#lengthOf(ARRAY, this.bytes.u8());
-    this.#enter(places, depth, MEMORY.table + places * MEMORY.tablePlace);
+    const places = this.#readLength(ARRAY, this.bytes.u8());
+    this.#enterContainer(places, depth, MEMORY.table + places * MEMORY.tablePlace);
     const keys = this.beginKeys(places);
     const set = new Set<unknown>();
     for (let left = places; left > 0; left -= 1) {
@@ -245,57 +245,57 @@ class ValueReader extends ValueBudget<ByteReader> {
     return set;
   }
 
-  #markedText(): string {
-    const length = this.#lengthOf(BYTES, this.bytes.u8());
+  #readMarkedText(): string {
+    const length = this.#readLength(BYTES, this.bytes.u8());
     const text = this.bytes.utf8(length);
     if (!hasMark(text)) throw new DecodeError("a string has an unnecessary extension marker");
     return text;
   }
 
-  #text16(): string {
+  #readText16(): string {
     this.requireForm2("has an unpaired surrogate");
-    const bytes = this.#bytes(this.#lengthOf(BYTES, this.bytes.u8()));
+    const bytes = this.#readBytes(this.#readLength(BYTES, this.bytes.u8()));
     if (bytes.length % 2 !== 0) throw new DecodeError("a UTF-16 string has an odd number of bytes");
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf16le");
     if (isWellFormed(text)) throw new DecodeError("a string has an unnecessary extension marker");
     return text;
   }
 
-  #longBigint(isNegative: boolean): bigint {
+  #readLongBigint(isNegative: boolean): bigint {
     this.requireForm2("has a bigint of more than 64 bits");
-    const bytes = this.#bytes(this.#lengthOf(BYTES, this.bytes.u8()));
+    const bytes = this.#readBytes(this.#readLength(BYTES, this.bytes.u8()));
     if (bytes[0] === 0 || bytes.length < 8) throw notOnlyForm("a bigint");
     const magnitude = BigInt(`0x${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex")}`);
     if (magnitude < (isNegative ? INT64_END + 1n : UINT64_END)) throw notOnlyForm("a bigint");
     return isNegative ? -magnitude : magnitude;
   }
 
-  #view(kind: number): View {
+  #readView(kind: number): View {
     this.requireForm2("has an ArrayBuffer, a typed array or a DataView");
-    const length = this.#lengthOf(BYTES, this.bytes.u8());
+    const length = this.#readLength(BYTES, this.bytes.u8());
     this.countMemory(MEMORY.bytes + length);
     const view = viewOfBytes(kind, this.bytes.fixed(length).slice());
     if (view === undefined) throw new DecodeError("a buffer has an invalid type, length or encoding");
     return view;
   }
 
-  #array(count: number, depth: number): unknown[] {
-    this.#enter(count, depth, MEMORY.array + count * MEMORY.place);
+  #readArray(count: number, depth: number): unknown[] {
+    this.#enterContainer(count, depth, MEMORY.array + count * MEMORY.place);
     // Allocated at full length. V8 would grow an empty array to 17 slots for its first item.
     const array: unknown[] = new Array(count);
     for (let index = 0; index < count; index += 1) {
-      const item = this.#value(depth + 1);
+      const item = this.#readValue(depth + 1);
       if (item !== HOLE) array[index] = item;
     }
     return array;
   }
 
-  #record(count: number, depth: number): Record<string, unknown> {
-    this.#enter(count * 2, depth, MEMORY.record + count * (MEMORY.place + MEMORY.key));
+  #readRecord(count: number, depth: number): Record<string, unknown> {
+    this.#enterContainer(count * 2, depth, MEMORY.record + count * (MEMORY.place + MEMORY.key));
     const record: Record<string, unknown> = {};
     let isTable = false;
     for (let index = 0; index < count; index += 1) {
-      const key = this.#key();
+      const key = this.#readKey();
       if (!isTable && isLoneNumber(key, count)) {
         isTable = true;
         keepAsTable(record);
@@ -305,44 +305,44 @@ class ValueReader extends ValueBudget<ByteReader> {
     return record;
   }
 
-  #key(): string {
-    const key = this.bytes.peek() === TOKEN.fixext1 ? this.#markedKey() : this.#recentText();
+  #readKey(): string {
+    const key = this.bytes.peek() === TOKEN.fixext1 ? this.#readMarkedKey() : this.#readRecentText();
     if (key === "__proto__") throw new DecodeError("the key `__proto__` is not allowed");
     return key;
   }
 
-  #markedKey(): string {
+  #readMarkedKey(): string {
     this.requireForm2("has an unusual field name");
     this.bytes.u8();
     const type = this.bytes.u8();
     if (this.bytes.u8() !== 0) throw new DecodeError("unknown extension type");
-    if (type === EXTENSION.text) return this.#markedText();
-    if (type === EXTENSION.text16) return this.#text16();
+    if (type === EXTENSION.text) return this.#readMarkedText();
+    if (type === EXTENSION.text16) return this.#readText16();
     throw new DecodeError("a key is not a string");
   }
 
-  #recentText(): string {
-    const length = this.#lengthOf(TEXT, this.bytes.u8());
+  #readRecentText(): string {
+    const length = this.#readLength(TEXT, this.bytes.u8());
     const slot = (length * 31 + this.bytes.peek()) % KEYS_MAX;
     const recent = recentKeys[slot];
     if (recent?.length === length && this.bytes.skipAscii(recent)) return recent;
-    const text = this.#text(length);
+    const text = this.#readText(length);
     if (text.length === length && length <= SHORT_TEXT_LENGTH) recentKeys[slot] = text;
     return text;
   }
 
   /** Counts an array, record, map or set, whose items have at least one byte each. */
-  #enter(items: number, depth: number, memory: number): void {
+  #enterContainer(items: number, depth: number, memory: number): void {
     if (items > this.bytes.remaining) throw new DecodeError("the item count exceeds the remaining bytes");
     this.countItems(items, depth, memory);
   }
 
-  #bytes(length: number): Uint8Array {
+  #readBytes(length: number): Uint8Array {
     this.countMemory(MEMORY.bytes + length);
     return this.bytes.ownedBytes(length);
   }
 
-  #text(length: number): string {
+  #readText(length: number): string {
     const ascii = length <= SHORT_TEXT_LENGTH ? this.bytes.ascii(length) : undefined;
     if (ascii !== undefined) return ascii;
     const text = this.bytes.utf8(length);
@@ -351,7 +351,7 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 
   /** Reads a length. `read` is the token before it, which contains a short length. */
-  #lengthOf({ what, token, short, in1, in2, in4 }: LengthForms, read: number): number {
+  #readLength({ what, token, short, in1, in2, in4 }: LengthForms, read: number): number {
     if (read >= token && read <= token + short) return read - token;
     if (read === in1 && in1 !== 0) return within(this.bytes.u8(), short + 1, 0xff);
     if (read === in2) return within(this.bytes.u16(), in1 === 0 ? short + 1 : 0x100, 0xffff);

@@ -65,30 +65,30 @@ class ValueWriter extends ValueBudget<ByteWriter> {
   value(value: unknown, depth: number): void {
     switch (typeof value) {
       case "string":
-        this.#text(value);
+        this.#writeText(value);
         break;
       case "number":
-        this.#number(value);
+        this.#writeNumber(value);
         break;
       case "boolean":
         this.bytes.u8(value ? TOKEN.true : TOKEN.false);
         break;
       case "undefined":
-        this.#marker(EXTENSION.undefined);
+        this.#writeMarker(EXTENSION.undefined);
         break;
       case "bigint":
-        this.#bigint(value);
+        this.#writeBigint(value);
         break;
       case "object":
         if (value === null) this.bytes.u8(TOKEN.null);
-        else this.#object(value, depth);
+        else this.#writeObject(value, depth);
         break;
       default:
         throw new RefusedValue(`is ${describe(value)}`);
     }
   }
 
-  #number(value: number): void {
+  #writeNumber(value: number): void {
     const writer = this.bytes;
     if (value >>> 0 === value && !Object.is(value, -0)) {
       if (value < 0x80) writer.u8(value);
@@ -101,11 +101,11 @@ class ValueWriter extends ValueBudget<ByteWriter> {
       else if (value >= -0x8000) writer.u8(TOKEN.int16).u16(0x10000 + value);
       else writer.u8(TOKEN.int32).u32(value >>> 0);
     } else {
-      this.#float(value);
+      this.#writeFloat(value);
     }
   }
 
-  #float(value: number): void {
+  #writeFloat(value: number): void {
     const writer = this.bytes.u8(TOKEN.float64);
     if (Number.isNaN(value)) {
       this.requireForm2("is NaN");
@@ -116,67 +116,68 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     }
   }
 
-  #bigint(value: bigint): void {
-    if (value < INT64_MIN || value >= UINT64_END) this.#longBigint(value);
+  #writeBigint(value: bigint): void {
+    if (value < INT64_MIN || value >= UINT64_END) this.#writeLongBigint(value);
     else this.bytes.u8(value < INT64_END ? TOKEN.int64 : TOKEN.uint64).u64(BigInt.asUintN(64, value));
   }
 
-  #longBigint(value: bigint): void {
+  #writeLongBigint(value: bigint): void {
     this.requireForm2("is a bigint of more than 64 bits");
     const digits = (value < 0n ? -value : value).toString(16);
     const bytes = Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex");
-    this.#marker(EXTENSION.bigint, value < 0n ? 1 : 0);
-    this.#bytes(bytes);
+    this.#writeMarker(EXTENSION.bigint, value < 0n ? 1 : 0);
+    this.#writeBytes(bytes);
   }
 
-  #object(value: object, depth: number): void {
+  #writeObject(value: object, depth: number): void {
     const prototype: unknown = Object.getPrototypeOf(value);
-    if (prototype === Object.prototype || prototype === null) this.#record(value as Record<string, unknown>, depth);
-    else if (prototype === Array.prototype) this.#array(value as unknown[], depth);
-    else if (value instanceof Uint8Array) this.#bytes(value);
-    else if (prototype === Date.prototype) this.#date(value as Date);
-    else this.#other(value, depth);
+    if (prototype === Object.prototype || prototype === null)
+      this.#writeRecord(value as Record<string, unknown>, depth);
+    else if (prototype === Array.prototype) this.#writeArray(value as unknown[], depth);
+    else if (value instanceof Uint8Array) this.#writeBytes(value);
+    else if (prototype === Date.prototype) this.#writeDate(value as Date);
+    else this.#writeOther(value, depth);
   }
 
-  #other(value: object, depth: number): void {
+  #writeOther(value: object, depth: number): void {
     switch (kindOf(value)) {
       case "bytes":
-        this.#bytes(value as Uint8Array);
+        this.#writeBytes(value as Uint8Array);
         break;
       case "date":
-        this.#date(value as Date);
+        this.#writeDate(value as Date);
         break;
       case "map":
-        this.#map(value as Map<unknown, unknown>, depth);
+        this.#writeMap(value as Map<unknown, unknown>, depth);
         break;
       case "set":
-        this.#set(value as Set<unknown>, depth);
+        this.#writeSet(value as Set<unknown>, depth);
         break;
       case "view":
-        this.#view(value as View);
+        this.#writeView(value as View);
         break;
       // Records and arrays of another realm.
       case "record":
-        this.#record(value as Record<string, unknown>, depth);
+        this.#writeRecord(value as Record<string, unknown>, depth);
         break;
       case "array":
-        this.#array(value as unknown[], depth);
+        this.#writeArray(value as unknown[], depth);
         break;
       default:
         throw new RefusedValue(`is ${describe(value)}`);
     }
   }
 
-  #record(record: Record<string, unknown>, depth: number): void {
+  #writeRecord(record: Record<string, unknown>, depth: number): void {
     const keys = Object.keys(record);
     const { length } = keys;
     this.countItems(2 * length, depth, MEMORY.record + length * (MEMORY.place + MEMORY.key));
-    this.#length(RECORD, length);
+    this.#writeLength(RECORD, length);
     let at = 0;
     try {
       for (; at < length; at += 1) {
         const key = keys[at] as string;
-        this.#key(key);
+        this.#writeKey(key);
         this.value(record[key], depth + 1);
       }
     } catch (cause) {
@@ -184,21 +185,21 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     }
   }
 
-  #key(key: string): void {
+  #writeKey(key: string): void {
     if (key === "__proto__") throw new RefusedValue("is not allowed because it could overwrite the prototype");
     if (key.charCodeAt(0) === BYTE_ORDER_MARK) this.requireForm2("has a name that starts with a byte order mark");
-    this.#text(key);
+    this.#writeText(key);
   }
 
-  #array(array: unknown[], depth: number): void {
+  #writeArray(array: unknown[], depth: number): void {
     const { length } = array;
     this.countItems(length, depth, MEMORY.array + length * MEMORY.place);
-    this.#length(ARRAY, length);
+    this.#writeLength(ARRAY, length);
     let at = 0;
     try {
       for (; at < length; at += 1) {
         const item = array[at];
-        if (item === undefined && !(at in array)) this.#hole();
+        if (item === undefined && !(at in array)) this.#writeHole();
         else this.value(item, depth + 1);
       }
     } catch (cause) {
@@ -206,41 +207,41 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     }
   }
 
-  #hole(): void {
+  #writeHole(): void {
     this.requireForm2("is a hole in an array");
-    this.#marker(EXTENSION.undefined, 1);
+    this.#writeMarker(EXTENSION.undefined, 1);
   }
 
-  #map(map: ReadonlyMap<unknown, unknown>, depth: number): void {
+  #writeMap(map: ReadonlyMap<unknown, unknown>, depth: number): void {
     // Copied, because a getter may modify the map after its length has been written.
     const entries = [...map];
     const places = 2 * entries.length;
     this.countItems(places, depth, MEMORY.table + places * MEMORY.tablePlace);
-    this.#marker(EXTENSION.map);
-    this.#length(ARRAY, places);
+    this.#writeMarker(EXTENSION.map);
+    this.#writeLength(ARRAY, places);
     const keys = this.beginKeys(entries.length);
     for (const [key, value] of entries) {
-      this.#item(key, depth, ".keys()");
+      this.#writeItem(key, depth, ".keys()");
       this.addKey(keys, key);
-      this.#item(value, depth, ".get(…)");
+      this.#writeItem(value, depth, ".get(…)");
     }
   }
 
-  #set(set: ReadonlySet<unknown>, depth: number): void {
+  #writeSet(set: ReadonlySet<unknown>, depth: number): void {
     const items = [...set];
     this.requireForm2("is an instance of Set");
     this.countItems(items.length, depth, MEMORY.table + items.length * MEMORY.tablePlace);
-    this.#marker(EXTENSION.set);
-    this.#length(ARRAY, items.length);
+    this.#writeMarker(EXTENSION.set);
+    this.#writeLength(ARRAY, items.length);
     const keys = this.beginKeys(items.length);
     for (const item of items) {
-      this.#item(item, depth, ".values()");
+      this.#writeItem(item, depth, ".values()");
       this.addKey(keys, item);
     }
   }
 
   /** Writes a key, a value or an item of a map or a set. */
-  #item(item: unknown, depth: number, step: string): void {
+  #writeItem(item: unknown, depth: number, step: string): void {
     try {
       this.value(item, depth + 1);
     } catch (cause) {
@@ -248,7 +249,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     }
   }
 
-  #date(date: Date): void {
+  #writeDate(date: Date): void {
     this.countMemory(MEMORY.date);
     const timeMs = date.getTime();
     const writer = this.bytes.u8(TOKEN.fixext8).u8(EXTENSION.date);
@@ -260,53 +261,53 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     }
   }
 
-  #view(view: View): void {
+  #writeView(view: View): void {
     const kind = kindOfView(view);
     this.requireForm2(`is ${describe(view)}`);
-    this.#marker(EXTENSION.view, kind);
-    this.#bytes(bytesOfView(view));
+    this.#writeMarker(EXTENSION.view, kind);
+    this.#writeBytes(bytesOfView(view));
   }
 
-  #bytes(bytes: Uint8Array): void {
+  #writeBytes(bytes: Uint8Array): void {
     this.countMemory(MEMORY.bytes + bytes.length);
-    this.#length(BYTES, bytes.length);
+    this.#writeLength(BYTES, bytes.length);
     this.bytes.fixed(bytes);
   }
 
-  #text(text: string): void {
+  #writeText(text: string): void {
     const writer = this.bytes;
     if (text.length <= SHORT_TEXT_LENGTH) {
       const start = writer.length;
-      this.#length(TEXT, text.length);
+      this.#writeLength(TEXT, text.length);
       if (writer.ascii(text)) return;
       writer.truncate(start);
     }
-    if (isWellFormed(text)) this.#longText(text);
-    else this.#text16(text);
+    if (isWellFormed(text)) this.#writeLongText(text);
+    else this.#writeText16(text);
   }
 
-  #longText(text: string): void {
+  #writeLongText(text: string): void {
     const length = Buffer.byteLength(text);
     if (text.charCodeAt(0) === BYTE_ORDER_MARK) {
-      this.#marker(EXTENSION.text);
-      this.#length(BYTES, length);
+      this.#writeMarker(EXTENSION.text);
+      this.#writeLength(BYTES, length);
     } else {
-      this.#length(TEXT, length);
+      this.#writeLength(TEXT, length);
     }
     this.bytes.utf8(text, length);
   }
 
-  #text16(text: string): void {
+  #writeText16(text: string): void {
     this.requireForm2("has an unpaired surrogate");
-    this.#marker(EXTENSION.text16);
-    this.#bytes(Buffer.from(text, "utf16le"));
+    this.#writeMarker(EXTENSION.text16);
+    this.#writeBytes(Buffer.from(text, "utf16le"));
   }
 
-  #marker(type: number, byte = 0): void {
+  #writeMarker(type: number, byte = 0): void {
     this.bytes.u8(TOKEN.fixext1).u8(type).u8(byte);
   }
 
-  #length({ token, short, in1, in2, in4 }: LengthForms, length: number): void {
+  #writeLength({ token, short, in1, in2, in4 }: LengthForms, length: number): void {
     const writer = this.bytes;
     if (length <= short) writer.u8(token + length);
     else if (length < 0x100 && in1 !== 0) writer.u8(in1).u8(length);

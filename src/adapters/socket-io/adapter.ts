@@ -118,9 +118,9 @@ export class NamespaceAdapter implements LocalAdapter {
 
   serverSideEmit(event: unknown[]): void {
     const callback = event.at(-1);
-    if (typeof callback !== "function") return this.#send(TYPE.emit, { packet: this.#plain(event) });
+    if (typeof callback !== "function") return this.#send(TYPE.emit, { packet: this.#toPlainValue(event) });
     const answers: unknown[] = [];
-    const data = { packet: this.#plain(event.slice(0, -1)) };
+    const data = { packet: this.#toPlainValue(event.slice(0, -1)) };
     this.#cluster.ask(TYPE.emit, data, {
       namespace: this.#namespace.name,
       onReply: ({ packet }) => answers.push(packet),
@@ -145,7 +145,7 @@ export class NamespaceAdapter implements LocalAdapter {
     this.#cluster.send(this.#namespace.name, type, data, to);
   }
 
-  #plain(value: unknown): unknown {
+  #toPlainValue(value: unknown): unknown {
     return plainOf(value, this.#cluster.warn);
   }
 
@@ -182,14 +182,16 @@ export class NamespaceAdapter implements LocalAdapter {
       case TYPE.fetch:
         return void this.#local
           .fetchSockets(fromSent(data.opts))
-          .then((sockets) => reply(TYPE.sockets, { sockets: sockets.map((one) => this.#describe(one as LocalSocket)) }))
+          .then((sockets) =>
+            reply(TYPE.sockets, { sockets: sockets.map((one) => this.#describeSocket(one as LocalSocket)) }),
+          )
           .catch((cause) => this.#cluster.warn("could not reply to another server's `fetchSockets`", { cause }));
       case TYPE.emit: {
         const event = data.packet as unknown[];
         if (data.requestId === undefined) return this.#namespace._onServerSideEmit(event);
         let isAnswered = false;
         const answer = (value: unknown): void => {
-          if (!isAnswered) reply(TYPE.answer, { packet: this.#plain(value) });
+          if (!isAnswered) reply(TYPE.answer, { packet: this.#toPlainValue(value) });
           isAnswered = true;
         };
         return this.#namespace._onServerSideEmit([...event, answer]);
@@ -197,7 +199,7 @@ export class NamespaceAdapter implements LocalAdapter {
     }
   }
 
-  #describe({ id, handshake, rooms, data }: LocalSocket): object {
+  #describeSocket({ id, handshake, rooms, data }: LocalSocket): object {
     const { warn } = this.#cluster;
     // Session middleware attaches its whole store to the handshake.
     const { sessionStore: _, ...rest } = handshake as { sessionStore?: unknown };

@@ -79,11 +79,11 @@ export class Cluster {
     const stop = (): void => this.#stop();
     this.#transport
       .receive(
-        (envelope, from) => this.#take(envelope, from),
+        (envelope, from) => this.#handleMessage(envelope, from),
         (server) => this.#requests.onProgress(server),
       )
       .then(stop, stop);
-    this.#checkWithin(0);
+    this.#scheduleCheck(0);
   }
 
   get isClosed(): boolean {
@@ -92,7 +92,7 @@ export class Cluster {
 
   add(namespace: string, receiver: Receiver): void {
     this.#receivers.set(namespace, receiver);
-    this.#signal(namespace, TYPE.ping);
+    this.#sendHeartbeat(namespace, TYPE.ping);
   }
 
   /** Closes the cluster with its last namespace. */
@@ -112,14 +112,14 @@ export class Cluster {
   serverCount(namespace: string): Promise<number> {
     return new Promise((resolve) => {
       const count = (): void => resolve(1 + this.#roster.serversOf(namespace).length);
-      if (this.#mustHold(true)) this.#hold(0, count);
+      if (this.#mustHold(true)) this.#holdMessage(0, count);
       else count();
     });
   }
 
   /** @param to - the only server that gets it. Default: all @throws `too-large` */
   send(namespace: string, type: number, data?: Partial<Data>, to?: string): void {
-    this.#post(this.#envelope(namespace, type, data, to), undefined);
+    this.#post(this.#makeEnvelope(namespace, type, data, to), undefined);
   }
 
   /** Sends a request to all servers. @throws `too-large`, `overloaded` */
@@ -127,14 +127,14 @@ export class Cluster {
     const { namespace } = request;
     const requestId = this.#requests.add(request);
     try {
-      this.#post(this.#envelope(namespace, type, { ...data, requestId }), () =>
+      this.#post(this.#makeEnvelope(namespace, type, { ...data, requestId }), () =>
         this.#requests.onSent(requestId, this.#isStopped ? [] : this.#roster.serversOf(namespace)),
       );
     } catch (error) {
       this.#requests.cancel(requestId);
       throw error;
     }
-    this.#checkWithin(CHECK_BUSY_MS);
+    this.#scheduleCheck(CHECK_BUSY_MS);
   }
 
   /** Runs application code. Its error is logged, because it must not stop the messages that follow. */
@@ -146,7 +146,7 @@ export class Cluster {
     }
   }
 
-  #envelope(nsp: string, type: number, data?: Partial<Data>, to?: string): SocketEnvelope {
+  #makeEnvelope(nsp: string, type: number, data?: Partial<Data>, to?: string): SocketEnvelope {
     const message = { uid: this.id + nsp, nsp, type, data };
     return { server: this.id, to, recorded: this.recovery?.recorded ?? 0, message };
   }
@@ -159,7 +159,7 @@ export class Cluster {
     };
     if (this.#mustHold(onSent !== undefined)) {
       const packed = packEnvelope(envelope);
-      return this.#hold(packed.length, () => {
+      return this.#holdMessage(packed.length, () => {
         this.#transport.sendPacked(packed, to);
         sent();
       });
@@ -169,8 +169,8 @@ export class Cluster {
   }
 
   /** Sends a ping or a heartbeat, ahead of any held messages. */
-  #signal(namespace: string, type: number, to?: string): void {
-    this.#transport.send({ ...this.#envelope(namespace, type, undefined, to), recorded: this.#recordedSent });
+  #sendHeartbeat(namespace: string, type: number, to?: string): void {
+    this.#transport.send({ ...this.#makeEnvelope(namespace, type, undefined, to), recorded: this.#recordedSent });
   }
 
   #mustHold(needsAllServers: boolean): boolean {
@@ -182,10 +182,10 @@ export class Cluster {
     return !this.#roster.isSettled;
   }
 
-  #hold(bytes: number, send: () => void): void {
+  #holdMessage(bytes: number, send: () => void): void {
     this.#held.push(send);
     this.#heldBytes += bytes;
-    if (this.#held.length === 1) this.#checkWithin(0);
+    if (this.#held.length === 1) this.#scheduleCheck(0);
     if (this.#held.length < LIMITS.socketQueuedMax && this.#heldBytes < LIMITS.socketMessageBytesMax) return;
     this.warn("too many messages are waiting for servers to connect, so they go only to the connected ones");
     this.#release();
@@ -216,18 +216,18 @@ export class Cluster {
     });
   }
 
-  #checkWithin(delayMs: number): void {
+  #scheduleCheck(delayMs: number): void {
     const atMs = this.#node.env.clock.monotonicMs() + delayMs;
     if (this.#isStopped || this.#checkAtMs <= atMs) return;
     this.#timer?.cancel();
     this.#checkAtMs = atMs;
     this.#timer = this.#node.env.after(delayMs, () => {
       this.#checkAtMs = Number.POSITIVE_INFINITY;
-      this.#check();
+      this.#runPeriodicCheck();
     });
   }
 
-  #check(): void {
+  #runPeriodicCheck(): void {
     const nowMs = this.#node.env.clock.monotonicMs();
     this.#updateRoster();
     this.#transport.sweep();
@@ -236,34 +236,34 @@ export class Cluster {
       this.#pingAtMs = nowMs + CHECK_BUSY_MS;
       // Version 0.2.0 replies only in its own namespaces. The main one comes last, because its reply ends the wait.
       const others = this.#onStarted === undefined ? [] : [...this.#receivers.keys()].filter((name) => name !== "/");
-      for (const namespace of [...others, "/"]) this.#signal(namespace, TYPE.ping);
+      for (const namespace of [...others, "/"]) this.#sendHeartbeat(namespace, TYPE.ping);
     }
     if (nowMs >= this.#heartbeatAtMs && this.#roster.isOld()) {
       this.#heartbeatAtMs = nowMs + HEARTBEAT_MS;
-      for (const namespace of this.#receivers.keys()) this.#signal(namespace, TYPE.ping);
+      for (const namespace of this.#receivers.keys()) this.#sendHeartbeat(namespace, TYPE.ping);
     }
     const mayFindPeers =
       this.#node.hasBootstrap && this.#onStarted !== undefined && this.#activeMs < BOOTSTRAP_WITHIN_MS;
     const isSettled = this.#roster.isSettled && !(mayFindPeers && this.#network.discovery.peers().length === 0);
     if (isSettled) this.#release();
     if (this.#draining && (!this.#requests.awaitsServers || nowMs >= this.#draining.untilMs)) this.#draining.done();
-    this.#checkWithin(isSettled && this.#requests.isEmpty ? CHECK_IDLE_MS : CHECK_BUSY_MS);
+    this.#scheduleCheck(isSettled && this.#requests.isEmpty ? CHECK_IDLE_MS : CHECK_BUSY_MS);
   }
 
-  #take({ server, message, recorded }: SocketEnvelope, from: PeerId): void {
+  #handleMessage({ server, message, recorded }: SocketEnvelope, from: PeerId): void {
     if (typeof message?.nsp !== "string" || typeof server !== "string") throw new TypeError("not a socket.io message");
     const { nsp, type, data } = message;
     const isOld = recorded === undefined;
     const isNew = !this.#roster.has(server);
     this.#roster.onMessage(server, from, message, isOld, this.#node.env.clock.monotonicMs());
-    if (isNew) this.#checkWithin(0);
+    if (isNew) this.#scheduleCheck(0);
     if (isNew && isOld) this.#heartbeatAtMs = 0;
     this.recovery?.onMessage(server, recorded, message);
     const receiver = this.#receivers.get(nsp);
     if (REPLIES.includes(type)) this.#requests.onReply(server, message);
     else if (type === TYPE.namespaceClosed) this.#requests.onGone(server, false, nsp);
     else if (type === TYPE.ping) {
-      if (receiver !== undefined || !isOld) this.#signal(nsp, TYPE.heartbeat, server);
+      if (receiver !== undefined || !isOld) this.#sendHeartbeat(nsp, TYPE.heartbeat, server);
     } else if (receiver !== undefined) this.call(() => receiver(message, server));
     else if (data?.requestId !== undefined && !isOld) {
       this.send(nsp, TYPE.noNamespace, { requestId: data.requestId }, server);
@@ -277,9 +277,9 @@ export class Cluster {
       await new Promise<void>((done) => (this.#draining = { untilMs, done }));
     }
     this.#release();
-    for (const namespace of this.#receivers.keys()) this.#signal(namespace, TYPE.namespaceClosed);
+    for (const namespace of this.#receivers.keys()) this.#sendHeartbeat(namespace, TYPE.namespaceClosed);
     // No namespace has an empty name, so 0.2.0 skips this message.
-    this.#signal("", TYPE.serverClosed);
+    this.#sendHeartbeat("", TYPE.serverClosed);
     this.#receivers.clear();
     this.#stop();
     await Promise.all([this.#transport.close(), this.recovery?.flush()]);

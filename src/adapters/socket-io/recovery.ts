@@ -54,7 +54,7 @@ export class SessionRecovery {
   /** Recent broadcasts of all servers, which the group may not have yet. */
   readonly #recent = new ByteBudget<Uint8Array>(() => {});
   /** The keys that this server has stored. */
-  readonly #stored = new ByteBudget<undefined>((key) => this.#track(this.#packets.delete(key)));
+  readonly #stored = new ByteBudget<undefined>((key) => this.#trackWrite(this.#packets.delete(key)));
   readonly #writes = new Set<Promise<unknown>>();
   /** When a broadcast last came from a server that records none. */
   #unrecordedMs = Number.NEGATIVE_INFINITY;
@@ -73,16 +73,16 @@ export class SessionRecovery {
   get offset(): string {
     const nowMs = this.#nowMs;
     this.#forgetStopped(nowMs);
-    return offsetOf(nowMs, this.#numbers());
+    return offsetOf(nowMs, this.#latestSequenceNumbers());
   }
 
   /** Records a broadcast of this server. */
   record(nsp: string, { data }: Packet, opts: SentSelection): void {
     const { server } = this.#c;
     const key = `${server}:${this.recorded + 1}`;
-    const packed = this.#remember(key, { nsp, opts, data, atMs: this.#nowMs });
+    const packed = this.#cachePacket(key, { nsp, opts, data, atMs: this.#nowMs });
     this.#latest.set(server, { number: ++this.recorded, seenMs: this.#nowMs });
-    this.#track(this.#packets.set(key, packed, { ttlMs: this.#durationMs + DETECTION_MS }));
+    this.#trackWrite(this.#packets.set(key, packed, { ttlMs: this.#durationMs + DETECTION_MS }));
     this.#stored.add(key, undefined, Math.min(packed.length, LIMITS.commandBytesMax));
   }
 
@@ -95,7 +95,7 @@ export class SessionRecovery {
     const packet = data.packet as Packet;
     if (!isRecoverable(packet, data.opts.flags)) return;
     if (!recorded) this.#unrecordedMs = atMs;
-    else this.#remember(`${server}:${recorded}`, { nsp, opts: data.opts, data: packet.data, atMs });
+    else this.#cachePacket(`${server}:${recorded}`, { nsp, opts: data.opts, data: packet.data, atMs });
   }
 
   persist(nsp: string, { sid, pid, rooms, data }: Session): void {
@@ -104,7 +104,7 @@ export class SessionRecovery {
       const session: StoredSession = { sid, pid, rooms, data: plainFieldsOf("socket.data", data, warn), nsp, server };
       return this.#sessions.set(pid, pack(session), { ttlMs: this.#durationMs, timeoutMs: TIMEOUT_MS });
     };
-    this.#track(save());
+    this.#trackWrite(save());
   }
 
   /** Resolves with null if the client has to start a new session. `pid` and `offset` come from the client. */
@@ -140,17 +140,17 @@ export class SessionRecovery {
     }
   }
 
-  #numbers(): Map<string, number> {
+  #latestSequenceNumbers(): Map<string, number> {
     return new Map([...this.#latest].map(([server, { number }]) => [server, number]));
   }
 
-  #remember(key: string, packet: StoredPacket): Uint8Array {
+  #cachePacket(key: string, packet: StoredPacket): Uint8Array {
     const packed = pack(packet);
     this.#recent.add(key, packed, packed.length);
     return packed;
   }
 
-  #track(write: PromiseLike<unknown>): void {
+  #trackWrite(write: PromiseLike<unknown>): void {
     const tracked: Promise<unknown> = Promise.resolve(write)
       .catch((cause) => this.#c.warn("could not store recovery data, so some clients will not recover", { cause }))
       .finally(() => this.#writes.delete(tracked));
@@ -199,7 +199,7 @@ export class SessionRecovery {
 
   /** Later broadcasts of a connected server are still on their way here, so replaying them would duplicate them. */
   #lastToReplay(): ReadonlyMap<string, number> {
-    const last = this.#numbers();
+    const last = this.#latestSequenceNumbers();
     for (const key of this.#packets.keys()) {
       const [server, number] = splitKey(key);
       if (!this.#c.isConnected(server) && number > (last.get(server) ?? 0)) last.set(server, number);

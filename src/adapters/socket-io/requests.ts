@@ -54,7 +54,13 @@ export class Requests {
       throw mosaikError("overloaded", message, { hidden: { rejected: [] } });
     }
     const id = String(this.#nextId++);
-    this.#pending.set(id, { request, missing: undefined, acksDue: 0, isDone: false, timer: this.#timer(id, request) });
+    this.#pending.set(id, {
+      request,
+      missing: undefined,
+      acksDue: 0,
+      isDone: false,
+      timer: this.#startTimeout(id, request),
+    });
     return id;
   }
 
@@ -68,7 +74,7 @@ export class Requests {
     if (pending === undefined) return;
     pending.missing = new Set(servers);
     // Callbacks must not run before the call that made the request has returned.
-    if (servers.length === 0) void Promise.resolve().then(() => this.#check(id, pending));
+    if (servers.length === 0) void Promise.resolve().then(() => this.#finishIfComplete(id, pending));
   }
 
   onReply(server: string, { type, data }: ClusterMessage): void {
@@ -83,7 +89,7 @@ export class Requests {
       pending.acksDue += data?.clientCount ?? 0;
       if (type !== TYPE.noNamespace && !pending.isDone) pending.request.onReply(data as Data);
     }
-    this.#check(id, pending);
+    this.#finishIfComplete(id, pending);
   }
 
   /** Restarts the default timeout of the requests that wait for a server, because it is sending a large message. */
@@ -91,7 +97,7 @@ export class Requests {
     for (const [id, pending] of this.#pending) {
       if (pending.request.timeoutMs !== undefined || pending.missing?.has(server) !== true) continue;
       pending.timer.cancel();
-      pending.timer = this.#timer(id, pending.request);
+      pending.timer = this.#startTimeout(id, pending.request);
     }
   }
 
@@ -101,7 +107,7 @@ export class Requests {
       if (namespace !== undefined && namespace !== pending.request.namespace) continue;
       if (pending.missing?.delete(server) !== true) continue;
       if (isLost) this.#fail(id, new Error("lost the connection to a socket.io server before it responded"));
-      else this.#check(id, pending);
+      else this.#finishIfComplete(id, pending);
     }
   }
 
@@ -111,14 +117,14 @@ export class Requests {
     }
   }
 
-  #timer(id: string, { timeoutMs = TIMEOUT_MS }: ServerRequest): Timer {
+  #startTimeout(id: string, { timeoutMs = TIMEOUT_MS }: ServerRequest): Timer {
     return this.#env.after(timeoutMs, () => {
       // Applications match this text, which is that of socket.io's own cluster adapter.
       this.#fail(id, new Error(`timeout reached: missing ${this.#pending.get(id)?.missing?.size ?? "all"} responses`));
     });
   }
 
-  #check(id: string, pending: Pending): void {
+  #finishIfComplete(id: string, pending: Pending): void {
     if (pending.missing?.size !== 0) return;
     if (pending.acksDue <= 0) this.cancel(id);
     this.#finish(pending, null);

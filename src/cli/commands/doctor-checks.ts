@@ -47,7 +47,7 @@ export function diskChecks(dataDir: string): readonly Check[] {
       number,
       number,
     ];
-    const figures = `${middle.toFixed(1)} ms median, p99 ${slow.toFixed(1)} ms`;
+    const stats = `${middle.toFixed(1)} ms median, p99 ${slow.toFixed(1)} ms`;
     const isFast = slow < SYNC.slowMs;
     const { bavail, bsize } = statfsSync(dataDir);
     const room = bavail * bsize;
@@ -57,7 +57,7 @@ export function diskChecks(dataDir: string): readonly Check[] {
       {
         name: "Disk sync",
         isGood: isFast,
-        text: isFast ? figures : `${figures}. Every write waits for a sync: use a local SSD`,
+        text: isFast ? stats : `${stats}. Every write waits for a sync: use a local SSD`,
       },
       {
         name: "Disk space",

@@ -1,10 +1,10 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { oneLine } from "../output.ts";
-import { visitNetwork } from "../visit-network.ts";
+import { inspectNetwork } from "../visit-network.ts";
 import { type Check, diskChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
-const PATIENCE_MS = 3_000;
+const GRACE_MS = 3_000;
 
 export const doctor = defineCommand({
   name: "doctor",
@@ -21,10 +21,10 @@ where the service runs. Exit codes: 0 all checks passed, 1 a check failed.`,
   },
   async run({ settings, values, output }) {
     const { checks: tickets, hasTickets } = await ticketChecks(settings);
-    const survey = await visitNetwork({ settings, output }, PATIENCE_MS, { hasTickets });
+    const survey = await inspectNetwork({ settings, output }, GRACE_MS, { hasTickets });
     const dataDir = values["data-dir"];
     try {
-      const nodes = nodeChecks(await survey.surveyor.look(), survey.adviceIfRefused);
+      const nodes = nodeChecks(await survey.surveyor.poll(), survey.adviceIfRefused);
       const checks = [...machineChecks(), ...(dataDir === undefined ? [] : diskChecks(dataDir)), ...tickets, ...nodes];
       output.print({ checks }, textOf(checks));
       return checks.every(({ isGood }) => isGood) ? EXIT.done : EXIT.no;

@@ -7,10 +7,10 @@ import { CliFailure, wrongUsage } from "../failure.ts";
 import { jsonText, oneLine } from "../output.ts";
 import { TYPED_OPTION, tagged } from "../typed-json.ts";
 import { KEY_TYPE_OPTION, possibleKeys, unclearKey } from "../typed-keys.ts";
-import { visitNetwork } from "../visit-network.ts";
+import { inspectNetwork } from "../visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
-const PATIENCE_MS = 500;
+const GRACE_MS = 500;
 /** The retry delay for `--watch`, during which all members may be down for a while. */
 const AGAIN_MS = 2_000;
 
@@ -46,7 +46,7 @@ could answer.`,
     const key = text === undefined ? undefined : String(possibleKeys(text, keyType)[0]);
     const { groupSecret } = call.settings;
     const { storedValue } = await import("../../inspection/index.ts");
-    const survey = await visitNetwork(call, PATIENCE_MS);
+    const survey = await inspectNetwork(call, GRACE_MS);
     try {
       const reader = survey.reader(group, groupSecret);
       if (collection === undefined) return printList(await reader.list(!weak, call.signals.asked), call.output);
@@ -166,7 +166,7 @@ class Printer {
   /** @returns false if there is more than it printed. @throws CliFailure if there is nothing */
   all(content: ReadCollection, name: string): boolean {
     const { kind, position, size, items } = content;
-    this.#take(content);
+    this.#applyHeader(content);
     if (size === 0) {
       const what =
         this.#hasKey && kind !== undefined ? `key not found in \`${name}\`` : `\`${name}\` is empty or does not exist`;
@@ -189,7 +189,7 @@ class Printer {
 
   /** Prints additions and deletions. Lists only report additions, and locks only report holders, not waiters. */
   changes(before: ReadCollection | undefined, now: ReadCollection): void {
-    this.#take(now);
+    this.#applyHeader(now);
     const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
     if (isReset) this.#reset();
     const printedTo = this.#printedTo;
@@ -219,7 +219,7 @@ class Printer {
   }
 
   /** Notes what decides how items are printed. @throws CliFailure if the user named a key, and there are none */
-  #take({ kind, items, opened }: ReadCollection): void {
+  #applyHeader({ kind, items, opened }: ReadCollection): void {
     for (const { key } of items) this.#keyTypes.add(typeof key);
     this.#hasCodec ||= opened?.hasCodec === true;
     const isWithout = kind === "cell" || kind === "once" || kind === "list";

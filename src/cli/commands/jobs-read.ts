@@ -3,13 +3,13 @@ import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { jsonText, oneLine } from "../output.ts";
 import { tagged } from "../typed-json.ts";
-import { visitNetwork } from "../visit-network.ts";
+import { inspectNetwork } from "../visit-network.ts";
 import { readFailureOf } from "./get.ts";
 import type { JobsOptions } from "./jobs.ts";
 import { JOB_COLUMNS, lengthOf, queueTable, table } from "./status-text.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
-const PATIENCE_MS = 500;
+const GRACE_MS = 500;
 /** All states together must fit in one response. */
 const LIMIT_MAX = 500;
 /** Longer values and messages are cut in a table. */
@@ -92,7 +92,7 @@ async function readQueue(
 ): Promise<{ readonly queue: QueueReport; readonly size: number; readonly jobs: readonly ShownJob[] }> {
   const { weak, typed } = call.values;
   const { storedValue } = await import("../../inspection/index.ts");
-  const survey = await visitNetwork(call, PATIENCE_MS);
+  const survey = await inspectNetwork(call, GRACE_MS);
   try {
     const reader = survey.reader(group, call.settings.groupSecret);
     // Any member can serve the read, but only those that have opened the queue know its codec.

@@ -1,10 +1,10 @@
 import type {
-  Picture,
-  PictureAdmission,
-  PictureGroup,
-  PictureNode,
-  PictureService,
+  AdmissionSummary,
+  ClusterStatus,
+  GroupSummary,
+  NodeSummary,
   QueueReport,
+  ServiceSummary,
 } from "../../inspection/index.ts";
 import { oneLine } from "../output.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
@@ -23,8 +23,18 @@ export const JOB_COLUMNS = ["waiting", "delayed", "blocked", "running", "done", 
 const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
-export function statusText(network: string, picture: Picture, atMs: number): string {
-  const { summary, problems, notes, groups, services, nodes, relayedLinks = [], admissions = [], events } = picture;
+export function statusText(network: string, clusterStatus: ClusterStatus, atMs: number): string {
+  const {
+    summary,
+    problems,
+    notes,
+    groups,
+    services,
+    nodes,
+    relayedLinks = [],
+    admissions = [],
+    events,
+  } = clusterStatus;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   const parts = [`${network}: ${summary}   ${answered} of ${nodes.length} nodes answered`];
   const lines = problems.map(({ level, message, sinceMs }) =>
@@ -56,7 +66,7 @@ function groupRow({
   missing,
   lag,
   perSecond,
-}: PictureGroup): readonly string[] {
+}: GroupSummary): readonly string[] {
   const without = missing.length === 0 ? "" : `, missing ${missing.join(", ")}`;
   const rate = perSecond === null ? "" : perSecond.toFixed(0);
   return [
@@ -69,7 +79,7 @@ function groupRow({
 }
 
 /** The queues of all groups, named GROUP/QUEUE, and how many more the nodes have left out. */
-export function queuesOf(groups: readonly PictureGroup[]): {
+export function queuesOf(groups: readonly GroupSummary[]): {
   readonly queues: readonly QueueReport[];
   readonly unlisted: number;
 } {
@@ -90,23 +100,23 @@ export function queueTable(queues: readonly QueueReport[]): string {
   return table([["QUEUE", "WORKERS", "OLDEST", ...JOB_COLUMNS.map((state) => state.toUpperCase())], ...rows]);
 }
 
-function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: PictureService): readonly string[] {
+function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: ServiceSummary): readonly string[] {
   const names = servers.length > SERVERS_MAX ? `${servers.length} nodes` : servers.join(", ");
   return [name, names || "none", ...[calls, failed, unanswered, inFlight, queued].map(String)];
 }
 
 /** A node's address, with its part in relaying. */
-export function addressText({ address, isRelay, via }: PictureNode): string {
+export function addressText({ address, isRelay, via }: NodeSummary): string {
   return [address, isRelay && "(relay)", via && `via ${via}`].filter(Boolean).join(" ");
 }
 
-function relayedLinksText(links: NonNullable<Picture["relayedLinks"]>): string {
+function relayedLinksText(links: NonNullable<ClusterStatus["relayedLinks"]>): string {
   const rows = links.slice(0, RELAYED_LINKS_MAX).map(({ between, relay }) => [between.join(" ↔ "), relay]);
   const more = links.length > rows.length ? [[`and ${links.length - rows.length} more`]] : [];
   return table([["RELAYED LINK", "RELAY"], ...rows, ...more]);
 }
 
-function nodeRow(node: PictureNode, atMs: number): readonly string[] {
+function nodeRow(node: NodeSummary, atMs: number): readonly string[] {
   const { name, hasAnswered, reason, heardMs, upMs, memoryBytes, diskFreeBytes } = node;
   const silence = heardMs === null ? (reason ?? "") : `unreachable for ${lengthOf(atMs - heardMs)}`;
   return [
@@ -118,7 +128,7 @@ function nodeRow(node: PictureNode, atMs: number): readonly string[] {
   ];
 }
 
-function admissionRows(admission: PictureAdmission, atMs: number): readonly (readonly string[])[] {
+function admissionRows(admission: AdmissionSummary, atMs: number): readonly (readonly string[])[] {
   const { name, untilMs } = admission;
   const admitted = admittedText(admission);
   const texts = [

@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Picture, Survey } from "../../inspection/index.ts";
+import type { ClusterStatus, Survey } from "../../inspection/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
-import { type CommandSurvey, visitNetwork } from "../visit-network.ts";
+import { type CommandSurvey, inspectNetwork } from "../visit-network.ts";
 import { statusText } from "./status-text.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
-const PATIENCE_MS = 1_500;
+const GRACE_MS = 1_500;
 const WATCH_EVERY_MS = 2_000;
 /** An election takes about a second and should not raise an alarm, so the command retries a few times. */
-export const ELECTION = { looks: 4, everyMs: 300 };
+export const ELECTION = { polls: 4, everyMs: 300 };
 /** Also moves to the first line. */
 const CLEAR_SCREEN = "\u001b[2J\u001b[H";
 
@@ -29,40 +29,40 @@ Queries every reachable node without joining the network. Exit codes: 0 healthy,
   usesNetwork: true,
   options: OPTIONS,
   async run(call) {
-    const survey = await visitNetwork(call, PATIENCE_MS);
+    const survey = await inspectNetwork(call, GRACE_MS);
     try {
-      return await look(call, survey);
+      return await check(call, survey);
     } finally {
       await survey.close();
     }
   },
 });
 
-async function look(
+async function check(
   { arguments: [group], values, settings, output, signals }: CliCall<typeof OPTIONS>,
   { surveyor, groupId, adviceIfRefused }: CommandSurvey,
 ): Promise<number> {
-  const { pictureOf } = await import("../../inspection/index.ts");
+  const { clusterStatusOf } = await import("../../inspection/index.ts");
   const only = group === undefined ? undefined : { id: groupId(group), name: group };
-  for (let looks = 1; ; looks++) {
-    const leftMs = looks > 1 && !values.watch ? surveyor.leftMs : undefined;
-    const survey = await surveyor.look({ hasEvents: group !== undefined, leftMs });
-    const mayRepeat = looks < ELECTION.looks && leftMs !== 0;
-    const picture = withAdvice(pictureOf(survey, only), survey, adviceIfRefused);
-    const text = statusText(settings.network, picture, survey.atMs);
+  for (let checks = 1; ; checks++) {
+    const leftMs = checks > 1 && !values.watch ? surveyor.leftMs : undefined;
+    const survey = await surveyor.poll({ hasEvents: group !== undefined, leftMs });
+    const mayRepeat = checks < ELECTION.polls && leftMs !== 0;
+    const clusterStatus = withAdvice(clusterStatusOf(survey, only), survey, adviceIfRefused);
+    const text = statusText(settings.network, clusterStatus, survey.atMs);
     if (values.watch) {
       if (!output.isJson && process.stdout.isTTY) output.line(CLEAR_SCREEN);
-      output.print(picture, text);
+      output.print(clusterStatus, text);
       await output.drained(signals.asked);
       await sleep(WATCH_EVERY_MS, undefined, { signal: signals.asked });
-    } else if (mayRepeat && picture.groups.some(({ isElecting }) => isElecting)) {
+    } else if (mayRepeat && clusterStatus.groups.some(({ isElecting }) => isElecting)) {
       await sleep(ELECTION.everyMs, undefined, { signal: signals.asked });
     } else {
-      const failure = failureOf(picture, group, isRefused(survey));
+      const failure = failureOf(clusterStatus, group, isRefused(survey));
       if (failure !== undefined && !output.isJson) throw failure;
       const error = failure && { code: failure.code, message: failure.message };
-      output.print({ ...picture, error }, text);
-      return failure?.exitCode ?? exitCodeOf(picture, values["allow-degraded"]);
+      output.print({ ...clusterStatus, error }, text);
+      return failure?.exitCode ?? exitCodeOf(clusterStatus, values["allow-degraded"]);
     }
   }
 }
@@ -72,13 +72,13 @@ function isRefused({ unasked }: Survey): boolean {
 }
 
 /** Adds the advice to the notes, if a node does not admit this command. */
-export function withAdvice(picture: Picture, survey: Survey, advice: string): Picture {
-  return isRefused(survey) ? { ...picture, notes: [...picture.notes, advice] } : picture;
+export function withAdvice(clusterStatus: ClusterStatus, survey: Survey, advice: string): ClusterStatus {
+  return isRefused(survey) ? { ...clusterStatus, notes: [...clusterStatus.notes, advice] } : clusterStatus;
 }
 
 /** The reason why there is nothing to show. */
 function failureOf(
-  { verdict, nodes, groups, notes }: Picture,
+  { verdict, nodes, groups, notes }: ClusterStatus,
   group: string | undefined,
   isNotAdmitted: boolean,
 ): CliFailure | undefined {
@@ -91,6 +91,6 @@ function failureOf(
   return new CliFailure(EXIT.no, "no-group", `no node that answered is a member of group \`${group}\``);
 }
 
-function exitCodeOf({ verdict }: Picture, allowsDegraded: boolean): number {
+function exitCodeOf({ verdict }: ClusterStatus, allowsDegraded: boolean): number {
   return verdict === "well" || (verdict === "degraded" && allowsDegraded) ? EXIT.done : EXIT.no;
 }

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { orAborted, realEnv, silentLogger, withTimeout } from "../../env/index.ts";
-import { flawOfTokenText, savedToken } from "../../identity/index.ts";
+import { problemWithTokenText, savedToken } from "../../identity/index.ts";
 import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { HOW_TO_SHOW, readGiven, ticketSources } from "../../settings/index.ts";
 import { EXIT } from "../cli-command.ts";
@@ -63,11 +63,11 @@ export async function tokenIn(path: string, shownBy: string | undefined): Promis
   const text = savedToken(bytes.toString());
   const content = bytes.length > TOKEN_BYTES_MAX ? undefined : contentOf(text);
   if (content === undefined) {
-    const flaw = flawOfTokenText(text);
+    const problem = problemWithTokenText(text);
     throw new CliFailure(
       EXIT.no,
       "no-token",
-      `the input is not a JSON Web Token${flaw === undefined ? "" : `: it ${flaw}`}`,
+      `the input is not a JSON Web Token${problem === undefined ? "" : `: it ${problem}`}`,
     );
   }
   const { UniqueId } = await import("../../index.ts");
@@ -84,19 +84,19 @@ export async function verdictOn(
   timeoutMs: number,
 ): Promise<{ readonly by: readonly string[]; readonly untilMs: number | null }> {
   const reason = (): Error => undecided("the issuer does not answer");
-  const { bareCredentials, judge } = await import("../ticket-engine.ts");
+  const { bareCredentials, evaluate } = await import("../ticket-engine.ts");
   const env = realEnv();
   const validate = async () => {
     const prepared = Promise.all(validators.map((one) => one.prepare?.()));
     await prepared.catch(({ message }: Error) => Promise.reject(undecided(message)));
     const context = { clock: env.clock, logger: silentLogger };
-    return judge({ ticket: validators }, bareCredentials(held.peer, held.tickets), context);
+    return evaluate({ ticket: validators }, bareCredentials(held.peer, held.tickets), context);
   };
   // The timer also keeps the process alive, which a validator's requests do not.
-  const standing = await withTimeout(env, { timeoutMs, reason }, (signal) => orAborted(validate(), signal));
-  if (standing.type === "undecided") throw undecided(standing.reason);
-  if (standing.type === "refused") throw new CliFailure(EXIT.no, "refused", `the peer is rejected: ${standing.reason}`);
-  return { by: standing.by, untilMs: Number.isFinite(standing.untilMs) ? standing.untilMs : null };
+  const verdict = await withTimeout(env, { timeoutMs, reason }, (signal) => orAborted(validate(), signal));
+  if (verdict.type === "undecided") throw undecided(verdict.reason);
+  if (verdict.type === "refused") throw new CliFailure(EXIT.no, "refused", `the peer is rejected: ${verdict.reason}`);
+  return { by: verdict.by, untilMs: Number.isFinite(verdict.untilMs) ? verdict.untilMs : null };
 }
 
 function undecided(reason: string): CliFailure {

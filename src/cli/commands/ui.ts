@@ -1,9 +1,9 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { countOf } from "../settings.ts";
-import { visitNetwork } from "../visit-network.ts";
+import { inspectNetwork } from "../visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
-const PATIENCE_MS = 1_500;
+const GRACE_MS = 1_500;
 /** The time between the answers and the next questions. */
 const EVERY_MS = 1_000;
 const PORT_MAX = 65_535;
@@ -29,13 +29,13 @@ the URL can view it until you stop this command.`,
       import("../ui/page-file.ts"),
       import("../ui/watched-network.ts"),
     ]);
-    const survey = await visitNetwork({ settings, output }, PATIENCE_MS);
+    const survey = await inspectNetwork({ settings, output }, GRACE_MS);
     const watched = new WatchedNetwork({ network, statusOptions }, survey, signals.asked);
     let server: Awaited<ReturnType<typeof PageServer.listen>> | undefined;
     try {
       server = await PageServer.listen(readPage(), port);
       output.print({ url: server.url }, server.url);
-      await server.follow(() => watched.look(), EVERY_MS, signals.asked);
+      await server.follow(() => watched.poll(), EVERY_MS, signals.asked);
       return EXIT.done;
     } finally {
       await Promise.all([server?.close(), survey.close()]);

@@ -1,4 +1,4 @@
-import type { PictureGroup } from "../../inspection/index.ts";
+import type { GroupSummary } from "../../inspection/index.ts";
 import type { Point } from "./remembered-history.ts";
 
 /** The last quarter of an hour, in steps of equal length. */
@@ -29,7 +29,7 @@ const GROUPS_MAX = 12;
 
 /** The history of the groups that wrote most. Undefined if none did. Pure. */
 export function pageHistoryOf(
-  groups: readonly Pick<PictureGroup, "id" | "name">[],
+  groups: readonly Pick<GroupSummary, "id" | "name">[],
   pointsOf: (group: string) => readonly (readonly Point[])[],
   nowMs: number,
 ): PageHistory | undefined {

@@ -1,8 +1,8 @@
-import type { Picture } from "../../inspection/index.ts";
+import type { ClusterStatus } from "../../inspection/index.ts";
 import type { PageHistory } from "./page-history.ts";
 
 /** The dashboard's data, sent as one line of JSON per update. Empty lines are keep-alives. */
-export interface PagePicture extends Picture {
+export interface DashboardData extends ClusterStatus {
   readonly network: string;
   /** The options that `mosaik status` needs in a shell, each with a space before it. */
   readonly statusOptions: string;

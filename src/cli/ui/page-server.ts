@@ -6,7 +6,7 @@ import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
 import { jsonText } from "../output.ts";
 import { securityPolicyOf } from "./page-file.ts";
-import type { PagePicture } from "./page-picture.ts";
+import type { DashboardData } from "./page-picture.ts";
 
 const HOST = "127.0.0.1";
 /** The host names that a local browser may use. Any port is accepted, because it may be forwarded. */
@@ -15,7 +15,7 @@ const OWN_NAME = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 const READERS_MAX = 32;
 const CONNECTIONS_MAX = 128;
 /** The keep-alive interval. A survey can take up to `--timeout`, and the page must know that this command is still running. */
-const SIGN_OF_LIFE_MS = 5_000;
+const KEEP_ALIVE_MS = 5_000;
 
 interface Refusal {
   readonly code: number;
@@ -50,7 +50,7 @@ export class PageServer {
       "x-content-type-options": "nosniff",
       "cache-control": "no-store",
     };
-    this.#server = createServer((request, response) => this.#answer(request, response));
+    this.#server = createServer((request, response) => this.#handleRequest(request, response));
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
@@ -59,7 +59,7 @@ export class PageServer {
    * @param signsEveryMs - the time between the empty lines that each open page gets
    * @throws `CliFailure` if the port is taken
    */
-  static async listen(page: string, port: number, signsEveryMs = SIGN_OF_LIFE_MS): Promise<PageServer> {
+  static async listen(page: string, port: number, signsEveryMs = KEEP_ALIVE_MS): Promise<PageServer> {
     const server = new PageServer(page, signsEveryMs);
     await new Promise<void>((resolve, reject) => {
       server.#server.once("error", ({ message }) => {
@@ -81,11 +81,11 @@ export class PageServer {
    *
    * Surveys never overlap, so a slow node has one request in flight, however many pages are open.
    */
-  async follow(look: () => Promise<PagePicture>, everyMs: number, signal: AbortSignal): Promise<void> {
+  async follow(check: () => Promise<DashboardData>, everyMs: number, signal: AbortSignal): Promise<void> {
     try {
       for (;;) {
         await orAborted(this.#whenRead(), signal);
-        this.#show(await orAborted(look(), signal));
+        this.#sendStatus(await orAborted(check(), signal));
         await sleep(everyMs, undefined, { signal });
       }
     } catch (cause) {
@@ -101,9 +101,9 @@ export class PageServer {
   }
 
   /** A page that has not taken the last picture yet gets a later one. */
-  #show(picture: PagePicture): void {
+  #sendStatus(clusterStatus: DashboardData): void {
     if (this.#readers.size === 0) return;
-    this.#line = `${jsonText(picture)}\n`;
+    this.#line = `${jsonText(clusterStatus)}\n`;
     for (const reader of this.#readers) if (!reader.writableNeedDrain) reader.write(this.#line);
   }
 
@@ -113,7 +113,7 @@ export class PageServer {
     await closed;
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
+  #handleRequest(request: IncomingMessage, response: ServerResponse): void {
     const refusal = this.#refusalOf(request);
     if (refusal !== undefined) {
       response.writeHead(refusal.code, { ...this.#headers, "content-type": "text/plain; charset=utf-8" });

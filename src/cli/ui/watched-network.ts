@@ -1,49 +1,49 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Picture, pictureOf } from "../../inspection/index.ts";
+import { type ClusterStatus, clusterStatusOf } from "../../inspection/index.ts";
 import { ELECTION, withAdvice } from "../commands/status.ts";
 import type { CommandSurvey } from "../visit-network.ts";
 import { type PageHistory, pageHistoryOf } from "./page-history.ts";
-import type { PagePicture } from "./page-picture.ts";
+import type { DashboardData } from "./page-picture.ts";
 import { RememberedHistory } from "./remembered-history.ts";
 
 /** Nodes send their whole event log, so events and history are requested only once in this many surveys. */
-const LOOKS_FOR_PAST = 10;
+const POLLS_PER_HISTORY = 10;
 
 /** Polls a network for the dashboard. */
 export class WatchedNetwork {
-  readonly #about: Pick<PagePicture, "network" | "statusOptions">;
-  readonly #visitor: CommandSurvey;
+  readonly #about: Pick<DashboardData, "network" | "statusOptions">;
+  readonly #inspector: CommandSurvey;
   readonly #signal: AbortSignal;
-  #looks = 0;
-  #events: Picture["events"] = [];
+  #checks = 0;
+  #events: ClusterStatus["events"] = [];
   readonly #remembered = new RememberedHistory();
   #history: PageHistory | undefined;
 
   /** @param signal - aborts a survey that is waiting for an election */
-  constructor(about: Pick<PagePicture, "network" | "statusOptions">, visitor: CommandSurvey, signal: AbortSignal) {
+  constructor(about: Pick<DashboardData, "network" | "statusOptions">, inspector: CommandSurvey, signal: AbortSignal) {
     this.#about = about;
-    this.#visitor = visitor;
+    this.#inspector = inspector;
     this.#signal = signal;
   }
 
   /** Must not be called again before it ends. */
-  async look(): Promise<PagePicture> {
-    const hasPast = this.#looks++ % LOOKS_FOR_PAST === 0;
+  async poll(): Promise<DashboardData> {
+    const hasPast = this.#checks++ % POLLS_PER_HISTORY === 0;
     const remembered = this.#remembered;
     const options = hasPast ? { hasEvents: true, historySince: (node: string) => remembered.sinceMs(node) } : {};
     for (let tries = 1; ; tries++) {
-      const { surveyor } = this.#visitor;
-      const survey = await surveyor.look({ ...options, leftMs: tries > 1 ? surveyor.leftMs : undefined });
-      const picture = withAdvice(pictureOf(survey), survey, this.#visitor.adviceIfRefused);
-      if (picture.events.length > 0) this.#events = picture.events;
+      const { surveyor } = this.#inspector;
+      const survey = await surveyor.poll({ ...options, leftMs: tries > 1 ? surveyor.leftMs : undefined });
+      const clusterStatus = withAdvice(clusterStatusOf(survey), survey, this.#inspector.adviceIfRefused);
+      if (clusterStatus.events.length > 0) this.#events = clusterStatus.events;
       // Without an answer, the page keeps what it had.
       if (hasPast && survey.reports.length > 0) {
         remembered.add(survey.reports, survey.atMs);
-        this.#history = pageHistoryOf(picture.groups, (group) => remembered.of(group), survey.atMs);
+        this.#history = pageHistoryOf(clusterStatus.groups, (group) => remembered.of(group), survey.atMs);
       }
-      const isElecting = picture.groups.some((group) => group.isElecting);
-      if (!isElecting || tries >= ELECTION.looks) {
-        return { ...this.#about, atMs: survey.atMs, ...picture, events: this.#events, history: this.#history };
+      const isElecting = clusterStatus.groups.some((group) => group.isElecting);
+      if (!isElecting || tries >= ELECTION.polls) {
+        return { ...this.#about, atMs: survey.atMs, ...clusterStatus, events: this.#events, history: this.#history };
       }
       await sleep(ELECTION.everyMs, undefined, { signal: this.#signal });
     }

@@ -5,9 +5,9 @@ import {
   CollectionsState,
   cacheBytesMax,
   hasRoom,
+  type MemoryLimit,
   noRoom,
   type Operation,
-  type Room,
   setBound,
 } from "../state/index.ts";
 import { backlogBytesMax } from "../state/queue/index.ts";
@@ -19,10 +19,10 @@ const AGAIN_AFTER_MS = 2_000;
 /** The group is nearly full once its usage reaches `from`, and until it drops below `until`. */
 const NEARLY_FULL = { from: 0.9, until: 0.8 } as const;
 
-export interface BoundsOptions {
+export interface MemoryLimitsOptions {
   readonly env: Env;
   readonly group: string;
-  readonly room: Room;
+  readonly room: MemoryLimit;
   readonly member: Pick<JoinedMember["member"], "conditions" | "isLeader" | "isOnline" | "peek" | "raftNode">;
   readonly problems: Pick<GroupProblems, "begin" | "end">;
   readonly describe: (peer: PeerId) => string;
@@ -37,8 +37,8 @@ export interface BoundsOptions {
  * Each voter reports its `maxBytes`. The smallest applies, and the group rejects writes that would exceed it. A non-voter's limit does not count: that
  * member stops if its limit is lower than the voters' and the collections outgrow it.
  */
-export class Bounds {
-  readonly #o: BoundsOptions;
+export class MemoryLimits {
+  readonly #o: MemoryLimitsOptions;
   /** Former voters that reported a limit, and when each lost its vote. */
   readonly #formerUs = new Map<PeerId, number>();
   #isSending = false;
@@ -49,9 +49,9 @@ export class Bounds {
   #timer: Timer | undefined;
   readonly #stopListening: () => void;
 
-  constructor(options: BoundsOptions) {
+  constructor(options: MemoryLimitsOptions) {
     this.#o = options;
-    this.#stopListening = options.member.conditions.listen(() => this.#look());
+    this.#stopListening = options.member.conditions.listen(() => this.#refresh());
   }
 
   /** The memory that the collections use on this replica. */
@@ -78,30 +78,30 @@ export class Bounds {
   }
 
   /** Looks again soon, because a hibernating group reports no changes. */
-  #lookSoon(): void {
+  #scheduleRefresh(): void {
     if (this.#isStopped) return;
     this.#timer ??= this.#o.env.after(AGAIN_AFTER_MS, () => {
       this.#timer = undefined;
-      this.#look();
+      this.#refresh();
     });
   }
 
   /** Called after each change, and repeatedly while something is due later. */
-  #look(): void {
+  #refresh(): void {
     const { member, room } = this.#o;
     const state = this.state;
     if (state === undefined || !member.isOnline || this.#isEnding) return;
-    const told = state.bounds.get(room.peer);
-    if (told !== room.bytesMax) this.#lookAtOwn(state, told);
-    if (member.isLeader) this.#lookAtOthers(state);
-    this.#tellFull(state);
+    const reported = state.bounds.get(room.peer);
+    if (reported !== room.bytesMax) this.#publishOwnLimit(state, reported);
+    if (member.isLeader) this.#removeStaleLimits(state);
+    this.#reportFull(state);
   }
 
-  #lookAtOwn({ bytes, bytesMax }: CollectionsState, told: number | undefined): void {
+  #publishOwnLimit({ bytes, bytesMax }: CollectionsState, reported: number | undefined): void {
     const { env, room, end } = this.#o;
     const isVoter = this.#voters.includes(room.peer);
     // An initial member may have commands in its new group before it reports its limit.
-    const isNew = isVoter && told === undefined;
+    const isNew = isVoter && reported === undefined;
     if (!isNew && !hasRoom(room, bytesMax, bytes)) {
       this.#isEnding = true;
       env.after(0, () => end(noRoom(room, bytes)));
@@ -109,7 +109,7 @@ export class Bounds {
   }
 
   /** Removes the bounds of peers that lost their votes. */
-  #lookAtOthers({ bounds }: CollectionsState): void {
+  #removeStaleLimits({ bounds }: CollectionsState): void {
     if (bounds.size <= this.#voters.length && this.#formerUs.size === 0) return;
     const voters = this.#voters;
     const nowUs = this.#nowUs;
@@ -120,10 +120,10 @@ export class Bounds {
     for (const peer of former) if (!this.#formerUs.has(peer)) this.#formerUs.set(peer, nowUs);
     const gone = former.filter((peer) => nowUs - (this.#formerUs.get(peer) ?? nowUs) >= FORGET_AFTER_MS * 1_000);
     if (gone.length > 0) this.#send(gone.map((peer) => setBound(peer, undefined)));
-    if (former.length > 0) this.#lookSoon();
+    if (former.length > 0) this.#scheduleRefresh();
   }
 
-  #tellFull(state: CollectionsState): void {
+  #reportFull(state: CollectionsState): void {
     const { bounds, bytes, bytesMax, hasRefusedCache } = state;
     const { problems, group, describe } = this.#o;
     const hasQueues = state.queues.size > 0;
@@ -146,15 +146,15 @@ export class Bounds {
 
   #send(operations: readonly Operation[]): void {
     if (this.#isSending) return;
-    if (this.#nowUs < this.#sendAgainUs) return this.#lookSoon();
+    if (this.#nowUs < this.#sendAgainUs) return this.#scheduleRefresh();
     this.#isSending = true;
-    const goOn = (): void => {
+    const proceed = (): void => {
       this.#isSending = false;
     };
-    this.#o.send(operations).then(goOn, () => {
+    this.#o.send(operations).then(proceed, () => {
       this.#sendAgainUs = this.#nowUs + AGAIN_AFTER_MS * 1_000;
-      goOn();
-      this.#lookSoon();
+      proceed();
+      this.#scheduleRefresh();
     });
   }
 

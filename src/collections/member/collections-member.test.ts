@@ -60,7 +60,7 @@ test("calls that wait for locks are unknown until the member knows the collectio
   ] as const) {
     const { member } = memberOf(state);
     member.leases.lost.set("doors", 0);
-    equal(member.lockFigures[0]?.waiting, waiting);
+    equal(member.lockStats[0]?.waiting, waiting);
   }
 });
 

@@ -1,6 +1,6 @@
 import { checkTimeout, type Deadline, MosaikError, type Subscription, wrongCall } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
-import type { Note } from "../state/index.ts";
+import type { Precondition } from "../state/index.ts";
 import type { Access, Request } from "./access.ts";
 import type { TransactionDraft } from "./draft.ts";
 import { conditionFailed } from "./refusals.ts";
@@ -54,7 +54,7 @@ export class DraftAccess implements Access {
     if (timeoutMs !== undefined)
       this.#draft.timeoutMs = Math.min(checkTimeout(timeoutMs), this.#draft.timeoutMs ?? Number.POSITIVE_INFINITY);
     if (signal) this.#draft.signals.add(signal);
-    const unmet = notes.find((note) => !this.#holds(note));
+    const unmet = notes.find((note) => !this.#requireLease(note));
     // A failed condition is recorded instead of thrown, so that a `catch` in the transaction cannot commit the rest.
     if (unmet !== undefined) this.#draft.failure ??= { error: conditionFailed(unmet.collection) };
     else if (MosaikError.is(failure?.error, "condition-failed")) this.#draft.failure ??= failure;
@@ -89,12 +89,12 @@ export class DraftAccess implements Access {
   }
 
   /** Only the group can validate a lease. If it is lost, the whole transaction fails. */
-  #holds(note: Note): boolean {
+  #requireLease(note: Precondition): boolean {
     if (note.type === "lease") {
       this.#draft.need(note);
       return true;
     }
-    this.#draft.note(note.collection, note.type === "key" ? note.key : undefined);
+    this.#draft.record(note.collection, note.type === "key" ? note.key : undefined);
     const collection = this.#draft.find(note.collection);
     const position = note.type === "key" ? collection?.positionOf(note.key) : collection?.changedAt;
     return (position ?? 0) === note.position;

@@ -5,17 +5,17 @@ import {
   expiresAtOf,
   KeyedCollection,
   LayeredStore,
-  type Note,
   type Operation,
   type OperationTypes,
+  type Precondition,
   type Store,
 } from "../state/index.ts";
 import { withRefusalErrors } from "./refusals.ts";
 
 /** Reading more keys than this counts as reading the whole collection. */
-const NOTED_KEYS_MAX = 4_096;
+const RECORDED_KEYS_MAX = 4_096;
 /** How many expired entries one attempt has the group check. */
-const EXPIRED_NOTES_MAX = 64;
+const EXPIRED_PRECONDITIONS_MAX = 64;
 
 /**
  * A transaction's reads and writes before they are sent. It is layered over the applied state, which cannot change meanwhile because a transaction runs
@@ -35,7 +35,7 @@ export class TransactionDraft extends LayeredStore {
   readonly #wallMs: number;
   /** What was read of each collection: some keys, or `all`. */
   readonly #read = new Map<string, Set<Key> | "all">();
-  readonly #leases = new Set<Note>();
+  readonly #leases = new Set<Precondition>();
   /** Collections in which a write may have removed keys, depending on all other keys. Any later read depends on all of them too. */
   readonly #entangled = new Set<string>();
 
@@ -53,23 +53,23 @@ export class TransactionDraft extends LayeredStore {
   }
 
   /** Notes a read. @param key - undefined: several keys, the size or the order */
-  note(collection: string, key: Key | undefined): void {
+  record(collection: string, key: Key | undefined): void {
     const known = this.#read.get(collection);
     if (known === "all") return;
     if (key === undefined || this.#entangled.has(collection)) this.#read.set(collection, "all");
     else if (known === undefined) this.#read.set(collection, new Set([key]));
-    else if (known.size < NOTED_KEYS_MAX) known.add(key);
+    else if (known.size < RECORDED_KEYS_MAX) known.add(key);
     else this.#read.set(collection, "all");
   }
 
   /** Makes the transaction depend on a lease. */
-  need(lease: Note): void {
+  need(lease: Precondition): void {
     this.#leases.add(lease);
   }
 
   /** What the group compares: the positions at which all that was read was last written. */
-  get notes(): readonly Note[] {
-    const notes: Note[] = [...this.#leases];
+  get notes(): readonly Precondition[] {
+    const notes: Precondition[] = [...this.#leases];
     for (const [name, keys] of this.#read) {
       const collection = this.#state.find(name);
       if (keys === "all") notes.push({ type: "whole", collection: name, position: collection?.changedAt ?? 0 });
@@ -84,8 +84,8 @@ export class TransactionDraft extends LayeredStore {
    * Notes for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have renewed one without changing its
    * position. The first two notes contradict each other, so the group removes what has really expired, and the transaction runs again.
    */
-  expiredNotes(wallMs: number): readonly Note[] {
-    const notes: Note[] = [];
+  expiredPreconditions(wallMs: number): readonly Precondition[] {
+    const notes: Precondition[] = [];
     for (const [name, keys] of this.#read) {
       const collection = this.#state.find(name);
       if (!(collection instanceof KeyedCollection) || wallMs < collection.earliestExpiresAt) continue;
@@ -93,7 +93,7 @@ export class TransactionDraft extends LayeredStore {
         const entry = collection.entries.get(key);
         if (entry === undefined || expiresAtOf(entry.lifetime) > wallMs) continue;
         if (notes.length === 0) notes.push({ type: "key", collection: name, key, position: entry.position });
-        if (notes.push({ type: "key", collection: name, key, position: 0 }) > EXPIRED_NOTES_MAX) return notes;
+        if (notes.push({ type: "key", collection: name, key, position: 0 }) > EXPIRED_PRECONDITIONS_MAX) return notes;
       }
     }
     return notes;
@@ -108,7 +108,7 @@ export class TransactionDraft extends LayeredStore {
       withRefusalErrors(collection, () => type.check?.(this, operation));
     } catch (error) {
       // The error reveals something about the key, so it counts as a read.
-      this.note(collection, type.keyOf(operation));
+      this.record(collection, type.keyOf(operation));
       throw error;
     }
     type.apply(this, operation);

@@ -18,13 +18,13 @@ const AGAIN_AFTER_MS = 2_000;
  */
 const HEAR_CLIENTS_MS = 2_000;
 /** A timer this late means that this process was paused, and received no renewals meanwhile. */
-const STOOD_STILL_MS = 1_000;
+const STALL_MS = 1_000;
 
 /** A round removes `EXPIRED_KEYS_MAX` keys for each `ms` that the previous one took, because a busy leader would otherwise fall ever further behind. */
 const ROUND = { ms: 50, factorMax: 16 } as const;
 
 /** Timers cannot wait for months. */
-const LOOK_EVERY_MS = 60_000;
+const CHECK_EVERY_MS = 60_000;
 
 export interface ExpiryOptions {
   readonly env: Env;
@@ -53,7 +53,7 @@ export class Expiry {
   }
 
   /** Called after each change of the state, and when this member gains or loses leadership. */
-  look(): void {
+  refresh(): void {
     const state = this.#o.led();
     this.#hearsSinceMs = state && (this.#hearsSinceMs ?? this.#o.timeMs());
     const nextMs = state && this.#o.scheduleOf(state).nextMs;
@@ -62,7 +62,7 @@ export class Expiry {
     this.#timer?.cancel();
     this.#atMs = nextMs;
     const nowMs = this.#o.timeMs();
-    const delayMs = Math.min(Math.max(1, nextMs - nowMs), LOOK_EVERY_MS);
+    const delayMs = Math.min(Math.max(1, nextMs - nowMs), CHECK_EVERY_MS);
     this.#timerMs = nowMs + delayMs;
     this.#timer = this.#o.env.after(delayMs, () => this.#run());
   }
@@ -77,25 +77,25 @@ export class Expiry {
     const state = this.#o.led();
     if (state === undefined) return;
     const nowMs = this.#o.timeMs();
-    if (nowMs - this.#timerMs > STOOD_STILL_MS) this.#hearsSinceMs = nowMs;
+    if (nowMs - this.#timerMs > STALL_MS) this.#hearsSinceMs = nowMs;
     const isEarly = nowMs - (this.#hearsSinceMs ?? nowMs) < HEAR_CLIENTS_MS;
     const due = this.#o
       .scheduleOf(state)
       .take(nowMs, nowMs + AGAIN_AFTER_MS, this.#keysMax)
       .filter(({ subject }) => !isEarly || !("leaseMs" in subject || "leaseMsMax" in subject));
-    if (due.length === 0) return this.look();
+    if (due.length === 0) return this.refresh();
     this.#isSending = true;
     const operations = due.map(({ collection, key }) => {
       const kind = state.find(collection)?.kind;
       return kind === undefined ? forgetClient(key as number) : expire(collection, kind, key);
     });
-    const goOn = (): void => {
+    const proceed = (): void => {
       const factor = Math.floor((this.#o.timeMs() - nowMs) / ROUND.ms);
       this.#keysMax = EXPIRED_KEYS_MAX * Math.max(1, Math.min(ROUND.factorMax, factor));
       this.#isSending = false;
-      this.look();
+      this.refresh();
     };
     // Another leader may have taken over, which has the same duty.
-    void Promise.allSettled(Array.from(piecesOf<Operation>(operations), (piece) => this.#o.send(piece))).then(goOn);
+    void Promise.allSettled(Array.from(piecesOf<Operation>(operations), (piece) => this.#o.send(piece))).then(proceed);
   }
 }

@@ -32,7 +32,7 @@ export interface Reservation {
 const IN_FLIGHT_SHARE = 1 / 64;
 
 /** Rejects the writes of caches that exceed their limits while the group is at version 1, which lacks `CachePut`. It evicts nothing. */
-export class Headroom {
+export class CacheHeadroom {
   readonly #o: HeadroomOptions;
   /** What the writes in flight add to the group, and to each cache. */
   #groupBytes = 0;
@@ -53,7 +53,7 @@ export class Headroom {
     return IN_FLIGHT_SHARE * Math.min(this.#o.state()?.bytesMax ?? 0, this.#o.bytesMax);
   }
 
-  noteRefusal(): void {
+  recordRefusal(): void {
     const state = this.#o.state();
     if (state !== undefined) state.hasRefusedCache = true;
   }

@@ -14,14 +14,14 @@ test("a lease is kept while each renewal waits for half of it behind other write
       async renew() {
         const sent = readClocks(env);
         await sleep(2_500);
-        heartbeat.note(sent);
+        heartbeat.record(sent);
         return true;
       },
       onSilent() {
         isLost = true;
       },
     });
-    heartbeat.note(readClocks(env));
+    heartbeat.record(readClocks(env));
     heartbeat.renewed.add(5_000);
     heartbeat.held.add(5_000);
     await sleep(20_000);

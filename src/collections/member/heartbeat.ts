@@ -38,7 +38,7 @@ export class Heartbeat {
   /** The durations of the leases that need renewing. */
   readonly renewed = new ShortestTime(() => this.#onRenewed());
   /** The durations of the leases that expire without a renewal. */
-  readonly held = new ShortestTime(() => this.#plan());
+  readonly held = new ShortestTime(() => this.#scheduleTimer());
   readonly #o: HeartbeatOptions;
   /** When the last command was sent that the group has confirmed. */
   #heard: ClockReading = { us: Number.MIN_SAFE_INTEGER, wallMs: Number.MIN_SAFE_INTEGER };
@@ -66,7 +66,7 @@ export class Heartbeat {
   }
 
   /** The group has confirmed a command that was sent then. */
-  note(sent: ClockReading): void {
+  record(sent: ClockReading): void {
     // A lost lease stays lost, even if a renewal gets through again.
     if (this.isOver(this.held.ms)) this.#o.onSilent();
     if (sent.us > this.#heard.us) this.#heard = sent;
@@ -97,24 +97,24 @@ export class Heartbeat {
   #onRenewed(): void {
     // The command that requests the first lease is in flight, and counts as a renewal.
     if (this.#timer === undefined && this.#renewing === 0) this.#renewedUs = this.#o.env.clock.monotonicUs();
-    this.#plan();
+    this.#scheduleTimer();
   }
 
-  #plan(): void {
+  #scheduleTimer(): void {
     const dueUs = Math.min(this.#renewalUs, this.#heard.us + this.held.ms * SAFE_PART * 1_000);
     if (dueUs === Number.POSITIVE_INFINITY || this.#isStopped) return;
     if (this.#timer !== undefined && this.#timerUs <= dueUs) return;
     this.#timer?.cancel();
     this.#timerUs = dueUs;
     const leftMs = (dueUs - this.#o.env.clock.monotonicUs()) / 1_000;
-    this.#timer = this.#o.env.after(Math.max(1, leftMs), () => this.#look());
+    this.#timer = this.#o.env.after(Math.max(1, leftMs), () => this.#onTimer());
   }
 
-  #look(): void {
+  #onTimer(): void {
     this.#timer = undefined;
     if (this.isOver(this.held.ms)) this.#o.onSilent();
     if (this.#renewalUs <= this.#o.env.clock.monotonicUs()) void this.#renew();
-    this.#plan();
+    this.#scheduleTimer();
   }
 
   async #renew(): Promise<void> {
@@ -122,6 +122,6 @@ export class Heartbeat {
     this.#renewedUs = this.#o.env.clock.monotonicUs();
     this.#hasFailed = !(await this.#o.renew(this.renewed.ms));
     this.#renewing--;
-    this.#plan();
+    this.#scheduleTimer();
   }
 }

@@ -3,7 +3,7 @@ import type { Positioned } from "../../groups/index.ts";
 import type { LeaseOptions, Written } from "../options.ts";
 import type { Operation, WriteAnswer } from "../state/index.ts";
 import type { Access } from "./access.ts";
-import { checkMethodOptions, encodedBytesMax, leaseNotesOf, type Method } from "./writes.ts";
+import { checkMethodOptions, encodedBytesMax, leasePreconditionsOf, type Method } from "./writes.ts";
 
 /** The size of one command. Other commands get through between two of them. */
 const OPERATIONS_MAX = 4_096;
@@ -113,7 +113,7 @@ class Batch {
     const { signal, timeoutMs } = options;
     // An empty source sends no command, whose options would be checked.
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
-    const notes = leaseNotesOf(access, options);
+    const notes = leasePreconditionsOf(access, options);
     this.#access = access;
     this.#overlaps = send !== undefined;
     this.#send =

@@ -41,15 +41,15 @@ export class Watches {
   }
 
   /** @param state - as it is after the last change */
-  tell(changes: readonly ItemChange[], state: CollectionsState): void {
-    const told = new Set<BufferedSubscription<unknown>>();
+  onChanges(changes: readonly ItemChange[], state: CollectionsState): void {
+    const reported = new Set<BufferedSubscription<unknown>>();
     for (const change of changes) {
       for (const [subscription, buffer] of this.#watches.get(change.collection) ?? []) {
         guarded(subscription, () => buffer.add(change, state.find(change.collection), state.position));
-        told.add(subscription);
+        reported.add(subscription);
       }
     }
-    for (const subscription of told) subscription.wake();
+    for (const subscription of reported) subscription.wake();
   }
 
   onNewHistory(start: number): void {

@@ -120,7 +120,7 @@ export class WritePack implements PackedCallers {
     const operation = this.#operations[at] as Operation;
     const promise = this.#promises[at] as Promise<Written>;
     const write = { operation, values: this.#values[at], call: this.#first + at, promise, error };
-    queueMicrotask(() => this.#leave(at, this.#events.onFailed(this, write)));
+    queueMicrotask(() => this.#resolveOne(at, this.#events.onFailed(this, write)));
   }
 
   #resolveSoon(from: number): void {
@@ -132,11 +132,11 @@ export class WritePack implements PackedCallers {
 
   #resolveAll(from: number, results: Written[]): void {
     this.#events.onApplied(this.#first + from, this.#first + from + results.length - 1);
-    for (let i = 0; i < results.length; i++) this.#leave(from + i, results[i] as Written);
+    for (let i = 0; i < results.length; i++) this.#resolveOne(from + i, results[i] as Written);
     results.length = 0;
   }
 
-  #leave(at: number, result: Written | Promise<Written>): void {
+  #resolveOne(at: number, result: Written | Promise<Written>): void {
     (this.#resolves[at] as Resolve)(result);
     this.#resolves[at] = undefined;
     if (--this.#openCount === 0) this.#events.onEmpty(this);

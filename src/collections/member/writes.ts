@@ -2,7 +2,7 @@ import { badOption, checkOptions, type Deadline, kindOf, logIgnoredOption, type 
 import type { Key } from "../keys.ts";
 import { type Lease, LeaseProof } from "../lease.ts";
 import type { WriteOptions, Written } from "../options.ts";
-import type { Note, Operation } from "../state/index.ts";
+import type { Operation, Precondition } from "../state/index.ts";
 import { encodedSpecBytesMax, type JobSpec } from "../state/queue/index.ts";
 import type { Access, Request } from "./access.ts";
 
@@ -109,7 +109,7 @@ export function requestOf<R>(access: Access, method: Method, options: WriteOptio
 
 function requestOfStep<R>(access: Access, options: WriteOptions, step: Step<R>): Request<R> {
   const { operation, resultOf, otherwise, values, isTake } = step;
-  const notes = notesOf(access, options, operation.collection, operation.key);
+  const notes = preconditionsOf(access, options, operation.collection, operation.key);
   const history = options.ifPosition ? access.history : undefined;
   return { operations: [operation], notes, resultOf, otherwise, values, isTake, history };
 }
@@ -143,7 +143,7 @@ export function computedRequestOf<R>(
 }
 
 /** A request that fails, provided that what it read is still current. */
-export function failing(notes: readonly Note[], error: unknown): Request<never> {
+export function failing(notes: readonly Precondition[], error: unknown): Request<never> {
   const resultOf = (): never => {
     throw error;
   };
@@ -160,12 +160,17 @@ export function isAnswerAsIs(resultOf: Request<unknown>["resultOf"]): boolean {
   return resultOf === asIs;
 }
 
-const NO_NOTES: readonly Note[] = [];
+const NO_PRECONDITIONS: readonly Precondition[] = [];
 
 /** The conditions that the group checks for a write. @throws `bad-option` */
-function notesOf(access: Access, options: WriteOptions, collection: string, key: Key | undefined): readonly Note[] {
+function preconditionsOf(
+  access: Access,
+  options: WriteOptions,
+  collection: string,
+  key: Key | undefined,
+): readonly Precondition[] {
   const position = ifPositionOf(options);
-  const leases = leaseNotesOf(access, options);
+  const leases = leasePreconditionsOf(access, options);
   if (position === undefined) return leases;
   return [
     key === undefined ? { type: "whole", collection, position } : { type: "key", collection, key, position },
@@ -185,8 +190,8 @@ export function ownedBy<L extends LeaseProof | undefined>(access: Access, lease:
 }
 
 /** @throws `bad-option` */
-export function leaseNotesOf(access: Access, { lease }: Options<{ lease: Lease }>): readonly Note[] {
-  if (lease === undefined) return NO_NOTES;
+export function leasePreconditionsOf(access: Access, { lease }: Options<{ lease: Lease }>): readonly Precondition[] {
+  if (lease === undefined) return NO_PRECONDITIONS;
   const { note, owner } = LeaseProof.of(lease);
   if (owner === access.owner) return [note];
   if (lease.isHeld) throw badOption("lease", "belongs to another group or node: use a lock of this group and node");
@@ -198,7 +203,7 @@ export function leaseNotesOf(access: Access, { lease }: Options<{ lease: Lease }
 export const ENVELOPE_BYTES = 128;
 
 /** An upper bound of the bytes that an operation or a note takes in a command. */
-export function encodedBytesMax(step: Operation | Note): number {
+export function encodedBytesMax(step: Operation | Precondition): number {
   const { collection, key, value, values } = step as Operation & {
     key?: Key;
     value?: string;

@@ -27,7 +27,7 @@ import {
 import { type On, transact } from "../transaction.ts";
 import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
 import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcomes.ts";
-import type { WorkerTroubles } from "./troubles.ts";
+import type { AttemptFailures } from "./troubles.ts";
 import type { Job } from "./types.ts";
 
 const POSTPONED = Symbol.for("mosaik.postponed");
@@ -37,7 +37,7 @@ export interface AttemptOwner {
   readonly access: Access;
   readonly parts: QueueParts;
   readonly settings: WorkSettings;
-  readonly troubles: WorkerTroubles;
+  readonly attemptFailures: AttemptFailures;
   readonly handler: (job: Job<unknown, unknown>) => unknown;
   /** The worker's lease is certain to last. */
   isHeld(): boolean;
@@ -90,13 +90,13 @@ export class Attempt {
   }
 
   async run(): Promise<void> {
-    const { access, parts, settings, handler, troubles } = this.#owner;
-    troubles.onStart(this.record);
+    const { access, parts, settings, handler, attemptFailures } = this.#owner;
+    attemptFailures.onStart(this.record);
     let value: unknown;
     try {
       value = parts.values.decode(this.record.value);
     } catch (error) {
-      return this.#release(this.#failed(error, true, "the job's value cannot be decoded: "));
+      return this.#release(this.#failedOutcome(error, true, "the job's value cannot be decoded: "));
     }
     if (settings.attemptTimeoutMs !== undefined)
       this.#timer = access.env.after(settings.attemptTimeoutMs, () => this.#timeOut());
@@ -104,12 +104,12 @@ export class Attempt {
       const result = await handler(new RunningJob(this, value));
       // A `finish` that the handler did not await still decides the outcome.
       if (this.#writes !== undefined) await Promise.all(this.#writes);
-      this.#loseIfDenied();
-      this.#release(this.isOpen ? this.#done(result) : undefined);
+      this.#abortIfDenied();
+      this.#release(this.isOpen ? this.#doneOutcome(result) : undefined);
     } catch (error) {
       if (this.#writes !== undefined) await Promise.allSettled(this.#writes);
-      this.#loseIfDenied();
-      this.#release(this.isOpen ? this.#thrown(error) : undefined);
+      this.#abortIfDenied();
+      this.#release(this.isOpen ? this.#thrownOutcome(error) : undefined);
     }
   }
 
@@ -117,7 +117,7 @@ export class Attempt {
   verify(): void {
     if (!this.isOpen || this.#finishing > 0) return;
     const { id, worker, token, index } = this.slot;
-    const queue = this.#queue();
+    const queue = this.#queueState();
     if (queue?.entries.get(id)?.isRunningAs(token) === true) return;
     const hasSlot = queue?.slot(worker, token, index) !== undefined;
     this.abort(hasSlot ? jobFailed(this.#owner.parts.name, id, CANCELLED) : this.#leaseLost(), undefined);
@@ -146,7 +146,7 @@ export class Attempt {
   }
 
   save(progress: unknown, write: (on: On) => unknown = () => {}): Promise<void> {
-    return this.#track(async () => {
+    return this.#trackWrite(async () => {
       const text = storedResult("progress", progress);
       await this.#transact("save", write, () => saveJob(this.#owner.parts.name, this.slot.id, this.slot.token, text));
       this.progress = text;
@@ -156,7 +156,7 @@ export class Attempt {
   finish(write: (on: On) => unknown): Promise<unknown> {
     const { parts } = this.#owner;
     const { id, token } = this.slot;
-    return this.#track(async () => {
+    return this.#trackWrite(async () => {
       const result = await this.#transact("finish", write, (value) =>
         finishJob(parts.name, id, token, storedResult("result", value)),
       );
@@ -167,7 +167,7 @@ export class Attempt {
     });
   }
 
-  #track<T>(work: () => Promise<T>): Promise<T> {
+  #trackWrite<T>(work: () => Promise<T>): Promise<T> {
     const writing = work();
     const writes = (this.#writes ??= new Set()).add(writing);
     const forget = (): boolean => writes.delete(writing);
@@ -186,7 +186,7 @@ export class Attempt {
     access.assertAlone(method);
     if (this.#isFinished || (this.#isReleased && !signal.aborted))
       throw wrongCall(method, "this attempt has already ended");
-    this.#loseIfDenied();
+    this.#abortIfDenied();
     signal.throwIfAborted();
     const { id, token } = this.slot;
     const note = { type: "lease", collection: parts.name, key: id, position: this.token, number: token } as const;
@@ -199,7 +199,10 @@ export class Attempt {
         if (this.#wasDenied) throw this.#leaseLost();
         return operationOf(result);
       };
-      const { result } = await transact(access, write as (on: On) => undefined, options, { note, operationOf: ifHeld });
+      const { result } = await transact(access, write as (on: On) => undefined, options, {
+        precondition: note,
+        operationOf: ifHeld,
+      });
       this.#finishing -= isFinish;
       return result;
     } catch (error) {
@@ -212,22 +215,22 @@ export class Attempt {
       const failure = access.queues.o.failure();
       if (failure !== undefined) this.abort(failure, undefined);
       this.verify();
-      this.#loseIfDenied();
+      this.#abortIfDenied();
       throw signal.aborted ? signal.reason : error;
     }
   }
 
-  #loseIfDenied(): void {
+  #abortIfDenied(): void {
     if (this.#wasDenied && this.isOpen) this.lose();
   }
 
-  #queue(): QueueCollection | undefined {
+  #queueState(): QueueCollection | undefined {
     const state = this.#owner.access.queues.o.state();
     return state && queueIn(state, this.#owner.parts.name);
   }
 
   #ownJob(): JobRecord | undefined {
-    const job = this.#queue()?.entries.get(this.slot.id);
+    const job = this.#queueState()?.entries.get(this.slot.id);
     return job?.attempt?.token === this.slot.token ? job : undefined;
   }
 
@@ -246,38 +249,38 @@ export class Attempt {
 
   #timeOut(): void {
     const error = jobFailed(this.#owner.parts.name, this.slot.id, TIMED_OUT);
-    this.abort(error, this.isOpen ? { ...this.#failed(error, false), failure: TIMED_OUT } : undefined);
+    this.abort(error, this.isOpen ? { ...this.#failedOutcome(error, false), failure: TIMED_OUT } : undefined);
   }
 
-  #done(result: unknown): AttemptOutcome {
+  #doneOutcome(result: unknown): AttemptOutcome {
     try {
       return { type: "done", result: storedResult("result", result) };
     } catch (error) {
-      return this.#failed(error, true, "the handler's result cannot be stored: ");
+      return this.#failedOutcome(error, true, "the handler's result cannot be stored: ");
     }
   }
 
-  #thrown(error: unknown): AttemptOutcome {
+  #thrownOutcome(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
-      const { troubles, parts } = this.#owner;
+      const { attemptFailures, parts } = this.#owner;
       const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
-      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record, this.#queue()) : undefined;
-      if (delayMs === undefined) return this.#failed(error, isRejection(error));
-      troubles.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
+      const delayMs = hasNoRoom ? attemptFailures.noRoomDelayMs(this.record, this.#queueState()) : undefined;
+      if (delayMs === undefined) return this.#failedOutcome(error, isRejection(error));
+      attemptFailures.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
       return { type: "postponed", delayMs };
     } catch {
       // A revoked proxy, for example, cannot be examined.
-      return this.#failed(undefined, false);
+      return this.#failedOutcome(undefined, false);
     }
   }
 
-  #failed(error: unknown, isFinal: boolean, prefix?: string): AttemptOutcome & { readonly type: "failed" } {
+  #failedOutcome(error: unknown, isFinal: boolean, prefix?: string): AttemptOutcome & { readonly type: "failed" } {
     const { parts, settings } = this.#owner;
     const { id, attempts } = this.record;
     const isLast = isFinal || attempts >= settings.attempts;
     const fields = { queue: parts.name, id, attempt: attempts, cause: error };
-    this.#owner.troubles.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
+    this.#owner.attemptFailures.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
     return {
       type: "failed",
       failure: storedFailure(error, prefix),

@@ -55,7 +55,7 @@ export class QueueFollower extends QueueTask {
       next !== undefined && next === this.#blocked?.item && this.#bytesOf(next, this.#blocked.pick, 0) > room;
     if (next === undefined || isBlocked) return void this.hasWaitedFor(undefined);
     if (queue.mark(true, name)?.owner !== this.host.owner && !this.hasWaitedFor(cursor.version)) return undefined;
-    const picks = this.#picks(list, cursor.taken, room);
+    const picks = this.#selectNextItems(list, cursor.taken, room);
     if (picks.length === 0) return undefined;
     const items = {
       list: name,
@@ -70,7 +70,7 @@ export class QueueFollower extends QueueTask {
   }
 
   /** Decides on the next items, as far as they fit into the queue and into one command, and until `where` and `key` have used up a slice. */
-  #picks(list: ListCollection, from: number, room: number): readonly ItemPick[] {
+  #selectNextItems(list: ListCollection, from: number, room: number): readonly ItemPick[] {
     const picks: ItemPick[] = [];
     let [jobBytes, commandBytes] = [0, 0];
     const { clock } = this.host.o.env;
@@ -78,7 +78,7 @@ export class QueueFollower extends QueueTask {
     while (picks.length < LIMITS.jobsPerCommandMax && commandBytes < BATCH_BYTES_MAX) {
       const item = list.sequence.at(from + picks.length);
       if (item === undefined) break;
-      const pick = item === this.#blocked?.item ? this.#blocked.pick : this.#pick(item);
+      const pick = item === this.#blocked?.item ? this.#blocked.pick : this.#selectItem(item);
       jobBytes += this.#bytesOf(item, pick, picks.length);
       if (pick !== undefined && jobBytes > room) {
         this.#blocked = { item, pick };
@@ -96,7 +96,7 @@ export class QueueFollower extends QueueTask {
     return pick === undefined ? 0 : newJobBytes(followedJob(this.#prefix, number, item, pick.lane));
   }
 
-  #pick({ value: text }: ListItem): ItemPick {
+  #selectItem({ value: text }: ListItem): ItemPick {
     const { where, key } = this.#settings;
     if (where === undefined && key === undefined) return PLAIN;
     try {

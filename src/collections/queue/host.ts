@@ -14,7 +14,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Heartbeat } from "../member/heartbeat.ts";
 import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";
 import type { QueueRecord } from "../state/queue/index.ts";
-import { Pacer, type Starter } from "./pacer.ts";
+import { HandlerPacer, type Starter } from "./pacer.ts";
 
 /** How long a close waits for running jobs. */
 const DRAIN_MS = 5_000;
@@ -77,7 +77,7 @@ export class QueueHost {
   readonly o: QueueHostOptions;
   /** How this node's attempts have ended, by queue. Queues beyond the limit share the empty name. */
   readonly attempts = new Map<string, { done: number; failed: number }>();
-  readonly pacer: Pacer;
+  readonly pacer: HandlerPacer;
   /** Resumes the calls of `locks.run` that wait for the pacer. */
   readonly #waitingRuns: (() => void)[] = [];
   readonly #lockRuns: Starter = {
@@ -104,7 +104,7 @@ export class QueueHost {
 
   constructor(options: QueueHostOptions) {
     this.o = options;
-    this.pacer = new Pacer({ clock: options.env.clock, catchUp: () => this.#catchUp() });
+    this.pacer = new HandlerPacer({ clock: options.env.clock, catchUp: () => this.#catchUp() });
   }
 
   get isSuspended(): boolean {
@@ -116,13 +116,13 @@ export class QueueHost {
   }
 
   /** The state, while tasks may act on it. */
-  get #serving(): CollectionsState | undefined {
+  get #stateIfServing(): CollectionsState | undefined {
     if (!this.o.isCurrent()) return undefined;
     if (this.o.version() >= 2) return this.o.state();
     if (!this.#hasLoggedVersion && (this.o.state()?.position ?? 0) > 0) {
       this.#hasLoggedVersion = true;
       this.o.logger.warn(
-        { queues: [...new Set(this.#all().map(({ queue }) => queue))] },
+        { queues: [...new Set(this.#allTasks().map(({ queue }) => queue))] },
         `job queues are waiting: ${NEEDS_VERSION_2}`,
       );
     }
@@ -180,23 +180,23 @@ export class QueueHost {
   /** Runs a task at the end of this turn, so that it sends one command for all that has happened. */
   wake(task: HostedTask): void {
     if (this.#tasks.has(task)) this.#woken.add(task);
-    this.#plan();
+    this.#scheduleRun();
   }
 
   /** Undefined if a callback of `locks.run` may start now. Otherwise it resolves when the caller is to ask again. */
   paceLockRun(): Promise<void> | undefined {
-    this.#plan();
+    this.#scheduleRun();
     return this.pacer.admit(this.#lockRuns) ? undefined : new Promise((resolve) => this.#waitingRuns.push(resolve));
   }
 
   /** Called after each change of the member or its state. */
-  look(): void {
+  refresh(): void {
     if (this.#tasks.size === 0) return;
     for (const task of this.#listeners.get(ANY_CHANGE) ?? []) this.#woken.add(task);
-    this.#plan();
+    this.#scheduleRun();
   }
 
-  tell(changes: readonly ItemChange[]): void {
+  onChanges(changes: readonly ItemChange[]): void {
     if (this.#tasks.size === 0) return;
     for (const change of changes) {
       if (change.kind !== KIND.queue) continue;
@@ -211,12 +211,12 @@ export class QueueHost {
 
   onReplaced(): void {
     this.#wasServing = false;
-    for (const task of this.#all()) task.onReplaced();
+    for (const task of this.#allTasks()) task.onReplaced();
   }
 
   onHistoryEnded(): void {
     this.#wasServing = false;
-    for (const task of this.#all()) task.onHistoryEnded();
+    for (const task of this.#allTasks()) task.onHistoryEnded();
   }
 
   /** Closes all handles. Jobs get five seconds to finish, and may still use the group. */
@@ -237,11 +237,11 @@ export class QueueHost {
   }
 
   async #untilIdle(signal: AbortSignal | undefined): Promise<void> {
-    const isIdle = (): true | undefined => this.#all().every((task) => task.isIdle) || undefined;
+    const isIdle = (): true | undefined => this.#allTasks().every((task) => task.isIdle) || undefined;
     const wait = (timeoutMs: number): Promise<unknown> =>
       tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
     await wait(DRAIN_MS);
-    for (const task of this.#all()) task.handBack();
+    for (const task of this.#allTasks()) task.handBack();
     await wait(HAND_BACK_MS);
   }
 
@@ -253,24 +253,24 @@ export class QueueHost {
   close(failure?: MosaikError): void {
     this.#passes.close();
     this.#isClosed = true;
-    for (const task of this.#all()) task.end(failure);
+    for (const task of this.#allTasks()) task.end(failure);
   }
 
   async #drain(): Promise<void> {
     if (this.o.failure() !== undefined) return;
     await tryWithin(this.o.env, { timeoutMs: DRAIN_MS }, (signal) =>
-      Promise.all(this.#all().map((task) => task.drain(signal))),
+      Promise.all(this.#allTasks().map((task) => task.drain(signal))),
     );
   }
 
-  #all(): readonly HostedTask[] {
+  #allTasks(): readonly HostedTask[] {
     return [...this.#tasks];
   }
 
   async #catchUp(): Promise<void> {
     const { env } = this.o;
-    const heartbeats = [this.o.heartbeat(), ...this.#all().flatMap(({ heartbeat }) => heartbeat ?? [])];
-    const isReported = (): true | undefined => !this.#all().some(({ hasReports }) => hasReports) || undefined;
+    const heartbeats = [this.o.heartbeat(), ...this.#allTasks().flatMap(({ heartbeat }) => heartbeat ?? [])];
+    const isReported = (): true | undefined => !this.#allTasks().some(({ hasReports }) => hasReports) || undefined;
     await tryWithin(env, { timeoutMs: CATCH_UP_MS }, (signal) =>
       Promise.allSettled([
         new Promise<void>((resolve) => env.after(0, resolve)),
@@ -280,19 +280,19 @@ export class QueueHost {
     );
   }
 
-  #plan(): void {
+  #scheduleRun(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
     atEndOfTurn(() => {
       this.pacer.beginPass();
       this.#isPlanned = false;
-      const isServing = this.hasTasks && this.#serving !== undefined;
+      const isServing = this.hasTasks && this.#stateIfServing !== undefined;
       const due = isServing ? [...(this.#wasServing ? this.#woken : this.#tasks)] : [];
       this.#wasServing = isServing;
       this.#woken.clear();
       for (const task of due) {
         // A handler of an earlier task may have closed the group.
-        const state = this.#serving;
+        const state = this.#stateIfServing;
         if (state !== undefined) task.run(state);
       }
       this.pacer.endPass();

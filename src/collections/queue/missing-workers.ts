@@ -3,7 +3,7 @@ import type { QueueCollection } from "../state/queue/index.ts";
 import { lacksWorker } from "./queue-figures.ts";
 
 /** Long enough for a deploy that replaces all workers. */
-const PATIENCE_US = 60_000_000;
+const GRACE_US = 60_000_000;
 /** The most queues of one group that are reported, so that they leave room for the node's other problems. */
 const REPORTED_MAX = 16;
 
@@ -38,7 +38,7 @@ export class MissingWorkers {
     let count = 0;
     // The oldest come first.
     for (const [name, sinceUs] of this.#sinceUs) {
-      if (nowUs - sinceUs < PATIENCE_US || ++count > REPORTED_MAX) return;
+      if (nowUs - sinceUs < GRACE_US || ++count > REPORTED_MAX) return;
       const text = `jobs have been waiting for over a minute in queue \`${name}\` of group \`${this.#group}\`, which has no worker`;
       this.#problems.begin("no-worker", name, `${text}: start a process that calls \`work\` on it, or pause the queue`);
     }

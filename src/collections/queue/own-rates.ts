@@ -8,7 +8,7 @@ const LATE_MS_MIN = 500;
  * The rates of a queue, applied to the times at which one worker really starts its handlers. The group counts a start when the job is taken, so a worker
  * that gets its jobs late would otherwise start them together with the next ones.
  */
-export class OwnRates {
+export class LocalRateLimits {
   readonly #rate: Rate | undefined;
   readonly #ratePerKey: Rate | undefined;
   #starts = NO_STARTS;
@@ -18,8 +18,8 @@ export class OwnRates {
   #lateToken: number | undefined;
 
   /** Undefined if the queue has no rate. */
-  static of({ limit, limitPerKey }: Pick<QueueParts, "limit" | "limitPerKey">): OwnRates | undefined {
-    return (limit.rate ?? limitPerKey.rate) && new OwnRates(limit.rate, limitPerKey.rate);
+  static of({ limit, limitPerKey }: Pick<QueueParts, "limit" | "limitPerKey">): LocalRateLimits | undefined {
+    return (limit.rate ?? limitPerKey.rate) && new LocalRateLimits(limit.rate, limitPerKey.rate);
   }
 
   private constructor(rate: Rate | undefined, ratePerKey: Rate | undefined) {

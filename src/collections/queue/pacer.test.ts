@@ -1,12 +1,15 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { clockOf } from "../../env/index.ts";
-import { Pacer, SLICE_US } from "./pacer.ts";
+import { HandlerPacer, SLICE_US } from "./pacer.ts";
 
 test("a worker is woken if the slice runs out between the start of a pass and its request", async () => {
   let [nowUs, wakes] = [0, 0];
   const caughtUp = Promise.resolve();
-  const pacer = new Pacer({ clock: clockOf({ monotonicUs: () => nowUs, wallMs: () => 0 }), catchUp: () => caughtUp });
+  const pacer = new HandlerPacer({
+    clock: clockOf({ monotonicUs: () => nowUs, wallMs: () => 0 }),
+    catchUp: () => caughtUp,
+  });
   const worker = { quickStarts: 0, wake: () => void wakes++ };
   pacer.beginPass();
   equal(pacer.admit(worker), true);

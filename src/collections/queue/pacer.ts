@@ -23,7 +23,7 @@ export interface PacerOptions {
  * A handler may also block after an `await`, which shows only in the next pass, once the microtasks have run. So a worker starts one handler in its
  * first pass, and nearly three times as many in each pass after that, as long as they are quick.
  */
-export class Pacer {
+export class HandlerPacer {
   readonly #o: PacerOptions;
   /** When the first handler of this tick started. */
   #sinceUs: number | undefined;

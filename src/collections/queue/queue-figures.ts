@@ -31,7 +31,7 @@ export function lacksWorker({ indexes, isPaused }: QueueCollection): boolean {
 }
 
 /** The metrics of one queue label. */
-export interface QueueFigures extends QueueNumbers {
+export interface QueueStats extends QueueNumbers {
   /** How this node's attempts have ended. */
   readonly attempts: Readonly<{ done: number; failed: number }>;
 }
@@ -49,26 +49,26 @@ export class QueueMeter {
 
   read(
     queues: ReadonlyMap<string, QueueCollection>,
-    attempts: ReadonlyMap<string, QueueFigures["attempts"]>,
+    attempts: ReadonlyMap<string, QueueStats["attempts"]>,
     wallMs: number,
-  ): readonly QueueFigures[] {
-    const figuresOf = (name: string): QueueFigures => ({
+  ): readonly QueueStats[] {
+    const statsOf = (name: string): QueueStats => ({
       ...queueNumbers(name, queues.get(name), wallMs),
       attempts: attempts.get(name) ?? { done: 0, failed: 0 },
     });
-    let others = { ...figuresOf(""), name: OTHER_QUEUES };
+    let others = { ...statsOf(""), name: OTHER_QUEUES };
     for (const name of new Set([...attempts.keys(), ...queues.keys()])) {
       if (this.#labeled.has(name)) continue;
       const mayLabel = name !== "" && name !== OTHER_QUEUES && this.#labeled.size < LIMITS.queuesInMetricsMax;
       if (mayLabel) this.#labeled.add(name);
-      else if (name !== "") others = sumOf(others, figuresOf(name));
+      else if (name !== "") others = sumOf(others, statsOf(name));
       this.#hasOthers ||= !mayLabel;
     }
-    return [...Array.from(this.#labeled, figuresOf), ...(this.#hasOthers ? [others] : [])];
+    return [...Array.from(this.#labeled, statsOf), ...(this.#hasOthers ? [others] : [])];
   }
 }
 
-function sumOf(a: QueueFigures, b: QueueFigures): QueueFigures {
+function sumOf(a: QueueStats, b: QueueStats): QueueStats {
   const counts = Object.fromEntries(JOB_STATES.map((state) => [state, a.counts[state] + b.counts[state]]));
   return {
     name: a.name,

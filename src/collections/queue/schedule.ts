@@ -81,7 +81,7 @@ export class QueueSchedule extends QueueTask {
   protected step(state: CollectionsState): Promise<unknown> | undefined {
     const mark = queueIn(state, this.queue)?.mark(false, this.#job.id);
     const nowMs = this.#wallMs;
-    if (mark === undefined) return this.#take(this.#openedMs ?? nowMs, true);
+    if (mark === undefined) return this.#claimDueTime(this.#openedMs ?? nowMs, true);
     this.#openedMs = undefined;
     if (this.#planned?.afterMs !== mark.timeMs) {
       this.#planned = { afterMs: mark.timeMs, dueMs: this.#next(mark.timeMs) };
@@ -90,10 +90,10 @@ export class QueueSchedule extends QueueTask {
     const { dueMs } = this.#planned;
     if (dueMs > nowMs) return dueMs === Number.POSITIVE_INFINITY ? undefined : this.wakeIn(dueMs - nowMs);
     if (mark.owner !== this.host.owner && !this.hasWaitedFor(mark.timeMs)) return undefined;
-    return this.#take(latestTime(this.#next, dueMs, nowMs), false);
+    return this.#claimDueTime(latestTime(this.#next, dueMs, nowMs), false);
   }
 
-  #take(dueAtMs: number, isFirst: boolean): Promise<unknown> {
+  #claimDueTime(dueAtMs: number, isFirst: boolean): Promise<unknown> {
     return this.send([takeTime(this.queue, { ...this.#job, dueAtMs }, isFirst, this.host.owner)]);
   }
 

@@ -21,7 +21,7 @@ import type { HostedTask, QueueHost } from "./host.ts";
 const RETRY_MS = { firstMs: 50, maxMs: 1_000 };
 const COMMAND_TIMEOUT_MS = 10_000;
 /** How long a task leaves a step to the node whose turn it is. */
-const PATIENCE_MS = 50;
+const GRACE_MS = 50;
 /** A longer wait is checked again after this time, because the wall clock may jump. */
 const WAIT_MS_MAX = 60_000;
 
@@ -42,7 +42,7 @@ export abstract class QueueTask implements HostedTask {
   #loggedCode: string | undefined;
   #timer: { readonly timer: Timer; readonly atMs: number } | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
-  #patience: { readonly stamp: unknown; readonly endsMs: number } | undefined;
+  #grace: { readonly stamp: unknown; readonly endsMs: number } | undefined;
 
   constructor(host: QueueHost, queue: string) {
     this.host = host;
@@ -78,7 +78,7 @@ export abstract class QueueTask implements HostedTask {
     try {
       assertKind(state.find(this.queue), KIND.queue);
       const sending = this.step(state);
-      if (sending !== undefined) void this.#await(sending);
+      if (sending !== undefined) void this.#awaitSend(sending);
     } catch (error) {
       this.#fail(error);
     }
@@ -125,15 +125,15 @@ export abstract class QueueTask implements HostedTask {
 
   /** True once this task has waited long enough for another node. @param stamp - changes when that node acts. Undefined if there is nothing to do */
   protected hasWaitedFor(stamp: unknown): boolean {
-    if (stamp === undefined) this.#patience = undefined;
-    else if (this.#patience?.stamp !== stamp) this.#patience = { stamp, endsMs: this.nowMs + PATIENCE_MS };
-    if (this.#patience === undefined) return false;
-    const leftMs = this.#patience.endsMs - this.nowMs;
+    if (stamp === undefined) this.#grace = undefined;
+    else if (this.#grace?.stamp !== stamp) this.#grace = { stamp, endsMs: this.nowMs + GRACE_MS };
+    if (this.#grace === undefined) return false;
+    const leftMs = this.#grace.endsMs - this.nowMs;
     if (leftMs > 0) this.wakeIn(leftMs);
     return leftMs <= 0;
   }
 
-  async #await(sending: Promise<unknown>): Promise<void> {
+  async #awaitSend(sending: Promise<unknown>): Promise<void> {
     this.#isBusy = true;
     try {
       await sending;

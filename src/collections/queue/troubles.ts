@@ -5,7 +5,7 @@ const WARN_EVERY_MS = 10_000;
 /** A job waits half as long as it has had no room, within these bounds, because each try repeats its side effects. */
 const NO_ROOM_MS = { min: 1_000, max: 60_000 } as const;
 /** After this time, room is unlikely to come by itself: the backlog may consist of jobs that all wait for it. */
-const NO_ROOM_PATIENCE_MS = 600_000;
+const NO_ROOM_GRACE_MS = 600_000;
 
 /** A job whose writes did not fit. */
 interface Postponed {
@@ -18,7 +18,7 @@ interface Postponed {
 }
 
 /** What a worker remembers about attempts that went wrong. */
-export class WorkerTroubles {
+export class AttemptFailures {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #warnings: Throttle;
@@ -51,7 +51,7 @@ export class WorkerTroubles {
   noRoomDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEnded(queue);
     const waitedMs = this.#startWait(job);
-    if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
+    if (waitedMs >= NO_ROOM_GRACE_MS) return undefined;
     return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
   }
 

@@ -177,7 +177,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     const request = (): Request<JobName & { readonly isNew: boolean }> => {
       if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
       checkStrictly(options, FIELDS.add);
-      const operation = this.#addition(this.#newJob(value, options), "");
+      const operation = this.#addOperation(this.#newJob(value, options), "");
       const { collection: queue, job } = operation;
       return {
         operations: [operation],
@@ -193,7 +193,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       checkStrictly(options, ["signal"]);
       return (item: { readonly value: In } & JobOptions): AddJob => {
         checkFields(item, "each of `jobs`", FIELDS.item, ELSEWHERE);
-        return this.#addition(this.#newJob(item.value, item), "");
+        return this.#addOperation(this.#newJob(item.value, item), "");
       };
     };
     const method = { name: "addMany", takes: ["signal"] };
@@ -209,9 +209,12 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       const added = this.#newJob(value, options);
       const { signal } = options;
       return QueueRuns.of(access.queues, this.name).wait(added.job.id, signal, (caller) =>
-        access.write(() => ({ operations: [this.#addition(added, caller)], values: [value], resultOf: asBoolean }), {
-          signal,
-        }),
+        access.write(
+          () => ({ operations: [this.#addOperation(added, caller)], values: [value], resultOf: asBoolean }),
+          {
+            signal,
+          },
+        ),
       );
     };
     return access.allowUnhandled(work() as Promise<Result>, options ?? {});
@@ -275,7 +278,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return newJobOf(id, this.#parts.values.encode(value), options, this.#wallMs);
   }
 
-  #addition(job: NewJob, caller: string): AddJob {
+  #addOperation(job: NewJob, caller: string): AddJob {
     return addToQueue(this.name, job, caller, this.#parts.bytesMax);
   }
 

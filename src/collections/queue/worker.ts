@@ -6,14 +6,14 @@ import { BATCH_BYTES_MAX } from "../member/send-many.ts";
 import type { CollectionsState, ItemChange, Operation } from "../state/index.ts";
 import {
   type AttemptOutcome,
-  type Enlistment,
-  enlistWorker,
   HANDED_BACK,
   type JobRecord,
   nextStartMs,
   type QueueCollection,
   type QueueRecord,
   queueIn,
+  type Registration,
+  registerWorker,
   type SlotRecord,
   type SlotReport,
   startsAllowed,
@@ -24,9 +24,9 @@ import {
 import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { HAND_BACK_MS } from "./host.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
-import { OwnRates } from "./own-rates.ts";
+import { LocalRateLimits } from "./own-rates.ts";
 import { QueueTask } from "./task.ts";
-import { WorkerTroubles } from "./troubles.ts";
+import { AttemptFailures } from "./troubles.ts";
 
 const ENDED_LATE =
   "a handler has outlasted its lease, so its job may run again: if handlers block the event loop, lower `concurrency` or raise `leaseMs`";
@@ -47,14 +47,14 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly parts: QueueParts;
   readonly settings: WorkSettings;
   readonly handler: AttemptOwner["handler"];
-  readonly troubles: WorkerTroubles;
+  readonly attemptFailures: AttemptFailures;
   readonly interest = "queue";
   protected readonly role = "worker";
   readonly heartbeat: Heartbeat;
   quickStarts = 0;
-  readonly #rates: OwnRates | undefined;
-  #enlistment: Enlistment;
-  #hasEnlisted = false;
+  readonly #rates: LocalRateLimits | undefined;
+  #registration: Registration;
+  #hasRegistered = false;
   /** The handlers that are running, even if they no longer count. */
   readonly #attempts = new Set<Attempt>();
   /** Those that count, by job. */
@@ -78,17 +78,17 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.access = access;
     this.parts = parts;
     this.settings = settings;
-    this.troubles = new WorkerTroubles(access.env.clock, access.queues.o.logger);
+    this.attemptFailures = new AttemptFailures(access.env.clock, access.queues.o.logger);
     // Otherwise a handler would run in the context of whichever call happened to wake the worker.
     const context = new CapturedContext();
     this.handler = (job) => context.run(handler, job);
-    this.#enlistment = this.#newEnlistment();
-    this.#rates = OwnRates.of(parts);
+    this.#registration = this.#newRegistration();
+    this.#rates = LocalRateLimits.of(parts);
     this.#slotsMax = settings.concurrency;
     this.heartbeat = new Heartbeat({
       env: access.env,
       renew: (timeoutMs) => this.#renew(timeoutMs),
-      onSilent: () => this.#loseAll(),
+      onSilent: () => this.#abandonAllJobs(),
     });
     this.#drained = new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -98,7 +98,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   override get isIdle(): boolean {
     const state = this.host.o.state();
     return (
-      this.#attempts.size === 0 && (state && queueIn(state, this.queue)?.worker(this.#enlistment.id)) === undefined
+      this.#attempts.size === 0 && (state && queueIn(state, this.queue)?.worker(this.#registration.id)) === undefined
     );
   }
 
@@ -119,7 +119,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   isHeld(): boolean {
-    return !this.heartbeat.isOver(this.#enlistment.leaseMs);
+    return !this.heartbeat.isOver(this.#registration.leaseMs);
   }
 
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
@@ -129,10 +129,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     if (attempt.isOpen) this.#stopCounting(attempt);
-    if (outcome !== undefined && !this.isHeld()) this.troubles.warn({ queue: this.queue }, ENDED_LATE);
+    if (outcome !== undefined && !this.isHeld()) this.attemptFailures.warn({ queue: this.queue }, ENDED_LATE);
     this.#attempts.delete(attempt);
     this.#report(attempt.slot, outcome, false);
-    if (this.#isClosing && this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
+    if (this.#isClosing && this.#attempts.size === 0) this.#limitFinalReports(this.settings.leaseMs);
   }
 
   override onChange({ before }: ItemChange): void {
@@ -146,12 +146,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   /** The next history may lack this worker's last renewals, and reuse its tokens, so the worker starts over under a new id. */
   override onHistoryEnded(): void {
-    if (!this.#hasEnlisted) return;
+    if (!this.#hasRegistered) return;
     super.onHistoryEnded();
-    this.#loseAll();
-    this.heartbeat.renewed.remove(this.#enlistment.leaseMs);
-    this.#hasEnlisted = false;
-    this.#enlistment = this.#newEnlistment();
+    this.#abandonAllJobs();
+    this.heartbeat.renewed.remove(this.#registration.leaseMs);
+    this.#hasRegistered = false;
+    this.#registration = this.#newRegistration();
     this.#reports = [];
     this.#taken = [];
     this.#seenToken = 0;
@@ -159,12 +159,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   override async drain(signal: AbortSignal | undefined): Promise<void> {
     this.#isClosing = true;
-    if (!this.#hasEnlisted && this.#attempts.size === 0) return this.end();
-    if (this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
+    if (!this.#hasRegistered && this.#attempts.size === 0) return this.end();
+    if (this.#attempts.size === 0) this.#limitFinalReports(this.settings.leaseMs);
     this.host.wake(this);
     const handBack = (): void => {
       this.handBack();
-      this.#giveUpIn(HAND_BACK_MS);
+      this.#limitFinalReports(HAND_BACK_MS);
     };
     if (signal?.aborted === true) handBack();
     const stopListening = signal?.aborted === false ? whenAborted(signal, handBack) : undefined;
@@ -187,52 +187,53 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   protected step(state: CollectionsState): Promise<unknown> | undefined {
     const queue = queueIn(state, this.queue);
-    const record = queue?.worker(this.#enlistment.id);
-    if (queue === undefined || record === undefined) return this.#enlist();
-    for (const slot of queue.slotsOf(this.#enlistment.id, this.#seenToken)) {
+    const record = queue?.worker(this.#registration.id);
+    if (queue === undefined || record === undefined) return this.#register();
+    for (const slot of queue.slotsOf(this.#registration.id, this.#seenToken)) {
       this.#seenToken = slot.token;
       this.#taken.push({ slot, takenMs: this.#takeSentMs });
     }
     if (this.#taken.length > 0) {
       // After a command without an answer, only another one proves that the lease still runs.
-      if (!this.isHeld()) return this.#work(record, "renew");
+      if (!this.isHeld()) return this.#reportAndTakeJobs(record, "renew");
       const count = this.#taken.length;
       const isAdmitted = this.#startTaken(queue);
       // Handlers that end in this turn get into the next command.
       if (this.#taken.length < count) return void this.host.wake(this);
-      if (!isAdmitted) return this.hasReports && this.host.pacer.isCatchingUp ? this.#work(record, "renew") : undefined;
+      if (!isAdmitted)
+        return this.hasReports && this.host.pacer.isCatchingUp ? this.#reportAndTakeJobs(record, "renew") : undefined;
     }
     if (this.#isStopping) return this.#stepToClose(record);
     // After a suspension, the others must learn that this worker has free slots again.
     const isResuming = record.slotsMax === 0 && this.#freeSlots > 0;
-    if (this.hasReports || isResuming || this.#shouldTake(queue)) return this.#work(record, "take");
+    if (this.hasReports || isResuming || this.#shouldTake(queue)) return this.#reportAndTakeJobs(record, "take");
     return undefined;
   }
 
   #stepToClose(record: WorkerRecord): Promise<unknown> | undefined {
-    if (this.#attempts.size === 0) return this.#work(record, "leave");
-    if (this.hasReports || record.slotsMax > 0) return this.#work(record, "renew");
+    if (this.#attempts.size === 0) return this.#reportAndTakeJobs(record, "leave");
+    if (this.hasReports || record.slotsMax > 0) return this.#reportAndTakeJobs(record, "renew");
     // Handlers that ignore their signal keep their slots, but do not delay the close.
     if (this.#closeTimer !== undefined) this.#onDrained();
     return undefined;
   }
 
-  #enlist(): Promise<unknown> | undefined {
+  #register(): Promise<unknown> | undefined {
     // The group has no slots left to report on.
     this.#reports = [];
     this.#taken = [];
     if (this.#isClosing) return this.#attempts.size === 0 ? void this.end() : undefined;
     if (this.host.isSuspended) return undefined;
-    if (!this.#hasEnlisted) this.heartbeat.renewed.add(this.#enlistment.leaseMs);
-    this.#hasEnlisted = true;
-    return this.send([enlistWorker(this.queue, this.#enlistment)]).then((isEnlisted) => {
-      if (isEnlisted) return;
+    if (!this.#hasRegistered) this.heartbeat.renewed.add(this.#registration.leaseMs);
+    this.#hasRegistered = true;
+    return this.send([registerWorker(this.queue, this.#registration)]).then((isRegistered) => {
+      if (isRegistered) return;
       const text = `\`${this.queue}\` already has ${LIMITS.workersPerQueueMax} workers: use fewer, with a higher \`concurrency\``;
       throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
     });
   }
 
-  async #work(record: WorkerRecord, wanted: Work["step"]): Promise<void> {
+  async #reportAndTakeJobs(record: WorkerRecord, wanted: Work["step"]): Promise<void> {
     const { concurrency } = this.settings;
     const pending = this.#reports;
     const reports = pending.slice(0, fittingReports(pending));
@@ -240,21 +241,23 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const keptSlots = record.running - reports.filter(({ keepsSlot }) => !keepsSlot).length;
     this.#slotsMax = this.#isStopping ? 0 : Math.max(0, Math.min(concurrency, keptSlots + this.#freeSlots));
     if (step === "take") this.#takeSentMs = this.nowMs;
-    await this.#send(workInQueue(this.queue, { worker: this.#enlistment.id, reports, step, slotsMax: this.#slotsMax }));
+    await this.#send(
+      workInQueue(this.queue, { worker: this.#registration.id, reports, step, slotsMax: this.#slotsMax }),
+    );
     pending.splice(0, reports.length);
     if (step === "leave" && this.#isClosing) this.end();
   }
 
   /** A separate command, because the loop may be waiting for one that is lost. */
   async #renew(timeoutMs: number): Promise<boolean> {
-    const work = { worker: this.#enlistment.id, reports: [], step: "renew", slotsMax: this.#slotsMax } as const;
+    const work = { worker: this.#registration.id, reports: [], step: "renew", slotsMax: this.#slotsMax } as const;
     return this.#send(workInQueue(this.queue, work), timeoutMs).catch(() => false);
   }
 
   async #send(work: Operation, timeoutMs?: number): Promise<boolean> {
     const sent = readClocks(this.access.env);
     const isKnown = (await this.send([work], timeoutMs)) === true;
-    if (isKnown) this.heartbeat.note(sent);
+    if (isKnown) this.heartbeat.record(sent);
     return isKnown;
   }
 
@@ -262,14 +265,14 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   #shouldTake(queue: QueueCollection): boolean {
     const timeMs = this.host.o.timeMs();
     const ready = this.#freeSlots > 0 && !queue.isPaused ? queue.indexes.ready.size : 0;
-    const available = ready === 0 ? 0 : Math.min(ready, startsAllowed(queue, this.#enlistment, timeMs));
+    const available = ready === 0 ? 0 : Math.min(ready, startsAllowed(queue, this.#registration, timeMs));
     if (available === 0) {
       const rateMs = ready === 0 ? 0 : nextStartMs(queue.starts, this.parts.limit.rate) - timeMs;
       if (rateMs > 0) this.wakeIn(rateMs);
       return this.hasWaitedFor(undefined);
     }
     const first = nextWorker(queue, timeMs);
-    if (first === undefined || first.enlistment.id === this.#enlistment.id) return true;
+    if (first === undefined || first.enlistment.id === this.#registration.id) return true;
     return available > first.slotsMax - first.running || this.hasWaitedFor(first.enlistment.id + first.tookAt);
   }
 
@@ -306,22 +309,22 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const attempt = new Attempt(this, slot, job);
     this.#attempts.add(attempt);
     this.#open.set(slot.id, attempt);
-    this.heartbeat.held.add(this.#enlistment.leaseMs);
+    this.heartbeat.held.add(this.#registration.leaseMs);
     void attempt.run();
   }
 
   #stopCounting(attempt: Attempt): void {
     if (this.#open.get(attempt.slot.id) === attempt) this.#open.delete(attempt.slot.id);
-    this.heartbeat.held.remove(this.#enlistment.leaseMs);
+    this.heartbeat.held.remove(this.#registration.leaseMs);
   }
 
   #report({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {
     if (outcome?.type === "done" || outcome?.type === "failed") this.host.countAttempt(this.queue, outcome.type);
-    if (worker === this.#enlistment.id) this.#reports.push({ token, index, outcome, keepsSlot });
+    if (worker === this.#registration.id) this.#reports.push({ token, index, outcome, keepsSlot });
     this.host.wake(this);
   }
 
-  #loseAll(): void {
+  #abandonAllJobs(): void {
     for (const attempt of [...this.#attempts]) if (attempt.isOpen) attempt.lose();
   }
 
@@ -330,7 +333,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   /** Bounds the wait for the last reports. Without them, the group ends the worker's lease. */
-  #giveUpIn(ms: number): void {
+  #limitFinalReports(ms: number): void {
     if (this.isEnded || ms >= (this.#closeTimer?.ms ?? Number.POSITIVE_INFINITY)) return;
     this.#closeTimer?.timer.cancel();
     const giveUp = (): void => {
@@ -342,7 +345,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.host.wake(this);
   }
 
-  #newEnlistment(): Enlistment {
+  #newRegistration(): Registration {
     const { limit, limitPerKey, keepDoneMs, keepFailedMs, bytesMax } = this.parts;
     const { concurrency, attempts } = this.settings;
     const leaseMs = this.host.o.isSoleProcess ? TIMER_MS_MAX : this.settings.leaseMs;

@@ -47,7 +47,7 @@ const STALE_MIN = 64;
  *
  * Every write passes through here, so the outcomes are in two plain arrays. A map is twenty times slower.
  */
-export class Answers {
+export class CallResults {
   /** Calls that the client may still wait for, and outcomes that it may ask for later, in order. */
   #calls: number[] = [];
   #outcomes: KeptOutcome[] = [];
@@ -78,7 +78,7 @@ export class Answers {
   add(call: number, outcome: KeptOutcome): void {
     this.#calls.push(call);
     this.#outcomes.push(outcome);
-    if (typeof outcome !== "number") this.#grow(bytesOf(outcome));
+    if (typeof outcome !== "number") this.#addBytes(bytesOf(outcome));
   }
 
   /** Drops the outcomes of the calls up to `settled`, except for the doubtful ones. */
@@ -90,7 +90,7 @@ export class Answers {
       const call = calls[start] as number;
       const outcome = this.#outcomes[start] as KeptOutcome;
       if (doubtful.length > 0 && doubtful.includes(call)) this.#doubtful.set(call, outcome);
-      else if (typeof outcome !== "number") this.#grow(-bytesOf(outcome));
+      else if (typeof outcome !== "number") this.#addBytes(-bytesOf(outcome));
       this.#outcomes[start] = 0;
     }
     this.#start = start;
@@ -113,7 +113,7 @@ export class Answers {
     const shorten = (outcome: KeptOutcome): KeptOutcome => {
       const bytes = positionOf(outcome) > position ? 0 : bytesOf(outcome);
       if (bytes === 0) return outcome;
-      this.#grow(-bytes);
+      this.#addBytes(-bytes);
       return { position: positionOf(outcome), isLost: true };
     };
     for (const [call, outcome] of this.#doubtful) this.#doubtful.set(call, shorten(outcome));
@@ -135,11 +135,11 @@ export class Answers {
     for (const [call, outcome] of this.#doubtful) {
       if (doubtful.includes(call)) continue;
       this.#doubtful.delete(call);
-      this.#grow(-bytesOf(outcome));
+      this.#addBytes(-bytesOf(outcome));
     }
   }
 
-  #grow(bytes: number): void {
+  #addBytes(bytes: number): void {
     if (bytes === 0) return;
     this.bytes += bytes;
     this.#onGrowth(bytes);

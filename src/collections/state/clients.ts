@@ -1,4 +1,4 @@
-import { Answers } from "./answers.ts";
+import { CallResults } from "./answers.ts";
 import type { Write } from "./command.ts";
 
 /** An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes. */
@@ -17,12 +17,12 @@ export interface Client {
   /** Its longest lease. The client is remembered for at least that long. */
   leaseMsMax: number;
   /** The outcomes of its latest calls. */
-  readonly answers: Answers;
+  readonly answers: CallResults;
 }
 
-/** @param onGrowth - see `Answers` */
+/** @param onGrowth - see `CallResults` */
 export function newClient(id: number, heardMs: number, onGrowth: (bytes: number) => void = () => {}): Client {
-  return { id, heardMs, leaseMsMax: 0, answers: new Answers(onGrowth) };
+  return { id, heardMs, leaseMsMax: 0, answers: new CallResults(onGrowth) };
 }
 
 /** The processes that write to the group, each identified by a random number. */
@@ -45,7 +45,7 @@ export class Clients {
   }
 
   /** Records a client's activity, and drops the answers that it has received. @returns undefined for an unknown client */
-  hear({ client: id, settled, doubtful }: Write, timeMs: number): Client | undefined {
+  recordWrite({ client: id, settled, doubtful }: Write, timeMs: number): Client | undefined {
     const client = this.#latest?.id === id ? this.#latest : this.#clients.get(id);
     if (client === undefined) return undefined;
     this.#latest = client;

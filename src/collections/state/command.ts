@@ -13,7 +13,7 @@ export interface Operation {
 export type WriteAnswer = boolean | number | string | readonly unknown[] | undefined;
 
 /** A precondition: something that the caller read. The command applies only if it still holds. */
-export type Note =
+export type Precondition =
   /** This key was last written at `position`; 0: it was absent. */
   | { readonly type: "key"; readonly collection: string; readonly key: Key; readonly position: number }
   /** The collection was last changed at `position`; 0: it was empty. */
@@ -27,7 +27,7 @@ export type Note =
       readonly number: number;
     };
 
-export type LeaseNote = Extract<Note, { readonly type: "lease" }>;
+export type LeasePrecondition = Extract<Precondition, { readonly type: "lease" }>;
 
 /** The collections' only command. Its operations apply atomically. */
 export interface Write {
@@ -47,6 +47,6 @@ export interface Write {
   readonly waitMs?: number | undefined;
   /** The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`. Since version 2. */
   readonly wallMs?: number | undefined;
-  readonly notes: readonly Note[];
+  readonly notes: readonly Precondition[];
   readonly operations: readonly Operation[];
 }

@@ -114,7 +114,7 @@ const stay = operationType<Stay>({
 });
 
 /** True for a housekeeping command. A voter sends these even if it may not write. */
-export function isUpkeep({ notes, operations }: Write): boolean {
+export function isMaintenance({ notes, operations }: Write): boolean {
   const codes: readonly number[] = [expireType.code, forget.code, bound.code];
   return notes.length === 0 && operations.length > 0 && operations.every(({ code }) => codes.includes(code));
 }

@@ -8,7 +8,7 @@ function change(map: KeyedCollection, key: number, after: StoredEntry | undefine
   const before = map.entries.get(key);
   if (after === undefined) map.entries.delete(key);
   else map.entries.set(key, after);
-  map.noteChange(before, after);
+  map.recordChange(before, after);
 }
 
 test("finding the first entry to evict takes a few comparisons per entry, not a sort", () => {

@@ -3,7 +3,7 @@ import { textOfKey } from "./key-map.ts";
 import type { ItemMap } from "./layered-map.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
-import { Sequence } from "./sequence.ts";
+import { ChunkedArray } from "./sequence.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
 /** Each change of the map sorts this many of the initial entries. */
@@ -19,7 +19,7 @@ export class EvictionOrder {
   /** The memory of the entries, as version 2 counts it. */
   bytes = 0;
   readonly #map: ItemMap<Key, StoredEntry>;
-  readonly #sorted = new Sequence<StoredEntry>();
+  readonly #sorted = new ChunkedArray<StoredEntry>();
   /** The initial entries that are not sorted yet, including those that have left the map since. */
   readonly #heap: StoredEntry[];
 

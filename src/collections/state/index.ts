@@ -9,8 +9,8 @@
 export type { CallOutcome } from "./answers.ts";
 export { type CachePut, cacheBytesMax } from "./cache-operations.ts";
 export type { Collection, ContentItem } from "./collection.ts";
-export type { LeaseNote, Note, Operation, Write, WriteAnswer } from "./command.ts";
-export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
+export type { LeasePrecondition, Operation, Precondition, Write, WriteAnswer } from "./command.ts";
+export { EXPIRED_KEYS_MAX, expire, forgetClient, isMaintenance, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection } from "./keyed.ts";
 export {
@@ -36,7 +36,7 @@ export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
 export { entryBytes } from "./memory.ts";
 export { operationType } from "./operation.ts";
-export { OwnKeys } from "./own-keys.ts";
+export { LeasedKeyIndex } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export {
   type Rank,
@@ -52,7 +52,7 @@ export {
   unrankKeys,
 } from "./ranking-operations.ts";
 export { RepeatEncoder, type UnconditionalWrite } from "./repeats.ts";
-export { hasRoom, noRoom, type Room } from "./room.ts";
+export { hasRoom, type MemoryLimit, noRoom } from "./room.ts";
 export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";

@@ -48,7 +48,7 @@ export class KeyMap<V extends Keyed> implements ItemMap<Key, V> {
   set(key: Key, item: V): void {
     const small = this.#small;
     if (small === undefined) this.#large?.set(key, item);
-    else if (small.set(textOfKey(key), item).size === SMALL_SIZE_MAX) this.#enlarge(small);
+    else if (small.set(textOfKey(key), item).size === SMALL_SIZE_MAX) this.#switchToLargeMap(small);
     this.#latestKey = key;
     this.#latest = item;
   }
@@ -95,7 +95,7 @@ export class KeyMap<V extends Keyed> implements ItemMap<Key, V> {
     yield* itemsFrom(pages[number] as Page<V>, visited - number * pageSize);
   }
 
-  #enlarge(small: Map<string, V>): void {
+  #switchToLargeMap(small: Map<string, V>): void {
     const large = new LargeKeyMap<V>();
     for (const item of small.values()) large.set(item.key, item);
     const pages: Page<V>[] = [];

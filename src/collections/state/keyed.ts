@@ -37,7 +37,7 @@ export class KeyedCollection implements Collection {
     return this.#evictionOrder;
   }
 
-  noteChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
+  recordChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
     this.#evictionOrder?.replace(before, after);
   }
 
@@ -65,7 +65,7 @@ export class KeyedCollection implements Collection {
     return "expiresAt" in lifetime ? lifetime.expiresAt : dueMsOf(lifetime, clients);
   }
 
-  noteDeadline(lifetime: Lifetime | undefined): void {
+  recordDeadline(lifetime: Lifetime | undefined): void {
     this.earliestExpiresAt = Math.min(this.earliestExpiresAt, expiresAtOf(lifetime));
   }
 
@@ -75,7 +75,7 @@ export class KeyedCollection implements Collection {
     this.earliestExpiresAt = Number.POSITIVE_INFINITY;
     let size = 0;
     for (const { lifetime } of this.entries.values()) {
-      this.noteDeadline(lifetime);
+      this.recordDeadline(lifetime);
       if (expiresAtOf(lifetime) > wallMs) size++;
     }
     return size;
@@ -108,7 +108,7 @@ export class KeyedCollection implements Collection {
     const value = reader.latin1(LIMITS.commandBytesMax);
     const entry = { key, value, position: reader.varint(), lifetime: readLifetime(reader) };
     this.entries.set(key, entry);
-    this.noteDeadline(entry.lifetime);
+    this.recordDeadline(entry.lifetime);
     if (entry.lifetime !== undefined) onTimed(key, entry.lifetime);
     return entry;
   }

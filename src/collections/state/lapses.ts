@@ -6,7 +6,7 @@ import { KeyMap } from "./key-map.ts";
 import type { KeyedCollection } from "./keyed.ts";
 import type { Touch } from "./keyed-operations.ts";
 import type { Kind } from "./kind-codes.ts";
-import { type Lapse, readLifetime, writeLifetime } from "./lifetimes.ts";
+import { type ExpiredLease, readLifetime, writeLifetime } from "./lifetimes.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
 /** Beyond either amount of memory the older half is forgotten. All members have to agree, so they never change. */
@@ -22,23 +22,23 @@ export const TOUCH: Touch["code"] = 5;
  * The leased keys that expired and were not restored, written or deleted since, so a key that exists has no record. An owner that catches up by a
  * snapshot writes exactly these again, whichever commands it missed. Only version 2 of the state machine records them.
  */
-export class Lapses {
+export class ExpiredLeases {
   /** Every lapse from this position on is recorded. Undefined before version 2. */
   completeFrom: number | undefined;
   /** The oldest one first. */
-  readonly #all = new Set<Lapse>();
-  readonly #byCollection = new Map<string, KeyMap<Lapse>>();
+  readonly #all = new Set<ExpiredLease>();
+  readonly #byCollection = new Map<string, KeyMap<ExpiredLease>>();
   #bytes = 0;
   #valueBytes = 0;
 
   get size(): number {
     return this.#all.size;
   }
-  get all(): Iterable<Lapse> {
+  get all(): Iterable<ExpiredLease> {
     return this.#all;
   }
 
-  find(collection: string, key: Key): Lapse | undefined {
+  find(collection: string, key: Key): ExpiredLease | undefined {
     return this.#byCollection.get(collection)?.get(key);
   }
 
@@ -51,10 +51,10 @@ export class Lapses {
     this.#remove(this.find(collection, key));
   }
 
-  add(lapse: Lapse): void {
+  add(lapse: ExpiredLease): void {
     const { collection, key } = lapse;
     this.forget(collection, key);
-    const keys = this.#byCollection.get(collection) ?? new KeyMap<Lapse>();
+    const keys = this.#byCollection.get(collection) ?? new KeyMap<ExpiredLease>();
     this.#byCollection.set(collection, keys);
     keys.set(key, lapse);
     this.#all.add(lapse);
@@ -76,10 +76,10 @@ export class Lapses {
     else for (const lapse of keys.values()) this.#remove(lapse);
   }
 
-  #remove(lapse: Lapse | undefined): void {
+  #remove(lapse: ExpiredLease | undefined): void {
     if (lapse === undefined) return;
     const { collection, key } = lapse;
-    const keys = this.#byCollection.get(collection) as KeyMap<Lapse>;
+    const keys = this.#byCollection.get(collection) as KeyMap<ExpiredLease>;
     keys.delete(key);
     if (keys.size === 0) this.#byCollection.delete(collection);
     this.#all.delete(lapse);
@@ -89,7 +89,11 @@ export class Lapses {
 }
 
 /** Takes the lapses of this moment, and encodes them later as parts of a snapshot. Before version 2 there is no such part. */
-export function captureLapses({ completeFrom, all }: Lapses, type: number, partBytes: number): Iterable<Uint8Array> {
+export function captureExpiredLeases(
+  { completeFrom, all }: ExpiredLeases,
+  type: number,
+  partBytes: number,
+): Iterable<Uint8Array> {
   if (completeFrom === undefined) return [];
   const lapses = [...all];
   const encode = function* (): Generator<Uint8Array, void, void> {
@@ -108,7 +112,7 @@ export function captureLapses({ completeFrom, all }: Lapses, type: number, partB
 }
 
 /** Adds one part of a snapshot to `lapses`. @throws DecodeError */
-export function readLapses(reader: ByteReader, lapses: Lapses): void {
+export function readExpiredLeases(reader: ByteReader, lapses: ExpiredLeases): void {
   lapses.completeFrom = reader.varint();
   while (reader.remaining > 0) {
     const [collection, kind, key] = [reader.text(LIMITS.nameBytesMax), reader.u8() as Kind, readKey(reader)];

@@ -29,7 +29,7 @@ export interface LeasedKey {
 }
 
 /** A leased key that expired at `position` because the group did not hear from its owner. */
-export interface Lapse extends LeasedKey {
+export interface ExpiredLease extends LeasedKey {
   readonly position: number;
 }
 

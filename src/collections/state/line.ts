@@ -14,7 +14,7 @@ const TURN_MS = 1_000;
 export const SILENT_MS = 3_000;
 
 /** The place of one call in the line. */
-export interface PlaceInLine {
+export interface QueuedCall {
   readonly client: number;
   /** The number of the call's first attempt. */
   readonly number: number;
@@ -30,9 +30,9 @@ export interface PlaceInLine {
 
 /** The places that need something of one collection. Each set is in the order of the line, so all members find the same place first. */
 interface Waiting {
-  readonly any: Set<PlaceInLine>;
-  readonly all: Set<PlaceInLine>;
-  readonly byKey: Map<string, Set<PlaceInLine>>;
+  readonly any: Set<QueuedCall>;
+  readonly all: Set<QueuedCall>;
+  readonly byKey: Map<string, Set<QueuedCall>>;
 }
 
 /**
@@ -42,14 +42,14 @@ interface Waiting {
  * place after its second conflict. Until it finishes, or for one second, all other writes to its keys queue behind it in order of arrival. The first call is
  * never blocked, so there is always progress.
  */
-export class Line {
-  readonly #places = new Map<string, PlaceInLine>();
+export class KeyWaitQueue {
+  readonly #places = new Map<string, QueuedCall>();
   readonly #waiting = new Map<string, Waiting>();
 
   get size(): number {
     return this.#places.size;
   }
-  get all(): Iterable<PlaceInLine> {
+  get all(): Iterable<QueuedCall> {
     return this.#places.values();
   }
 
@@ -57,7 +57,7 @@ export class Line {
   isBehind(client: number, number: number, needs: Needs, timeMs: number): boolean {
     const order = this.#places.get(idOf(client, number))?.order ?? Number.POSITIVE_INFINITY;
     for (;;) {
-      const first = this.#before(order, needs);
+      const first = this.#conflictBefore(order, needs);
       if (first === undefined) return false;
       if (!this.#isOver(first, timeMs)) return true;
       this.leave(first.client, first.number);
@@ -82,10 +82,10 @@ export class Line {
     if (known === undefined) this.add({ client, number, order: position, needs, heardMs, turnMs: undefined });
     else if (isSameKey(known.needs, needs)) known.heardMs = heardMs;
     else {
-      this.#unlist(known);
+      this.#removeFromIndex(known);
       known.needs = needs;
       known.heardMs = heardMs;
-      this.#list(known, insert);
+      this.#addToIndex(known, insert);
     }
     return true;
   }
@@ -101,7 +101,7 @@ export class Line {
   /** Whether no other call blocks this one. False if it has no place. */
   isFirst(client: number, number: number): boolean {
     const place = this.#places.get(idOf(client, number));
-    return place !== undefined && this.#before(place.order, place.needs) === undefined;
+    return place !== undefined && this.#conflictBefore(place.order, place.needs) === undefined;
   }
 
   /** Drops the oldest places while their processes are unresponsive. Otherwise such a place stays until a write needs its keys. Since version 2. */
@@ -114,11 +114,11 @@ export class Line {
 
   /** Whether a place that was taken up to this position needs one of these keys. */
   isNeeded(needs: Needs, position: number): boolean {
-    return this.#before(position + 1, needs) !== undefined;
+    return this.#conflictBefore(position + 1, needs) !== undefined;
   }
 
   /** The places that need this key, in order. @param key - undefined: any key of the collection */
-  placesAt(collection: string, key: Key | undefined): Iterable<PlaceInLine> {
+  placesAt(collection: string, key: Key | undefined): Iterable<QueuedCall> {
     const waiting = this.#waiting.get(collection);
     return (key === undefined ? waiting?.any : waiting?.byKey.get(textOfKey(key))) ?? [];
   }
@@ -137,16 +137,16 @@ export class Line {
     const place = this.#places.get(id);
     if (place === undefined) return;
     this.#places.delete(id);
-    this.#unlist(place);
+    this.#removeFromIndex(place);
   }
 
   /** Adds the last place, also that of a snapshot. */
-  add(place: PlaceInLine): void {
+  add(place: QueuedCall): void {
     this.#places.set(idOf(place.client, place.number), place);
-    this.#list(place, append);
+    this.#addToIndex(place, append);
   }
 
-  #list(place: PlaceInLine, addTo: typeof insert): void {
+  #addToIndex(place: QueuedCall, addTo: typeof insert): void {
     for (const [collection, keys] of place.needs) {
       const waiting = this.#waiting.get(collection) ?? { any: new Set(), all: new Set(), byKey: new Map() };
       this.#waiting.set(collection, waiting);
@@ -157,7 +157,7 @@ export class Line {
   }
 
   /** A place before this order that needs one of the same keys. */
-  #before(order: number, needs: Needs): PlaceInLine | undefined {
+  #conflictBefore(order: number, needs: Needs): QueuedCall | undefined {
     for (const [collection, keys] of needs) {
       const waiting = this.#waiting.get(collection);
       if (waiting === undefined) continue;
@@ -172,14 +172,14 @@ export class Line {
     return undefined;
   }
 
-  #isOver(place: PlaceInLine, timeMs: number): boolean {
+  #isOver(place: QueuedCall, timeMs: number): boolean {
     if (place.turnMs === undefined && timeMs - place.heardMs >= SILENT_MS) return true;
     if (!this.isFirst(place.client, place.number)) return false;
     place.turnMs ??= timeMs;
     return timeMs - place.turnMs >= TURN_MS;
   }
 
-  #unlist(place: PlaceInLine): void {
+  #removeFromIndex(place: QueuedCall): void {
     for (const [collection, keys] of place.needs) {
       const waiting = this.#waiting.get(collection);
       if (waiting === undefined) continue;
@@ -209,12 +209,12 @@ function isSameKey(a: Needs, b: Needs): boolean {
   return keys.size === 1 && others.size === 1 && others.has([...keys][0] as Key);
 }
 
-function append(places: Set<PlaceInLine>, place: PlaceInLine): void {
+function append(places: Set<QueuedCall>, place: QueuedCall): void {
   places.add(place);
 }
 
 /** Adds a place that need not be the last one, and keeps the order. */
-function insert(places: Set<PlaceInLine>, place: PlaceInLine): void {
+function insert(places: Set<QueuedCall>, place: QueuedCall): void {
   const later = [...places].filter(({ order }) => order > place.order);
   places.add(place);
   for (const one of later) {
@@ -224,7 +224,7 @@ function insert(places: Set<PlaceInLine>, place: PlaceInLine): void {
 }
 
 /** The first place, if it is before this order. */
-function earlier(places: ReadonlySet<PlaceInLine> | undefined, order: number): PlaceInLine | undefined {
+function earlier(places: ReadonlySet<QueuedCall> | undefined, order: number): QueuedCall | undefined {
   const first = places?.values().next().value;
   return first !== undefined && first.order < order ? first : undefined;
 }

@@ -3,7 +3,7 @@ import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import type { Collection, ContentItem } from "./collection.ts";
 import { KIND } from "./kind-codes.ts";
 import { itemBytes } from "./memory.ts";
-import { Sequence } from "./sequence.ts";
+import { ChunkedArray } from "./sequence.ts";
 
 /** An immutable item of a list. */
 export interface ListItem {
@@ -38,7 +38,7 @@ const NO_CURSORS: ReadonlyMap<string, ListCursor> = new Map();
 export class ListCollection implements Collection {
   readonly kind = KIND.list;
   readonly name: string;
-  readonly sequence: Sequence<ListItem>;
+  readonly sequence: ChunkedArray<ListItem>;
   changedAt = 0;
   /** The position at which the last item was inserted that `maxLength` has pushed out. Readers from an earlier position missed it. 0: none. */
   droppedAt = 0;
@@ -51,7 +51,7 @@ export class ListCollection implements Collection {
   cursors = NO_CURSORS;
   #hasReadFacts = false;
 
-  constructor(name: string, sequence = new Sequence<ListItem>()) {
+  constructor(name: string, sequence = new ChunkedArray<ListItem>()) {
     this.name = name;
     this.sequence = sequence;
   }

@@ -8,10 +8,10 @@ import { expire } from "./duties.ts";
 import type { KeyedCollection } from "./keyed.ts";
 import type { Delete } from "./keyed-operations.ts";
 import { KIND } from "./kind-codes.ts";
-import { readLapses } from "./lapses.ts";
+import { readExpiredLeases } from "./lapses.ts";
 import type { Acquire } from "./lock-operations.ts";
 import { collectionsMachine } from "./machine.ts";
-import { OwnKeys } from "./own-keys.ts";
+import { LeasedKeyIndex } from "./own-keys.ts";
 import { captureState } from "./snapshot.ts";
 import type { CollectionsState } from "./state.ts";
 
@@ -25,7 +25,7 @@ const remove = (key: string): Delete => ({ code: 2, kind: KIND.map, collection: 
 function groupAfter(steps: number, version = 2): Replicas {
   const replicas = new Replicas();
   replicas.version = version;
-  replicas.state.ownKeys = new OwnKeys(1);
+  replicas.state.ownKeys = new LeasedKeyIndex(1);
   replicas.write(KEYS.map((key) => replicas.put("map", key, 1, LEASE)));
   if (steps >= 1) replicas.write([remove("deleted early")], OTHER);
   if (steps >= 2) {
@@ -41,7 +41,7 @@ function groupAfter(steps: number, version = 2): Replicas {
 }
 
 function writtenAgain(former: Replicas, { state }: Replicas, isSameHistory = true): readonly unknown[] {
-  return Array.from(OwnKeys.of(state, 1, former.state, isSameHistory).again(state), ({ key }) => key);
+  return Array.from(LeasedKeyIndex.of(state, 1, former.state, isSameHistory).again(state), ({ key }) => key);
 }
 
 test("after a snapshot the owner writes only the keys again that expired and were not deleted", () => {
@@ -93,7 +93,7 @@ test("a backup for 0.2.0 has a plain lease where a key was written under a lock"
 
 test("lapses are read as 0.3.0 wrote them", () => {
   const { lapses } = new Replicas().state;
-  readLapses(new ByteReader(Buffer.from(`01036d61700${KIND.map}00016b05070402090176`, "hex")), lapses);
+  readExpiredLeases(new ByteReader(Buffer.from(`01036d61700${KIND.map}00016b05070402090176`, "hex")), lapses);
   deepEqual(
     [lapses.completeFrom, [...lapses.all]],
     [

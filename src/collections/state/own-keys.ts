@@ -4,13 +4,13 @@ import type { Operation } from "./command.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { KIND } from "./kind-codes.ts";
-import { type Lapses, TOUCH } from "./lapses.ts";
+import { type ExpiredLeases, TOUCH } from "./lapses.ts";
 import { type EndKey, endKey, type PutAgain } from "./leased-key-operations.ts";
 import type { ClientLease, LeasedKey, Lifetime } from "./lifetimes.ts";
 import type { Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
-type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };
+type OwnedState = Store & { readonly ownKeys: LeasedKeyIndex | undefined; readonly lapses: ExpiredLeases };
 
 /**
  * Tracks one client's leased keys for the process that is that client. It is a local index, not part of the replicated state.
@@ -18,7 +18,7 @@ type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly laps
  * Keys that exist are only counted, because an index of them would take nearly as much memory as their entries. A key that lapsed is kept here, so that
  * the process writes it again. Any other write or delete of the key ends that.
  */
-export class OwnKeys {
+export class LeasedKeyIndex {
   readonly #client: number;
   /** The number of keys that exist, by collection. */
   readonly #counts = new Map<string, number>();
@@ -34,16 +34,16 @@ export class OwnKeys {
    *
    * @param isSameHistory - false if the group has restarted since `former`
    */
-  static of(state: OwnedState, client: number, former: OwnedState | undefined, isSameHistory: boolean): OwnKeys {
-    const found = new OwnKeys(client);
+  static of(state: OwnedState, client: number, former: OwnedState | undefined, isSameHistory: boolean): LeasedKeyIndex {
+    const found = new LeasedKeyIndex(client);
     // A client that never had a lease needs no search.
     const isRemembered = (state.clients.get(client)?.leaseMsMax ?? 0) > 0;
-    if (isRemembered) found.#search(state);
+    if (isRemembered) found.#scanState(state);
     for (const lapse of state.lapses.all) if (lapse.lease.client === client) found.#add(lapse);
     if (former?.ownKeys === undefined) return found;
     // Where the record is incomplete, only the previous state is known.
     const areAllLost = !isSameHistory && !isRemembered;
-    for (const own of former.ownKeys.#all(former)) {
+    for (const own of former.ownKeys.#allKeys(former)) {
       const { collection, key } = own;
       if (entryIn(state, collection, key) !== undefined || state.lapses.find(collection, key) !== undefined) continue;
       if (areAllLost || mayHaveLapsedUnrecorded(own, former, state)) found.#add(own);
@@ -82,7 +82,7 @@ export class OwnKeys {
 
   /** Operations that delete all keys. A write-once value has no such operation, so it stays until its lease expires. */
   *ends(state: Store): Generator<EndKey> {
-    for (const { collection, kind, key } of this.#all(state))
+    for (const { collection, kind, key } of this.#allKeys(state))
       if (kind !== KIND.once) yield endKey(kind, collection, key);
   }
 
@@ -114,7 +114,7 @@ export class OwnKeys {
     else for (const own of this.#lapsed.values()) if (own.collection === collection) this.#remove(collection, own.key);
   }
 
-  #search(state: Store): void {
+  #scanState(state: Store): void {
     for (const collection of state.all) {
       if (!(collection instanceof KeyedCollection)) continue;
       for (const { key, subject } of collection.timed()) this.onTimed(collection.name, key, subject);
@@ -122,7 +122,7 @@ export class OwnKeys {
   }
 
   /** The keys that exist, and then those that lapsed. */
-  *#all(state: Store): Generator<LeasedKey> {
+  *#allKeys(state: Store): Generator<LeasedKey> {
     for (const collection of this.#counts.keys()) {
       const found = state.find(collection) as KeyedCollection;
       for (const { key, subject } of found.timed()) {

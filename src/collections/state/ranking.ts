@@ -6,7 +6,7 @@ import { KeyMap } from "./key-map.ts";
 import { KIND } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { rankedBytes } from "./memory.ts";
-import { Sequence } from "./sequence.ts";
+import { ChunkedArray } from "./sequence.ts";
 
 /** An immutable item of a priority queue. */
 export interface RankedItem {
@@ -27,13 +27,13 @@ export class RankingCollection implements Collection {
   changedAt = 0;
   readonly #entries: ItemMap<Key, RankedItem>;
   /** The same items, the lowest first. */
-  readonly #sequence: Sequence<RankedItem>;
+  readonly #sequence: ChunkedArray<RankedItem>;
   #arrivals: number;
 
   constructor(
     name: string,
     entries: ItemMap<Key, RankedItem> = new KeyMap<RankedItem>(),
-    sequence = new Sequence<RankedItem>(),
+    sequence = new ChunkedArray<RankedItem>(),
     arrivals = 0,
   ) {
     this.name = name;

@@ -35,7 +35,7 @@ export class RepeatEncoder {
     const isSameTiming = waitMs === this.#waitMs && wallMs === this.#wallMs;
     const isSameHead =
       operation.code === this.#code && operation.kind === this.#kind && operation.collection === this.#collection;
-    if (!isSameTiming || !isSameHead) this.#share(waitMs, wallMs, operation);
+    if (!isSameTiming || !isSameHead) this.#encodeSharedPart(waitMs, wallMs, operation);
     const { buffer, length } = this.#shared;
     writer
       .range(buffer, 0, this.#clientBytes)
@@ -45,7 +45,7 @@ export class RepeatEncoder {
     this.#types.of(operation).write(writer, operation);
   }
 
-  #share(waitMs: number | undefined, wallMs: number | undefined, operation: Operation): void {
+  #encodeSharedPart(waitMs: number | undefined, wallMs: number | undefined, operation: Operation): void {
     // The call is its own first attempt.
     const shared = this.#shared.truncate(this.#clientBytes).varint(0);
     writeTiming(shared, { isRepeated: false, waitMs, wallMs });

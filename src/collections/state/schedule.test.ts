@@ -16,7 +16,7 @@ test("replacing lifetimes checks a few items per command, and stale items stay a
   for (let command = 0; command < 4 * KEYS; command++) {
     const key = (command * 7_919) % KEYS;
     const subject = { dueMs: command + ((command * 31) % 5_000) };
-    if (lifetimes[key] !== undefined) schedule.noteStale();
+    if (lifetimes[key] !== undefined) schedule.recordStale();
     lifetimes[key] = subject;
     schedule.add({ collection: "map", key, subject });
     checks = 0;

@@ -41,7 +41,7 @@ export class Schedule {
   }
 
   /** Called when the subject of an item is gone. */
-  noteStale(): void {
+  recordStale(): void {
     this.#stale++;
     this.#newlyStale++;
   }

@@ -1,15 +1,15 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import fc from "../../../test/support/property.ts";
-import { Sequence } from "./sequence.ts";
+import { ChunkedArray } from "./sequence.ts";
 
 test("a sequence does what an array does, and its copies stay as they were", () => {
   const splice = fc.record({ start: fc.nat(), deleted: fc.nat(1_500), added: fc.nat(1_500), copies: fc.boolean() });
   fc.assert(
     fc.property(fc.array(splice, { maxLength: 25 }), (steps) => {
-      const sequence = new Sequence<number>();
+      const sequence = new ChunkedArray<number>();
       const array: number[] = [];
-      const copies: { readonly copy: Sequence<number>; readonly expected: readonly number[] }[] = [];
+      const copies: { readonly copy: ChunkedArray<number>; readonly expected: readonly number[] }[] = [];
       let next = 0;
       for (const { start, deleted, added, copies: isCopied } of steps) {
         if (isCopied) copies.push({ copy: sequence.fork(), expected: [...array] });
@@ -37,7 +37,7 @@ test("a sequence does what an array does, and its copies stay as they were", () 
 test("a sorted sequence finds the place of an item", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(900), { maxLength: 2_000 }), fc.nat(900), (values, bound) => {
-      const sequence = new Sequence<number>();
+      const sequence = new ChunkedArray<number>();
       const array: number[] = [];
       for (const [at, value] of values.entries()) {
         sequence.insertAfter((item) => item <= value, value);

@@ -20,7 +20,7 @@ interface ChunkPlace {
  *
  * A search takes a predicate that is true for a prefix of the items and false for the rest.
  */
-export class Sequence<T> implements Iterable<T> {
+export class ChunkedArray<T> implements Iterable<T> {
   /** No chunk is empty. */
   #chunks: Chunk<T>[] = [];
   /** Other sequences have the same array of chunks. */
@@ -46,13 +46,13 @@ export class Sequence<T> implements Iterable<T> {
   /** @returns undefined if there is no such index */
   at(index: number): T | undefined {
     if (index < 0 || index >= this.#length) return undefined;
-    const { chunk, at } = this.#placeOf(index);
+    const { chunk, at } = this.#locate(index);
     return this.#chunks[chunk]?.items[at];
   }
 
-  fork(): Sequence<T> {
-    const copy = new Sequence<T>();
-    copy.#chunks = this.#share();
+  fork(): ChunkedArray<T> {
+    const copy = new ChunkedArray<T>();
+    copy.#chunks = this.#markShared();
     copy.#isShared = true;
     copy.#length = this.#length;
     return copy;
@@ -62,13 +62,13 @@ export class Sequence<T> implements Iterable<T> {
     const last = this.#chunks.length - 1;
     if (last < 0 || (this.#chunks[last] as Chunk<T>).items.length === CHUNK_MAX)
       return this.#insert({ chunk: last + 1, at: 0 }, [item]);
-    this.#own(last).push(item);
+    this.#writableChunk(last).push(item);
     this.#length++;
   }
 
   /** Removes the first item, which must exist. Unlike `splice`, this moves no other item. */
   shift(): void {
-    const items = this.#own(0);
+    const items = this.#writableChunk(0);
     items.shift();
     this.#length--;
     this.#moveStarts(0, -1);
@@ -81,9 +81,9 @@ export class Sequence<T> implements Iterable<T> {
   splice(start: number, deleteCount: number, items: readonly T[] = []): readonly T[] {
     const removed: T[] = [];
     while (removed.length < deleteCount) {
-      for (const item of this.#remove(this.#placeOf(start), deleteCount - removed.length)) removed.push(item);
+      for (const item of this.#remove(this.#locate(start), deleteCount - removed.length)) removed.push(item);
     }
-    if (items.length > 0) this.#insert(this.#placeOf(start), items);
+    if (items.length > 0) this.#insert(this.#locate(start), items);
     return removed;
   }
 
@@ -119,17 +119,17 @@ export class Sequence<T> implements Iterable<T> {
 
   /** The items from this index on. Later changes do not show. */
   from(index: number): Iterable<T> {
-    return upwards(this.#share(), this.#placeOf(Math.min(index, this.#length)));
+    return upwards(this.#markShared(), this.#locate(Math.min(index, this.#length)));
   }
 
   /** The items after those for which `isBefore` holds. Later changes do not show. */
   after(isBefore: (item: T) => boolean): Iterable<T> {
-    return upwards(this.#share(), this.#search(isBefore));
+    return upwards(this.#markShared(), this.#search(isBefore));
   }
 
   /** The items for which `isBefore` holds, the last one first. Later changes do not show. */
   before(isBefore: (item: T) => boolean): Iterable<T> {
-    return downwards(this.#share(), this.#search(isBefore));
+    return downwards(this.#markShared(), this.#search(isBefore));
   }
 
   [Symbol.iterator](): Iterator<T> {
@@ -137,15 +137,15 @@ export class Sequence<T> implements Iterable<T> {
   }
 
   /** From now on all chunks have to be copied before they change. */
-  #share(): Chunk<T>[] {
+  #markShared(): Chunk<T>[] {
     this.#isShared = true;
     this.#owner = {};
     return this.#chunks;
   }
 
   /** The items of a chunk, which may be changed. */
-  #own(chunk: number): T[] {
-    this.#ownChunks();
+  #writableChunk(chunk: number): T[] {
+    this.#writableChunks();
     const { items, owner } = this.#chunks[chunk] as Chunk<T>;
     if (owner === this.#owner) return items;
     const copy = [...items];
@@ -153,7 +153,7 @@ export class Sequence<T> implements Iterable<T> {
     return copy;
   }
 
-  #ownChunks(): Chunk<T>[] {
+  #writableChunks(): Chunk<T>[] {
     if (this.#isShared) this.#chunks = [...this.#chunks];
     this.#isShared = false;
     return this.#chunks;
@@ -163,17 +163,17 @@ export class Sequence<T> implements Iterable<T> {
     const isEnd = chunk === this.#chunks.length;
     const last = this.#chunks[chunk - 1];
     if (isEnd && last !== undefined && last.items.length + added.length <= CHUNK_MAX) {
-      this.#own(chunk - 1).push(...added);
+      this.#writableChunk(chunk - 1).push(...added);
     } else if (isEnd) {
-      this.#ownChunks().push(...this.#cut(added));
+      this.#writableChunks().push(...this.#splitEvenly(added));
       this.#starts = undefined;
     } else {
-      const items = this.#own(chunk);
+      const items = this.#writableChunk(chunk);
       if (items.length + added.length <= CHUNK_MAX) {
         items.splice(at, 0, ...added);
         this.#moveStarts(chunk, added.length);
       } else {
-        this.#chunks.splice(chunk, 1, ...this.#cut([...items.slice(0, at), ...added, ...items.slice(at)]));
+        this.#chunks.splice(chunk, 1, ...this.#splitEvenly([...items.slice(0, at), ...added, ...items.slice(at)]));
         this.#starts = undefined;
       }
     }
@@ -181,7 +181,7 @@ export class Sequence<T> implements Iterable<T> {
   }
 
   /** Makes chunks of equal length. */
-  #cut(items: readonly T[]): readonly Chunk<T>[] {
+  #splitEvenly(items: readonly T[]): readonly Chunk<T>[] {
     const count = Math.ceil(items.length / CHUNK_MAX);
     // A fast path, because a queue's indexes often become empty and fill again.
     if (count === 1) return [{ items: items.slice(), owner: this.#owner }];
@@ -194,7 +194,7 @@ export class Sequence<T> implements Iterable<T> {
 
   /** Removes items of one chunk, at most `max`. */
   #remove({ chunk, at }: ChunkPlace, max: number): readonly T[] {
-    const items = this.#own(chunk);
+    const items = this.#writableChunk(chunk);
     const removed = items.splice(at, max);
     this.#length -= removed.length;
     this.#moveStarts(chunk, -removed.length);
@@ -202,22 +202,22 @@ export class Sequence<T> implements Iterable<T> {
       this.#chunks.splice(chunk, 1);
       this.#starts?.splice(chunk, 1);
     } else if (items.length < CHUNK_MAX / 4) {
-      this.#join(chunk);
-      if (chunk > 0) this.#join(chunk - 1);
+      this.#mergeWithNext(chunk);
+      if (chunk > 0) this.#mergeWithNext(chunk - 1);
     }
     return removed;
   }
 
   /** Joins a chunk with the next one if both are short. */
-  #join(chunk: number): void {
+  #mergeWithNext(chunk: number): void {
     const [one, next] = [this.#chunks[chunk], this.#chunks[chunk + 1]];
     if (one === undefined || next === undefined || one.items.length + next.items.length > CHUNK_MAX / 2) return;
-    this.#own(chunk).push(...next.items);
+    this.#writableChunk(chunk).push(...next.items);
     this.#chunks.splice(chunk + 1, 1);
     this.#starts?.splice(chunk + 1, 1);
   }
 
-  #placeOf(index: number): ChunkPlace {
+  #locate(index: number): ChunkPlace {
     const chunks = this.#chunks;
     if (index === this.#length) return { chunk: chunks.length, at: 0 };
     // Both ends are found without `starts`, which most changes drop.

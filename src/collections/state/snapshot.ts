@@ -3,15 +3,15 @@ import type { ChunkCollector } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError, decodeMessagePack, encodeMessagePack } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import type { Answers, KeptOutcome } from "./answers.ts";
+import type { CallResults, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
-import { captureLapses, readLapses } from "./lapses.ts";
-import type { PlaceInLine } from "./line.ts";
-import { hasRoom, noRoom, type Room } from "./room.ts";
+import { captureExpiredLeases, readExpiredLeases } from "./lapses.ts";
+import type { QueuedCall } from "./line.ts";
+import { hasRoom, type MemoryLimit, noRoom } from "./room.ts";
 import { CollectionsState } from "./state.ts";
 import type { OperationTypes } from "./write.ts";
 
@@ -28,7 +28,7 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
   const bounds = [...state.bounds];
   const clients = [...state.clients.all].map((client) => ({ ...client, answers: client.answers.items() }));
   const places = [...state.line.all].map((place) => ({ ...place }));
-  const lapses = captureLapses(state.lapses, PART.lapses, PART_BYTES);
+  const lapses = captureExpiredLeases(state.lapses, PART.lapses, PART_BYTES);
   const collections = [...state.all].map((collection) => ({
     collection,
     changedAt: collection.changedAt,
@@ -71,7 +71,7 @@ export function dropClaims({ all }: CollectionsState): void {
 }
 
 /** Restores a state from a snapshot. @throws DecodeError */
-export function restoreState(parts: Iterable<unknown>, types: OperationTypes, room?: Room): CollectionsState {
+export function restoreState(parts: Iterable<unknown>, types: OperationTypes, room?: MemoryLimit): CollectionsState {
   if (parts instanceof StateBuilder) return parts.take();
   const builder = new StateBuilder(types, room);
   for (const part of parts) builder.add(part);
@@ -81,10 +81,10 @@ export function restoreState(parts: Iterable<unknown>, types: OperationTypes, ro
 /** Builds a state from a snapshot, one part at a time, so that a large state is restored in small steps. */
 export class StateBuilder implements ChunkCollector {
   #state: CollectionsState;
-  readonly #room: Room | undefined;
+  readonly #room: MemoryLimit | undefined;
   #failure: { readonly cause: unknown } | undefined;
 
-  constructor(types: OperationTypes, room?: Room) {
+  constructor(types: OperationTypes, room?: MemoryLimit) {
     this.#state = new CollectionsState(types);
     this.#room = room;
   }
@@ -114,7 +114,7 @@ export class StateBuilder implements ChunkCollector {
   }
 }
 
-function readPart(reader: ByteReader, state: CollectionsState, room: Room | undefined): void {
+function readPart(reader: ByteReader, state: CollectionsState, room: MemoryLimit | undefined): void {
   const type = reader.u8();
   if (type === PART.facts) readFacts(reader, state, room);
   else if (type === PART.client) readClient(reader, state.clients);
@@ -122,13 +122,13 @@ function readPart(reader: ByteReader, state: CollectionsState, room: Room | unde
   else if (type === PART.lapses) {
     // Every state of version 2 has this part, and it precedes the items, whose memory depends on the version.
     state.version = 2;
-    readLapses(reader, state.lapses);
+    readExpiredLeases(reader, state.lapses);
   } else if (type === PART.items) readItems(reader, state);
   else throw new DecodeError("unknown snapshot part type");
 }
 
 /** @throws `group-full` before anything is loaded, if this member would exceed its memory limit */
-function readFacts(reader: ByteReader, state: CollectionsState, room: Room | undefined): void {
+function readFacts(reader: ByteReader, state: CollectionsState, room: MemoryLimit | undefined): void {
   state.position = reader.varint();
   state.timeMs = reader.varint();
   const bytes = reader.varint();
@@ -167,7 +167,7 @@ function readItems(reader: ByteReader, state: CollectionsState): void {
 }
 
 interface CapturedClient extends Omit<Client, "answers"> {
-  readonly answers: ReturnType<Answers["items"]>;
+  readonly answers: ReturnType<CallResults["items"]>;
 }
 
 function* encodeClient(
@@ -208,7 +208,7 @@ function readClient(reader: ByteReader, clients: CollectionsState["clients"]): v
   }
 }
 
-function writePlace(writer: ByteWriter, place: PlaceInLine): Uint8Array {
+function writePlace(writer: ByteWriter, place: QueuedCall): Uint8Array {
   const { client, number, order, needs, heardMs, turnMs = 0 } = place;
   writer.u8(PART.place).varint(client).varint(number).varint(order).varint(heardMs).varint(turnMs).varint(needs.size);
   for (const [collection, keys] of needs) {
@@ -223,7 +223,7 @@ function writePlace(writer: ByteWriter, place: PlaceInLine): Uint8Array {
 /** A call needs the keys of its notes and of its operations. */
 const NEEDS_MAX = 2 * LIMITS.transactionStepsMax;
 
-function readPlace(reader: ByteReader): PlaceInLine {
+function readPlace(reader: ByteReader): QueuedCall {
   const [client, number, order] = [reader.varint(), reader.varint(), reader.varint()];
   const [heardMs, turnMs] = [reader.varint(), reader.varint()];
   const needs = new Map<string, Set<Key> | "all">();

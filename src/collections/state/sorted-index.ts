@@ -1,11 +1,11 @@
-import { Sequence } from "./sequence.ts";
+import { ChunkedArray } from "./sequence.ts";
 
 /** Immutable items in a fixed order. No two may compare as equal. A copy costs little. */
 export class SortedIndex<T> {
   readonly #isBefore: (one: T, other: T) => boolean;
-  readonly #sequence: Sequence<T>;
+  readonly #sequence: ChunkedArray<T>;
 
-  constructor(isBefore: (one: T, other: T) => boolean, sequence = new Sequence<T>()) {
+  constructor(isBefore: (one: T, other: T) => boolean, sequence = new ChunkedArray<T>()) {
     this.#isBefore = isBefore;
     this.#sequence = sequence;
   }
@@ -47,7 +47,7 @@ export class SortedIndex<T> {
   }
 
   /** The current items. Later changes do not show, and the result can be iterated repeatedly. */
-  capture(): Sequence<T> {
+  capture(): ChunkedArray<T> {
     return this.#sequence.fork();
   }
 }

@@ -15,19 +15,19 @@ import {
 } from "./cache-operations.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
-import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
+import type { Operation, Precondition, Write, WriteAnswer } from "./command.ts";
 import { fits } from "./growth.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { checkSums, type KeyOperation, removeIfDue } from "./keyed-operations.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
-import { Lapses } from "./lapses.ts";
-import type { Lapse, Lifetime } from "./lifetimes.ts";
-import { Line, type Needs } from "./line.ts";
+import { ExpiredLeases } from "./lapses.ts";
+import type { ExpiredLease, Lifetime } from "./lifetimes.ts";
+import { KeyWaitQueue, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
 import { addedBytesMax, collectionBytes } from "./memory.ts";
 import type { OperationType } from "./operation.ts";
-import type { OwnKeys } from "./own-keys.ts";
+import type { LeasedKeyIndex } from "./own-keys.ts";
 import { QueueCollection } from "./queue/collection.ts";
 import { isStartFollowing } from "./queue/source-operations.ts";
 import { expireInQueue } from "./queue/upkeep.ts";
@@ -47,8 +47,8 @@ const NO_CALLS: readonly number[] = [];
 export class CollectionsState extends Store {
   readonly clients = new Clients();
   readonly kinds = KINDS;
-  readonly line = new Line();
-  readonly lapses = new Lapses();
+  readonly line = new KeyWaitQueue();
+  readonly lapses = new ExpiredLeases();
   readonly schedule = new Schedule((item) => this.#dueOf(item));
   /** The entries with `expiresAt`, by the wall clock. */
   readonly deadlines = new Schedule((item) => this.#dueOf(item));
@@ -65,7 +65,7 @@ export class CollectionsState extends Store {
   /** Changes that the node has not read yet. Undefined while there are no watchers. */
   changes: ItemChange[] | undefined;
   /** Keys of this node's own process. Undefined until the node asks for them. */
-  ownKeys: OwnKeys | undefined;
+  ownKeys: LeasedKeyIndex | undefined;
   readonly #types: OperationTypes;
 
   constructor(types: OperationTypes) {
@@ -97,12 +97,12 @@ export class CollectionsState extends Store {
     write: Write,
     { position, timeMs, version }: Pick<ApplyContext, "position" | "timeMs" | "version">,
   ): WriteAnswer {
-    if (version !== this.version) this.#switchTo(version);
+    if (version !== this.version) this.#switchToVersion(version);
     this.position = position;
     if (version >= 2) this.lapses.completeFrom ??= position;
     this.timeMs = Math.max(this.timeMs, timeMs);
     this.wallMs = write.wallMs ?? -1;
-    this.client = this.clients.hear(write, this.timeMs) ?? this.#meet(write);
+    this.client = this.clients.recordWrite(write, this.timeMs) ?? this.#registerClient(write);
     const { answers } = this.client;
     if (this.line.size > 0 && version >= 2) this.line.dropAbandoned(this.timeMs);
     try {
@@ -168,8 +168,8 @@ export class CollectionsState extends Store {
       if (operation.kind !== KIND.map && operation.kind !== KIND.set) this.awaitedPosition = this.position;
       mayAddBacklog ||= operation.kind === KIND.queue || operation.kind === KIND.list;
     }
-    if (this.line.size > 0) this.#waitForTurn(write);
-    for (const note of notes) if (!this.#holds(note)) this.#onChanged(write, note);
+    if (this.line.size > 0) this.#rejectIfContended(write);
+    for (const note of notes) if (!this.#preconditionHolds(note)) this.#onChanged(write, note);
     if (mayAddBacklog) checkBacklog(this, this.#types, operations);
     if (isCacheWrite(operations)) this.#checkHeadroom(operations);
     else if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
@@ -215,7 +215,7 @@ export class CollectionsState extends Store {
     if (lifetime !== undefined && !("client" in lifetime)) removeIfDue(this, collection, key);
   }
 
-  lapseOf(collection: string, key: Key): Lapse | undefined {
+  lapseOf(collection: string, key: Key): ExpiredLease | undefined {
     return this.lapses.find(collection, key);
   }
 
@@ -231,7 +231,7 @@ export class CollectionsState extends Store {
     const dueMs = client && this.clients.dueOf(client);
     if (dueMs === undefined || dueMs > this.timeMs) return;
     this.clients.remove(id);
-    this.schedule.noteStale();
+    this.schedule.recordStale();
   }
 
   bound(peer: PeerId, bytesMax: number | undefined): void {
@@ -255,7 +255,7 @@ export class CollectionsState extends Store {
     if (isExpired && collection instanceof KeyedCollection) {
       this.ownKeys?.onExpired(collection, before as StoredEntry);
       this.lapses.onExpired(collection, before as StoredEntry, this.position);
-    } else if (before !== undefined && collection instanceof LockCollection) this.schedule.noteStale();
+    } else if (before !== undefined && collection instanceof LockCollection) this.schedule.recordStale();
     this.changes?.push({ collection: name, kind, position: this.position, before, after, isExpired, index });
   }
 
@@ -281,7 +281,7 @@ export class CollectionsState extends Store {
   }
 
   onUntimed(name: string, subject: object): void {
-    this.scheduleOf(subject).noteStale();
+    this.scheduleOf(subject).recordStale();
     this.ownKeys?.onUntimed(name, subject as Lifetime);
   }
 
@@ -307,7 +307,7 @@ export class CollectionsState extends Store {
     return this.find(collection)?.dueOf(key, subject, this.clients);
   }
 
-  #meet({ client: id }: Write): Client {
+  #registerClient({ client: id }: Write): Client {
     const client = this.clients.open(id, this.timeMs);
     this.schedule.add({ collection: "", key: id, subject: client });
     return client;
@@ -330,7 +330,7 @@ export class CollectionsState extends Store {
     }
   }
 
-  #holds(note: Note): boolean {
+  #preconditionHolds(note: Precondition): boolean {
     const { position } = note;
     const collection = this.find(note.collection);
     if (note.type === "whole") return (collection?.changedAt ?? 0) === position;
@@ -342,21 +342,21 @@ export class CollectionsState extends Store {
   }
 
   /** Rejects a command whose reads are out of date. */
-  #onChanged(write: Write, { type, position }: Note): never {
+  #onChanged(write: Write, { type, position }: Precondition): never {
     if (type === "lease") refuse("lease-lost", position);
-    if (write.isRepeated) this.line.join(write, this.#needsOf(write), this);
+    if (write.isRepeated) this.line.join(write, this.#keysNeededBy(write), this);
     refuse("conflict");
   }
 
   /** Rejects a write to keys for which it is another call's turn. */
-  #waitForTurn(write: Write): void {
+  #rejectIfContended(write: Write): void {
     if (write.operations.every((operation) => this.#types.of(operation).isDuty === true)) return;
-    const needs = this.#needsOf(write);
+    const needs = this.#keysNeededBy(write);
     if (!this.line.isBehind(write.client, write.first, needs, this.timeMs)) return;
     refuse(this.line.join(write, needs, this) ? "in-line" : "overloaded");
   }
 
-  #needsOf({ notes, operations }: Write): Needs {
+  #keysNeededBy({ notes, operations }: Write): Needs {
     const needs = new Map<string, Set<Key> | "all">();
     const add = (collection: string, key: Key | undefined): void => {
       const known = needs.get(collection);
@@ -371,7 +371,7 @@ export class CollectionsState extends Store {
   }
 
   /** Each version counts the memory in its own way. */
-  #switchTo(version: number): void {
+  #switchToVersion(version: number): void {
     this.version = version;
     this.bytes = 0;
     for (const collection of this.all) {
@@ -382,7 +382,7 @@ export class CollectionsState extends Store {
 }
 
 /** See `ClientLease.claim`. */
-function claimIn(store: Store, notes: readonly Note[]): number | undefined {
+function claimIn(store: Store, notes: readonly Precondition[]): number | undefined {
   let claim: number | undefined;
   for (const note of notes) {
     if (note.type === "lease" && store.find(note.collection) instanceof LockCollection)

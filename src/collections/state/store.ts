@@ -4,7 +4,14 @@ import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";
 import type { Collection, CollectionFactory } from "./collection.ts";
 import type { Kind } from "./kind-codes.ts";
-import { dueMsOf, expiresAtOf, type Lapse, LIFETIME_MS_MAX, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
+import {
+  dueMsOf,
+  type ExpiredLease,
+  expiresAtOf,
+  LIFETIME_MS_MAX,
+  type Lifetime,
+  type LifetimeChange,
+} from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
 /** A change to an item, for watchers. */
@@ -45,7 +52,7 @@ export type Refusal =
   | "out-of-range"
   | "overloaded";
 
-const NOBODY = newClient(0, 0);
+const NO_CLIENTS = newClient(0, 0);
 
 export function refuse(reason: Refusal, data?: unknown): never {
   throw new Rejection(reason, data);
@@ -76,7 +83,7 @@ export abstract class Store {
   /** The wall clock of the process that sent the command being applied. -1 if the command does not carry it. */
   wallMs = -1;
   /** Who sent the command that is being applied. */
-  client: Client = NOBODY;
+  client: Client = NO_CLIENTS;
   /** The lock that the command being applied requires. See `ClientLease.claim`. */
   claim: number | undefined;
 
@@ -146,7 +153,7 @@ export abstract class Store {
   }
 
   /** The leased key that expired here and was not written or deleted since, if that is on record. */
-  abstract lapseOf(collection: string, key: Key): Lapse | undefined;
+  abstract lapseOf(collection: string, key: Key): ExpiredLease | undefined;
   /** Removes what is due at this key. */
   abstract removeDue(collection: string, key: Key): void;
   /** Forgets a client that has been idle for a long time. */

@@ -47,7 +47,7 @@ export class TimedQueue {
     page.collections.push(collection);
     page.keys.push(key);
     page.subjects.push(subject);
-    this.#rise(this.#size++);
+    this.#siftUp(this.#size++);
   }
 
   /** The queue must not be empty. */
@@ -55,7 +55,7 @@ export class TimedQueue {
     const first = this.#itemAt(0);
     this.#swap(0, this.size - 1);
     this.#truncate(this.size - 1);
-    this.#sink(0, this.size);
+    this.#siftDown(0, this.size);
     return first;
   }
 
@@ -73,7 +73,7 @@ export class TimedQueue {
       else {
         this.#swap(at, size);
         // If the last item rises, its parent takes this place and has not been checked yet.
-        if (this.#rise(at) === at) this.#sink(at--, size);
+        if (this.#siftUp(at) === at) this.#siftDown(at--, size);
       }
     }
     this.#truncate(size);
@@ -81,7 +81,7 @@ export class TimedQueue {
   }
 
   /** @returns the item's new index */
-  #rise(from: number): number {
+  #siftUp(from: number): number {
     let at = from;
     for (let parent = (at - 1) >> 1; at > 0 && this.#isBefore(at, parent); parent = (at - 1) >> 1) {
       this.#swap(at, parent);
@@ -90,7 +90,7 @@ export class TimedQueue {
     return at;
   }
 
-  #sink(from: number, size: number): void {
+  #siftDown(from: number, size: number): void {
     for (let at = from, left = 2 * at + 1; left < size; left = 2 * at + 1) {
       const child = left + 1 < size && this.#isBefore(left + 1, left) ? left + 1 : left;
       if (this.#isBefore(at, child)) return;

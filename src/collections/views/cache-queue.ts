@@ -51,14 +51,14 @@ export class CacheQueue {
       this.#calls.add(call);
       this.#queued.count += sizes.length;
       for (const size of sizes) this.#queued.bytes += size;
-      if (this.#calls.size === 1) this.#pump();
+      if (this.#calls.size === 1) this.#sendQueued();
       if (!this.#calls.has(call)) return;
       call.sinceUs = this.#env.clock.monotonicUs();
-      this.#watch(call);
+      this.#watchDeadline(call);
     });
   }
 
-  #pump(): void {
+  #sendQueued(): void {
     const bytesMax = Math.min(IN_FLIGHT.bytes, this.#bytesMax());
     const flight = this.#inFlight;
     for (const call of this.#calls) {
@@ -73,15 +73,15 @@ export class CacheQueue {
           flight.count -= count;
           flight.bytes -= bytes;
           if (outcomes[0]?.status === "fulfilled") this.#progressUs = this.#env.clock.monotonicUs();
-          this.#pump();
+          this.#sendQueued();
         });
-        this.#advance(call, count, sent);
+        this.#takeNextItems(call, count, sent);
       }
     }
   }
 
   /** Takes the next items of a call off the queue. */
-  #advance(call: Call, count: number, outcomes: Promise<ItemOutcome[]> | ItemOutcome[]): void {
+  #takeNextItems(call: Call, count: number, outcomes: Promise<ItemOutcome[]> | ItemOutcome[]): void {
     call.parts.push(outcomes);
     this.#queued.count -= count;
     for (let left = count; left > 0; left--) this.#queued.bytes -= call.sizes[call.next++] as number;
@@ -92,15 +92,15 @@ export class CacheQueue {
   }
 
   /** Fails the rest of a call once its time is up. */
-  #watch(call: Call): void {
+  #watchDeadline(call: Call): void {
     const leftMs = this.#leftMs(call);
     if (leftMs >= 1) {
-      if (Number.isFinite(leftMs)) call.timer = this.#env.after(leftMs, () => this.#watch(call));
+      if (Number.isFinite(leftMs)) call.timer = this.#env.after(leftMs, () => this.#watchDeadline(call));
       return;
     }
     const reason = overloaded("a Keyv write timed out behind earlier ones: check that the group has a quorum");
     const count = call.sizes.length - call.next;
-    this.#advance(call, count, Array(count).fill({ status: "rejected", reason }));
+    this.#takeNextItems(call, count, Array(count).fill({ status: "rejected", reason }));
   }
 
   #leftMs({ sinceUs = 0, timeoutMs }: Call): number {

@@ -142,7 +142,7 @@ class Writer implements CacheWriter {
       if (reservation?.refusal !== undefined) throw reservation.refusal;
       return true;
     } catch (error) {
-      if (MosaikError.is(error, "group-full")) headroom.noteRefusal();
+      if (MosaikError.is(error, "group-full")) headroom.recordRefusal();
       throw error;
     } finally {
       reservation?.release();

@@ -15,7 +15,7 @@ import {
   KEYED_SPELLING,
   LEASED,
   LIFETIME,
-  leaseNotesOf,
+  leasePreconditionsOf,
   type Method,
   OR_FALSE,
   requestOf,
@@ -40,7 +40,7 @@ import {
   KIND,
   type Kind,
   type LifetimeChange,
-  type Note,
+  type Precondition,
   type Put,
   putKey,
   type StoredEntry,
@@ -94,12 +94,12 @@ export class Entries<K extends Key, V, In> {
   }
 
   get(key: K): StoredEntry | undefined {
-    return this.#stored(this.#checked(key));
+    return this.#storedEntry(this.#checkKey(key));
   }
 
   put(key: K, value: In, options: WriteOptions & Lifetime): Written {
     return write(this.#access, this.#parts.kind === KIND.set ? METHOD.add : METHOD.set, options, () => ({
-      operation: this.#put(this.#checked(key), value, lifetimeOf(options)),
+      operation: this.#putOperation(this.#checkKey(key), value, lifetimeOf(options)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
       values: [value],
@@ -110,14 +110,14 @@ export class Entries<K extends Key, V, In> {
   putOnce(key: K, value: In, options: LeaseOptions & Lifetime): Written {
     return write(this.#access, METHOD.setOnce, { ...options, ifPosition: 0 }, () => {
       if (ifPositionOf(options ?? {})) throw badOption("ifPosition", "is not supported by a write-once value");
-      const operation = this.#put(this.#checked(key), value, lifetimeOf(options ?? {}));
+      const operation = this.#putOperation(this.#checkKey(key), value, lifetimeOf(options ?? {}));
       return { operation, resultOf: asBoolean, otherwise: OR_FALSE, values: [value] };
     });
   }
 
   delete(key: K, options: WriteOptions): Written {
     return write(this.#access, METHOD.delete, options, () => ({
-      operation: deleteKey(this.#parts.kind, this.#parts.name, this.#checked(key)),
+      operation: deleteKey(this.#parts.kind, this.#parts.name, this.#checkKey(key)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
     }));
@@ -132,7 +132,7 @@ export class Entries<K extends Key, V, In> {
 
   touch(key: K, options: WriteOptions & Lifetime): Written {
     return write(this.#access, METHOD.touch, options, () => ({
-      operation: touchKey(this.#parts.kind, this.#parts.name, this.#checked(key), lifetimeOf(options)),
+      operation: touchKey(this.#parts.kind, this.#parts.name, this.#checkKey(key), lifetimeOf(options)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
     }));
@@ -144,8 +144,8 @@ export class Entries<K extends Key, V, In> {
       operation: addToKey(
         this.#parts.kind,
         this.#parts.name,
-        this.#addend(by),
-        this.#checked(key),
+        this.#checkAddend(by),
+        this.#checkKey(key),
         lifetimeOf(options),
       ),
       resultOf: asNumber,
@@ -184,32 +184,32 @@ export class Entries<K extends Key, V, In> {
     options: WriteOptions & Lifetime,
   ): Written<R> {
     return writeComputed(this.#access, METHOD.update, options, () => {
-      const checked = this.#checked(key);
+      const checked = this.#checkKey(key);
       const lifetime = lifetimeOf(options) ?? "kept";
-      const compute = this.#computed(checked, options, (entry, notes): Request<R> => {
+      const compute = this.#withEntryConditions(checked, options, (entry, notes): Request<R> => {
         const result = checkNotPromise("next", next(entry && this.#parts.values.decode(entry.value))) as R;
         const operation =
           result === undefined
             ? deleteKey(this.#parts.kind, this.#parts.name, checked)
-            : this.#put(checked, result as Exclude<R, undefined>, lifetime);
+            : this.#putOperation(checked, result as Exclude<R, undefined>, lifetime);
         return { operations: [operation], notes, resultOf: () => result, values: [result] };
       });
-      return () => compute(this.#stored(checked));
+      return () => compute(this.#storedEntry(checked));
     });
   }
 
   /** Adds the conditions to a write that depends on the present entry. */
-  #computed<R>(
+  #withEntryConditions<R>(
     key: Key,
     options: WriteOptions,
-    build: (entry: StoredEntry | undefined, notes: readonly Note[]) => Request<R>,
+    build: (entry: StoredEntry | undefined, notes: readonly Precondition[]) => Request<R>,
   ): (entry: StoredEntry | undefined) => Request<R> {
     const { name: collection } = this.#parts;
-    const [ifPosition, leases] = [ifPositionOf(options), leaseNotesOf(this.#access, options)];
+    const [ifPosition, leases] = [ifPositionOf(options), leasePreconditionsOf(this.#access, options)];
     const { history } = this.#access;
     return (entry) => {
       const position = entry?.position ?? 0;
-      const notes: Note[] = [...leases, { type: "key", collection, key, position }];
+      const notes: Precondition[] = [...leases, { type: "key", collection, key, position }];
       const isMet = ifPosition === undefined || (ifPosition === position && (position === 0 || !history.aborted));
       return isMet ? build(entry, notes) : failing(notes, conditionFailed(collection));
     };
@@ -226,7 +226,7 @@ export class Entries<K extends Key, V, In> {
       const lifetime = lifetimeOf(options);
       return (item: T): Put => {
         const [key, value] = entryOf(item);
-        return this.#put(this.#checked(key), value, lifetime);
+        return this.#putOperation(this.#checkKey(key), value, lifetime);
       };
     };
     return sendMany(this.#access, method, items, options, prepare, () => undefined);
@@ -250,7 +250,7 @@ export class Entries<K extends Key, V, In> {
     return this.#access.watch(name, changes, { signal });
   }
 
-  #stored(key: Key): StoredEntry | undefined {
+  #storedEntry(key: Key): StoredEntry | undefined {
     const entry = this.#read(key)?.entries.get(key);
     return entry !== undefined && this.#isLive(entry) ? entry : undefined;
   }
@@ -265,7 +265,7 @@ export class Entries<K extends Key, V, In> {
     return expiresAt === Number.POSITIVE_INFINITY || this.#access.env.clock.wallMs() < expiresAt;
   }
 
-  #addend(by: number): number {
+  #checkAddend(by: number): number {
     if (!this.#parts.values.arePlain)
       throw badOption(
         "codec",
@@ -275,12 +275,12 @@ export class Entries<K extends Key, V, In> {
     return by;
   }
 
-  #put(key: Key, value: In, lifetime: LifetimeChange): Put {
+  #putOperation(key: Key, value: In, lifetime: LifetimeChange): Put {
     const { name: collection, kind, values } = this.#parts;
     return putKey(kind, collection, key, values.encode(value), lifetime);
   }
 
-  #checked(key: K): Key {
+  #checkKey(key: K): Key {
     return parseKey(this.#parts.name, this.#parts.keys, key);
   }
 }

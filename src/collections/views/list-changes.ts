@@ -43,7 +43,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   #insertsLeft = 0;
   #deletedSize = 0;
   /** The reader knows all that was inserted up to this position, or does not want it. */
-  #told = 0;
+  #reported = 0;
   /** The last item that the reader got, if others of its command are still to come. */
   #last: ListItem | undefined;
   /** Changes up to this position are in the backlog. */
@@ -57,8 +57,8 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   /** @param since - if undefined, starts with the next change */
   constructor(decode: (value: string) => V, list: ListCollection | undefined, since: number | undefined) {
     this.#decode = decode;
-    this.#told = since ?? list?.changedAt ?? 0;
-    if (since !== undefined && list !== undefined) this.#begin(list);
+    this.#reported = since ?? list?.changedAt ?? 0;
+    if (since !== undefined && list !== undefined) this.#startBacklog(list);
     this.resumable = { since, pause: () => this.#pause(), resume: (now, reset) => this.#resume(now, reset) };
   }
 
@@ -85,14 +85,14 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     const start = this.#newStart;
     this.#newStart = undefined;
     if (start === 0) {
-      this.#told = 0;
+      this.#reported = 0;
       this.#last = undefined;
       this.#restart(after, position);
       this.#isReset = true;
       return;
     }
     const [old, now] = [before, after] as readonly (ListCollection | undefined)[];
-    const oldAt = old?.changedAt ?? this.#told;
+    const oldAt = old?.changedAt ?? this.#reported;
     this.#backlogTo = 0;
     const { deleted, known } = compare(old, now);
     const next = now?.sequence.at(known);
@@ -102,7 +102,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     // Items that came and went meanwhile are in neither of the two lists.
     if (isLost || !isAppended || (now?.droppedAt ?? 0) > oldAt) {
       // The group has restarted from an earlier state, and these items were inserted after it.
-      if (!isAppended && now?.isInOrder === true) this.#told = Math.min(this.#told, next.position - 1);
+      if (!isAppended && now?.isInOrder === true) this.#reported = Math.min(this.#reported, next.position - 1);
       this.#restart(now, position);
       this.#isReset = true;
       return;
@@ -114,10 +114,10 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   }
 
   take(): { readonly event: ListChange<V> | Reset } | undefined {
-    if (!this.#isReset) return this.#takeOfBacklog() ?? this.#takeWaiting();
+    if (!this.#isReset) return this.#takeFromBacklog() ?? this.#takeWaiting();
     this.#isReset = false;
     this.#last = undefined;
-    return { event: { type: "reset", position: this.#told } };
+    return { event: { type: "reset", position: this.#reported } };
   }
 
   clear(): void {
@@ -129,27 +129,27 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   #pause(): void {
     this.clear();
     this.#isPaused = true;
-    this.#told = this.resumable.since ?? 0;
+    this.#reported = this.resumable.since ?? 0;
   }
 
   #resume(...[now, given]: Parameters<Resumable["resume"]>): void {
     const reset = this.#newStart === 0 ? { since: 0, start: 0 } : given;
     this.#newStart = undefined;
     this.#isPaused = false;
-    this.#told = reset?.since ?? this.#told;
-    if (now !== undefined) this.#begin(now as ListCollection);
+    this.#reported = reset?.since ?? this.#reported;
+    if (now !== undefined) this.#startBacklog(now as ListCollection);
     if (reset === undefined) return;
     this.#isReset = true;
     // If no item of the earlier history follows, the reset gets a position of this one, so a reader that stores it is not reset again.
     const backlog = this.#backlog;
     const isOldNext = backlog?.next !== undefined && (!backlog.isInOrder || backlog.next.item.position <= reset.start);
-    if (!isOldNext) this.#told = Math.max(this.#told, reset.start);
+    if (!isOldNext) this.#reported = Math.max(this.#reported, reset.start);
   }
 
   /** Continues with what the list has and the reader does not know. */
-  #begin(list: ListCollection): void {
+  #startBacklog(list: ListCollection): void {
     const { sequence, isInOrder, changedAt, droppedAt } = list;
-    const since = this.#told;
+    const since = this.#reported;
     const first = isInOrder ? this.#firstUnknown(list) : 0;
     const places = placesOf(list, first, since);
     const next = places.next().value;
@@ -157,20 +157,20 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     // As long as the reader knows the oldest item, none is gone that it does not know.
     if (first > 0 || droppedAt <= since) return;
     this.#isReset = true;
-    if (isInOrder) this.#told = (sequence.at(0) as ListItem).position - 1;
+    if (isInOrder) this.#reported = (sequence.at(0) as ListItem).position - 1;
   }
 
   #restart(now: Collection | undefined, nowAt: number): void {
     const isLossy = this.#isReset || this.#waiting.some(({ after }, at) => at >= this.#read && after === undefined);
     this.clear();
     this.#backlogTo = nowAt;
-    if (now !== undefined) this.#begin(now as ListCollection);
+    if (now !== undefined) this.#startBacklog(now as ListCollection);
     if (isLossy) this.#isReset = true;
   }
 
   /** The index of the first item that the reader does not know, in a list that is in order. */
   #firstUnknown({ sequence }: ListCollection): number {
-    const first = sequence.count(({ position }) => position <= this.#told);
+    const first = sequence.count(({ position }) => position <= this.#reported);
     const last = this.#last;
     if (last === undefined) return first;
     let index = first;
@@ -182,7 +182,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     return first;
   }
 
-  #takeOfBacklog(): { readonly event: ListChange<V> } | undefined {
+  #takeFromBacklog(): { readonly event: ListChange<V> } | undefined {
     const backlog = this.#backlog;
     const place = backlog?.next;
     if (backlog === undefined || place === undefined) return undefined;
@@ -190,10 +190,10 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     const { item, index } = place;
     const next = places.next().value;
     backlog.next = next;
-    if (next === undefined) return this.#event("insert", item, index, isInOrder ? item.position : changedAt);
+    if (next === undefined) return this.#toEvent("insert", item, index, isInOrder ? item.position : changedAt);
     // In a list that is not in order, older items may follow until the end.
-    const position = isInOrder ? Math.min(item.position, next.item.position - 1) : this.#told;
-    return this.#event("insert", item, index, position);
+    const position = isInOrder ? Math.min(item.position, next.item.position - 1) : this.#reported;
+    return this.#toEvent("insert", item, index, position);
   }
 
   #takeWaiting(): { readonly event: ListChange<V> } | undefined {
@@ -205,15 +205,15 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     this.#read++;
     if (after !== undefined) this.#insertsLeft--;
     this.#deletedSize -= after === undefined ? (before?.value.length ?? 0) : 0;
-    const told = this.#insertsLeft > 0 ? position - 1 : position;
+    const reported = this.#insertsLeft > 0 ? position - 1 : position;
     if (this.#read === this.#waiting.length) this.#dropWaiting();
     else if (this.#read > CHANGES_MAX && this.#read * 2 > this.#waiting.length) {
       // A reader may never catch up completely. The last change that it read stays, to show where a command starts.
       this.#waiting = this.#waiting.slice(this.#read - 1);
       this.#read = 1;
     }
-    if (after !== undefined) return this.#event("insert", after, index, told);
-    return this.#event("delete", before as ListItem, index, told);
+    if (after !== undefined) return this.#toEvent("insert", after, index, reported);
+    return this.#toEvent("delete", before as ListItem, index, reported);
   }
 
   #countInserts(position: number): number {
@@ -231,13 +231,13 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   }
 
   /** @param position - the reader knows all that was inserted up to there */
-  #event(
+  #toEvent(
     type: "insert" | "delete",
     item: ListItem,
     index: number,
     position: number,
   ): { readonly event: ListChange<V> } {
-    this.#told = position;
+    this.#reported = position;
     if (type === "insert") this.#last = item.position > position ? item : undefined;
     return { event: { type, index, value: this.#decode(item.value), position } };
   }

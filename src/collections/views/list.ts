@@ -136,22 +136,22 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 
   get length(): number {
-    return this.#list?.size ?? 0;
+    return this.#readList?.size ?? 0;
   }
 
   get changedAt(): number {
-    return this.#list?.changedAt ?? 0;
+    return this.#readList?.changedAt ?? 0;
   }
 
   at(index: number): V | undefined {
-    const list = this.#list;
+    const list = this.#readList;
     const whole = Math.trunc(index) || 0;
     const item = list?.sequence.at(whole < 0 ? list.size + whole : whole);
     return item && this.#parts.values.decode(item.value);
   }
 
   *[Symbol.iterator](): Generator<V, void, void> {
-    for (const { value } of this.#list?.sequence ?? []) yield this.#parts.values.decode(value);
+    for (const { value } of this.#readList?.sequence ?? []) yield this.#parts.values.decode(value);
   }
 
   push(value: In, options: LeaseOptions = NO_OPTIONS): Written<number> {
@@ -213,11 +213,11 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
       throw badOption("since", `must be the \`position\` of a change, or 0, got ${kindOf(since)}`);
     }
-    const changes = new ListChanges((value) => this.#parts.values.decode(value), this.#list, since);
+    const changes = new ListChanges((value) => this.#parts.values.decode(value), this.#readList, since);
     return this.#access.watch(this.#parts.name, changes, { signal });
   }
 
-  get #list(): ListCollection | undefined {
+  get #readList(): ListCollection | undefined {
     return this.#access.read(this.#parts.name, KIND.list) as ListCollection | undefined;
   }
 

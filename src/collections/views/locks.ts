@@ -92,7 +92,10 @@ class LocksView<K extends Key> implements Locks<K> {
   acquire(key: K, options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease> {
     this.#access.assertAlone("acquire");
     const work = async (): Promise<Lease> =>
-      ownedBy(this.#access, await this.#access.leases.acquire(this.#request(key, options, METHOD.acquire), options));
+      ownedBy(
+        this.#access,
+        await this.#access.leases.acquire(this.#makeRequest(key, options, METHOD.acquire), options),
+      );
     return allowUnhandled(work(), options?.signal);
   }
 
@@ -101,7 +104,7 @@ class LocksView<K extends Key> implements Locks<K> {
     const work = async (): Promise<Lease | undefined> =>
       ownedBy(
         this.#access,
-        await this.#access.leases.tryAcquire(this.#request(key, options, METHOD.tryAcquire), options),
+        await this.#access.leases.tryAcquire(this.#makeRequest(key, options, METHOD.tryAcquire), options),
       );
     return allowUnhandled(work(), options?.signal);
   }
@@ -114,7 +117,7 @@ class LocksView<K extends Key> implements Locks<K> {
     this.#access.assertAlone("run");
     const run = async (): Promise<R> => {
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
-      const lease = await this.#access.leases.acquire(this.#request(key, options, METHOD.run), options);
+      const lease = await this.#access.leases.acquire(this.#makeRequest(key, options, METHOD.run), options);
       try {
         // Many locks may be granted in one tick, and their callbacks must not block the renewals together.
         const { queues } = this.#access;
@@ -128,7 +131,7 @@ class LocksView<K extends Key> implements Locks<K> {
   }
 
   /** @throws `bad-option` */
-  #request(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
+  #makeRequest(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
     checkMethodOptions(this.#access, method, options);
     const leaseMs = leaseMsOf(options.leaseMs ?? LEASE_MS);
     return { collection: this.#name, key: parseKey(this.#name, this.#keys, key), leaseMs, permits: this.#permits };

@@ -142,16 +142,16 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   }
 
   get(key: K): Ranked<K, V> | undefined {
-    const checked = this.#checked(key);
-    return this.#ranked(this.#read(checked)?.get(checked));
+    const checked = this.#checkKey(key);
+    return this.#toRanked(this.#read(checked)?.get(checked));
   }
 
   min(): Ranked<K, V> | undefined {
-    return this.#ranked(this.#read()?.min);
+    return this.#toRanked(this.#read()?.min);
   }
 
   max(): Ranked<K, V> | undefined {
-    return this.#ranked(this.#read()?.max);
+    return this.#toRanked(this.#read()?.max);
   }
 
   range(range: Range & Options<{ descending: boolean }> = {}): Iterable<Ranked<K, V>> {
@@ -173,11 +173,11 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
         throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, got ${kindOf(item)}`);
       }
       const { name, sizeMax, values } = this.#parts;
-      const key = this.#checked(item.key);
+      const key = this.#checkKey(item.key);
       return {
         operation: rankKey(name, key, values.encode(item.value), priorityOf(item.priority), sizeMax),
         values: [item],
-        resultOf: (answer): Ranked<K, V> | undefined | false => this.#answered(answer),
+        resultOf: (answer): Ranked<K, V> | undefined | false => this.#decodeAnswer(answer),
         otherwise: OR_FALSE,
       };
     });
@@ -185,7 +185,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 
   update(key: K, change: Options<{ priority: number; value: In }>, options: WriteOptions = NO_OPTIONS): Written {
     return write(this.#access, METHOD.update, options, () => {
-      const checked = this.#checked(key);
+      const checked = this.#checkKey(key);
       checkFields(change, "change", ["priority", "value"]);
       const value = change.value === undefined ? undefined : this.#parts.values.encode(change.value as In);
       const priority = change.priority === undefined ? undefined : priorityOf(change.priority);
@@ -196,7 +196,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 
   delete(key: K, options: WriteOptions = NO_OPTIONS): Written {
     return write(this.#access, METHOD.delete, options, () => ({
-      operation: unrankKey(this.#parts.name, this.#checked(key)),
+      operation: unrankKey(this.#parts.name, this.#checkKey(key)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
     }));
@@ -225,7 +225,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     if (typeof where !== "function") throw badOption("where", `must be a function, got ${kindOf(where)}`);
     // Also throws if this member cannot serve reads yet.
     const now = this.#read();
-    const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#ranked(item), position });
+    const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#toRanked(item), position });
     const changes = new RankingChanges((key) => where(key as K), eventOf);
     if (initial === true) changes.begin(now);
     return this.#access.watch(this.#parts.name, changes, { signal });
@@ -234,7 +234,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   #take(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {
     return write(this.#access, isLowest ? METHOD.takeMin : METHOD.takeMax, options, () => ({
       operation: takeRanked(this.#parts.name, isLowest),
-      resultOf: (answer) => this.#answered(answer),
+      resultOf: (answer) => this.#decodeAnswer(answer),
       isTake: true,
     }));
   }
@@ -247,22 +247,22 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   *#items(from: number, below: number, isDescending: boolean): Generator<Ranked<K, V>, void, void> {
     const ranking = this.#read();
     const items = isDescending ? ranking?.descending(from, below) : ranking?.range(from, below);
-    for (const item of items ?? []) yield this.#ranked(item);
+    for (const item of items ?? []) yield this.#toRanked(item);
   }
 
-  #ranked(item: RankedItem): Ranked<K, V>;
-  #ranked(item: RankedItem | undefined): Ranked<K, V> | undefined;
-  #ranked(item: RankedItem | undefined): Ranked<K, V> | undefined {
-    return item && this.#answered([item.key, item.value, item.priority]);
+  #toRanked(item: RankedItem): Ranked<K, V>;
+  #toRanked(item: RankedItem | undefined): Ranked<K, V> | undefined;
+  #toRanked(item: RankedItem | undefined): Ranked<K, V> | undefined {
+    return item && this.#decodeAnswer([item.key, item.value, item.priority]);
   }
 
-  #answered(answer: WriteAnswer): Ranked<K, V> | undefined {
+  #decodeAnswer(answer: WriteAnswer): Ranked<K, V> | undefined {
     if (answer === undefined) return undefined;
     const [key, value, priority] = answer as RankedAnswer;
     return { key: key as K, value: this.#parts.values.decode(value), priority };
   }
 
-  #checked(key: K): Key {
+  #checkKey(key: K): Key {
     return parseKey(this.#parts.name, this.#parts.keys, key);
   }
 }

@@ -4,19 +4,19 @@ import { LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../../wire/index.ts";
 import { decodeEntry, isKnownForm, peekEntry } from "../catalog/index.ts";
 import { decodeNews, decodeTickets, FEATURE, FRAME } from "../gossip/index.ts";
-import { bareCredentials, type Credentials, isThenable, type Standing } from "./verdict.ts";
+import { bareCredentials, type Credentials, isThenable, type PeerVerdict } from "./verdict.ts";
 
 /** Frames that may come before a peer's own entry. A peer that does not wait for us sends a digest first. */
 const EARLY = { framesMax: 8, bytesMax: 64 * 1024 };
 /** How long a rejected peer gets to read the reason. */
-const FAREWELL_MS = 500;
+const GOODBYE_MS = 500;
 
-export interface EntranceInit {
+export interface AdmissionGateInit {
   readonly scope: Scope;
   readonly network: UniqueId;
-  readonly decide: (shown: Credentials, withinMs: number) => Standing | Promise<Standing>;
+  readonly decide: (shown: Credentials, withinMs: number) => PeerVerdict | Promise<PeerVerdict>;
   /** Validates tickets that arrived without an entry. Admission only lets the exchange continue. */
-  readonly decideBare: (shown: Credentials, withinMs: number) => Standing | Promise<Standing>;
+  readonly decideBare: (shown: Credentials, withinMs: number) => PeerVerdict | Promise<PeerVerdict>;
   /** Called when the peer's bare tickets are accepted. This node then reveals more about itself. */
   readonly onBareAccepted: (link: Link) => void;
   /** Called before a peer is rejected. */
@@ -24,7 +24,7 @@ export interface EntranceInit {
 }
 
 /** A link whose peer is not admitted yet, or has not admitted us yet. */
-interface Entrant {
+interface PendingPeer {
   readonly link: Link;
   /** Copies of the frames received so far. */
   readonly frames: { readonly kind: number; readonly payload: Uint8Array }[];
@@ -43,13 +43,13 @@ interface Entrant {
  * Holds a new discovery link until its peer has sent its entry and the rule has admitted it. Until then the peer is not
  * a neighbour. Afterwards, the buffered frames are delivered as if they had just arrived.
  */
-export class Entrance {
-  readonly #init: EntranceInit;
+export class AdmissionGate {
+  readonly #init: AdmissionGateInit;
   /** The oldest comes first. */
-  readonly #waiting = new Set<Entrant>();
-  readonly #passed = new WeakMap<Link, Entrant>();
+  readonly #waiting = new Set<PendingPeer>();
+  readonly #passed = new WeakMap<Link, PendingPeer>();
 
-  constructor(init: EntranceInit) {
+  constructor(init: AdmissionGateInit) {
     this.#init = init;
   }
 
@@ -61,10 +61,10 @@ export class Entrance {
   hold(link: Link): Promise<void> {
     return new Promise((onPassed, reject) => {
       const onFailed = (close: LinkClose): void => reject(new LinkRefused(close));
-      const entrant: Entrant = {
+      const pendingPeer: PendingPeer = {
         link,
         frames: [],
-        timer: this.#patienceWith(link),
+        timer: this.#startHandshakeTimeout(link),
         hasShownTickets: false,
         onPassed,
         onFailed,
@@ -73,33 +73,36 @@ export class Entrance {
       };
       link.start({
         onFrame: (kind, payload) =>
-          entrant.handlers ? entrant.handlers.onFrame(kind, payload) : this.#onFrame(entrant, kind, payload),
-        onDrain: () => entrant.handlers?.onDrain?.(),
-        onClose: (close) => (entrant.handlers ? entrant.handlers.onClose(close) : this.#onClose(entrant, close)),
+          pendingPeer.handlers
+            ? pendingPeer.handlers.onFrame(kind, payload)
+            : this.#onFrame(pendingPeer, kind, payload),
+        onDrain: () => pendingPeer.handlers?.onDrain?.(),
+        onClose: (close) =>
+          pendingPeer.handlers ? pendingPeer.handlers.onClose(close) : this.#onClose(pendingPeer, close),
       });
       // Idle unauthenticated peers must not lock members out, so the oldest incoming link is dropped.
       const oldest =
         this.#waiting.size < LIMITS.entrantsMax
           ? undefined
           : [...this.#waiting].find((one) => !one.link.isInitiator && one.link.isOpen);
-      if (oldest !== undefined) sendAway(oldest.link, "undecided");
-      this.#waiting.add(entrant);
+      if (oldest !== undefined) rejectLink(oldest.link, "undecided");
+      this.#waiting.add(pendingPeer);
     });
   }
 
   /** Starts a link, held or not. Returns a function that delivers the buffered frames; call it once the link is a neighbour. */
   start(link: Link, handlers: LinkHandlers): () => void {
-    const entrant = this.#passed.get(link);
-    if (entrant === undefined) {
+    const pendingPeer = this.#passed.get(link);
+    if (pendingPeer === undefined) {
       link.start(handlers);
       return () => {};
     }
-    entrant.handlers = handlers;
+    pendingPeer.handlers = handlers;
     return () => {
-      if (entrant.earlyClose !== undefined) return handlers.onClose(entrant.earlyClose);
+      if (pendingPeer.earlyClose !== undefined) return handlers.onClose(pendingPeer.earlyClose);
       link.resume();
       try {
-        for (const { kind, payload } of entrant.frames.splice(0)) if (link.isOpen) handlers.onFrame(kind, payload);
+        for (const { kind, payload } of pendingPeer.frames.splice(0)) if (link.isOpen) handlers.onFrame(kind, payload);
       } catch (cause) {
         if (!(cause instanceof DecodeError)) throw cause;
         void link.close(cause.closeCode, cause.message);
@@ -108,14 +111,14 @@ export class Entrance {
   }
 
   close(): void {
-    for (const { link } of this.#waiting) sendAway(link, "undecided");
+    for (const { link } of this.#waiting) rejectLink(link, "undecided");
   }
 
   /** @throws DecodeError */
-  #onFrame(entrant: Entrant, kind: number, payload: Uint8Array): void {
-    const { link, frames } = entrant;
-    if (kind === FRAME.tickets) return this.#onTickets(entrant, payload);
-    const shown = kind === FRAME.news ? this.#ownEntryIn(link, payload) : undefined;
+  #onFrame(pendingPeer: PendingPeer, kind: number, payload: Uint8Array): void {
+    const { link, frames } = pendingPeer;
+    if (kind === FRAME.tickets) return this.#onTickets(pendingPeer, payload);
+    const shown = kind === FRAME.news ? this.#findPeerEntry(link, payload) : undefined;
     frames.push({ kind, payload: Uint8Array.from(payload) });
     if (shown === undefined) {
       const bytes = frames.reduce((sum, frame) => sum + frame.payload.length, 0);
@@ -123,22 +126,22 @@ export class Entrance {
         throw new DecodeError("the peer sent too much data before its own entry");
       return;
     }
-    this.#judge(entrant, this.#init.decide, shown, () => this.#pass(entrant));
+    this.#authorize(pendingPeer, this.#init.decide, shown, () => this.#admit(pendingPeer));
   }
 
   /** @throws DecodeError */
-  #onTickets(entrant: Entrant, payload: Uint8Array): void {
-    const { link } = entrant;
-    if (entrant.hasShownTickets) throw new DecodeError("the peer sent its tickets twice");
-    entrant.hasShownTickets = true;
-    this.#judge(entrant, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
+  #onTickets(pendingPeer: PendingPeer, payload: Uint8Array): void {
+    const { link } = pendingPeer;
+    if (pendingPeer.hasShownTickets) throw new DecodeError("the peer sent its tickets twice");
+    pendingPeer.hasShownTickets = true;
+    this.#authorize(pendingPeer, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
       this.#init.onBareAccepted(link);
       link.resume();
     });
   }
 
   /** TLS has proved that the entry comes from its peer, so only the catalog verifies the signature, after admission. @throws DecodeError */
-  #ownEntryIn({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
+  #findPeerEntry({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
     const { network } = this.#init;
     for (const news of decodeNews(payload, network)) {
       if (news.type !== "entry" || !isKnownForm(news.bytes) || peekEntry(news.bytes).id !== remoteId) continue;
@@ -148,37 +151,42 @@ export class Entrance {
   }
 
   /** Pauses the link, and rejects its peer unless it is admitted. */
-  #judge(entrant: Entrant, decide: EntranceInit["decide"], shown: Credentials, onAdmitted: () => void): void {
-    const { link } = entrant;
-    const onVerdict = (standing: Standing): void => {
-      if (standing.type === "refused") this.#init.onRefused(link, standing.reason);
-      if (standing.type === "admitted") onAdmitted();
-      else sendAway(link, standing.type);
+  #authorize(
+    pendingPeer: PendingPeer,
+    decide: AdmissionGateInit["decide"],
+    shown: Credentials,
+    onAdmitted: () => void,
+  ): void {
+    const { link } = pendingPeer;
+    const onVerdict = (verdict: PeerVerdict): void => {
+      if (verdict.type === "refused") this.#init.onRefused(link, verdict.reason);
+      if (verdict.type === "admitted") onAdmitted();
+      else rejectLink(link, verdict.type);
     };
     link.pause();
-    entrant.timer.cancel();
-    entrant.timer = this.#patienceWith(link);
-    const standing = decide(shown, knowsAdmission(link.features) ? LIMITS.entranceJudgeMsMax : LIMITS.judgeMsMax);
-    if (isThenable(standing)) this.#init.scope.spawn(async () => onVerdict(await standing));
-    else onVerdict(standing);
+    pendingPeer.timer.cancel();
+    pendingPeer.timer = this.#startHandshakeTimeout(link);
+    const verdict = decide(shown, knowsAdmission(link.features) ? LIMITS.entranceEvaluateMsMax : LIMITS.evaluateMsMax);
+    if (isThenable(verdict)) this.#init.scope.spawn(async () => onVerdict(await verdict));
+    else onVerdict(verdict);
   }
 
-  #patienceWith(link: Link): Timer {
-    return this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => sendAway(link, "undecided"));
+  #startHandshakeTimeout(link: Link): Timer {
+    return this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => rejectLink(link, "undecided"));
   }
 
-  #pass(entrant: Entrant): void {
-    const { link } = entrant;
-    if (!link.isOpen || !this.#waiting.delete(entrant)) return;
-    entrant.timer.cancel();
-    this.#passed.set(link, entrant);
-    entrant.onPassed();
+  #admit(pendingPeer: PendingPeer): void {
+    const { link } = pendingPeer;
+    if (!link.isOpen || !this.#waiting.delete(pendingPeer)) return;
+    pendingPeer.timer.cancel();
+    this.#passed.set(link, pendingPeer);
+    pendingPeer.onPassed();
   }
 
-  #onClose(entrant: Entrant, close: LinkClose): void {
-    entrant.timer.cancel();
-    if (this.#waiting.delete(entrant)) entrant.onFailed(close);
-    else entrant.earlyClose = close;
+  #onClose(pendingPeer: PendingPeer, close: LinkClose): void {
+    pendingPeer.timer.cancel();
+    if (this.#waiting.delete(pendingPeer)) pendingPeer.onFailed(close);
+    else pendingPeer.earlyClose = close;
   }
 }
 
@@ -194,7 +202,7 @@ function knowsAdmission(features: number): boolean {
   return (features & FEATURE.admission) !== 0;
 }
 
-function sendAway(link: Link, type: "refused" | "undecided"): void {
+function rejectLink(link: Link, type: "refused" | "undecided"): void {
   const { code, reason } = refusalFor(link.features, type);
-  void link.close(code, reason, FAREWELL_MS);
+  void link.close(code, reason, GOODBYE_MS);
 }

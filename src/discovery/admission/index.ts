@@ -1,9 +1,9 @@
 /**
  * Admission: decides which peers satisfy a rule.
  *
- * `verdict.ts` calls ticket validators and combines their answers, for networks, groups and streams alike. `judge` checks a peer
- * against a rule once. `Standings` keeps the verdicts of one rule up to date. `NetworkAdmission` applies the network's `require`:
- * new links wait at its `Entrance`, and the endpoint asks it for all other protocols. `RuleWatches` serves the rules of groups.
+ * `verdict.ts` calls ticket validators and combines their answers, for networks, groups and streams alike. `evaluate` checks a peer
+ * against a rule once. `VerdictCache` keeps the verdicts of one rule up to date. `NetworkAdmission` applies the network's `require`:
+ * new links wait at its `AdmissionGate`, and the endpoint asks it for all other protocols. `RuleWatches` serves the rules of groups.
  * `TicketRenewal` keeps this node's own tickets valid. `docs/internals/admission.md` explains the design.
  */
 export { NetworkAdmission, type NetworkGate } from "./network-admission.ts";
@@ -14,10 +14,10 @@ export {
   areSameTickets,
   bareCredentials,
   type Credentials,
-  judge,
-  judgeTickets,
+  evaluate,
+  evaluateTickets,
+  type PeerVerdict,
   QUESTION_MS_MAX,
   REFUSED_AGAIN_MS,
-  type Standing,
   UNDECIDED_AGAIN_MS,
 } from "./verdict.ts";

@@ -5,9 +5,9 @@ import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
 import type { Catalog, DirectoryChange, LocalEntry, PeerEntry } from "../catalog/index.ts";
 import { DISCOVERY_PROTOCOL, encodeNews, encodeTickets, FRAME } from "../gossip/index.ts";
 import { type AdmissionRule, asList, describePeer, isRestrictive } from "../options/index.ts";
-import { Entrance, refusalFor } from "./entrance.ts";
-import { Standings } from "./standings.ts";
-import { ADMITTED, bareCredentials, type Credentials, judge, type Standing } from "./verdict.ts";
+import { AdmissionGate, refusalFor } from "./entrance.ts";
+import { VerdictCache } from "./standings.ts";
+import { ADMITTED, bareCredentials, type Credentials, evaluate, type PeerVerdict } from "./verdict.ts";
 
 /**
  * After a peer rejects this node, only discovery dials it for this long. Streams and groups assume that a rejection
@@ -18,9 +18,9 @@ const LEFT_ALONE_MS: Readonly<Record<number, number>> = { [CLOSE.notAdmitted]: 5
 /** The network's `require`, as other parts of a node see it. */
 export interface NetworkGate extends Gate {
   /** Undefined if there is no rule, or if the peer has presented no credentials. */
-  standingOf(id: PeerId): Standing | undefined;
-  /** Checks the credentials that a peer presents on its link. Resolves within `LIMITS.judgeMsMax`. All its links close when its admission ends. */
-  decide(shown: Credentials): Standing | Promise<Standing>;
+  verdictOf(id: PeerId): PeerVerdict | undefined;
+  /** Checks the credentials that a peer presents on its link. Resolves within `LIMITS.evaluateMsMax`. All its links close when its admission ends. */
+  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict>;
   /** Peers of the catalog that are not admitted. Other members forwarded their entries, or they were admitted before. */
   readonly hidden: readonly PeerEntry[];
 }
@@ -47,11 +47,11 @@ export interface NetworkAdmissionInit {
  * differ. The rest of the node sees only the admitted peers, through `get` and `entries`. Only those have links.
  */
 export class NetworkAdmission implements NetworkGate {
-  readonly entrance: Entrance;
+  readonly gate: AdmissionGate;
   readonly #init: NetworkAdmissionInit;
-  readonly #standings: Standings;
+  readonly #verdicts: VerdictCache;
   /** The verdicts on tickets that came without an entry. They never admit a peer. */
-  readonly #bareStandings: Standings;
+  readonly #bareVerdicts: VerdictCache;
   readonly #refusals: RefusedPeers;
   /** The peers of the catalog that are not admitted. */
   readonly #hidden = new Set<PeerId>();
@@ -65,13 +65,13 @@ export class NetworkAdmission implements NetworkGate {
     this.#init = init;
     this.#refusals = new RefusedPeers(init.env.clock, init.problems, "admission/");
     const subject = "the network's `require`";
-    this.#standings = new Standings({
+    this.#verdicts = new VerdictCache({
       ...init,
       subject,
       isNeeded: (id) => catalog.get(id) !== undefined || endpoint.isLinked(id),
-      onChange: (id, standing) => this.#onStanding(id, standing),
+      onChange: (id, verdict) => this.#onVerdict(id, verdict),
     });
-    this.#bareStandings = new Standings({
+    this.#bareVerdicts = new VerdictCache({
       ...init,
       subject,
       rule: withoutTags(init.rule),
@@ -79,30 +79,30 @@ export class NetworkAdmission implements NetworkGate {
       isNeeded: () => false,
       onChange: () => {},
     });
-    this.entrance = new Entrance({
+    this.gate = new AdmissionGate({
       ...init,
       network: catalog.network,
       // A hidden peer may present a newer entry. The standing of a listed peer still refers to the listed entry.
       decide: (shown, withinMs) => this.#decide(this.get(shown.id) ?? shown, withinMs),
-      decideBare: (shown, withinMs) => this.#bareStandings.decide(shown, withinMs),
+      decideBare: (shown, withinMs) => this.#bareVerdicts.decide(shown, withinMs),
       onBareAccepted: (link) =>
-        link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#showLeast(link)),
+        link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#sendMinimalEntry(link)),
       onRefused: (link, reason) => this.#reportRefusal(link, reason),
     });
     endpoint.guard(this);
   }
 
   get isRequired(): boolean {
-    return isRestrictive(this.#standings.rule);
+    return isRestrictive(this.#verdicts.rule);
   }
 
   /** Resolves once each validator has its keys, or has failed to fetch them. */
   get prepared(): Promise<void> {
-    return this.#standings.prepared;
+    return this.#verdicts.prepared;
   }
 
   admits(id: PeerId): boolean {
-    return !this.isRequired || this.#standings.get(id)?.type === "admitted";
+    return !this.isRequired || this.#verdicts.get(id)?.type === "admitted";
   }
 
   isRefusedBy(id: PeerId): boolean {
@@ -110,7 +110,7 @@ export class NetworkAdmission implements NetworkGate {
   }
 
   /** Called when a discovery link that this node has dialled is rejected, in the hello or after it. */
-  noteRefusal(id: PeerId, close: LinkClose): void {
+  recordRefusal(id: PeerId, close: LinkClose): void {
     const aloneMs = close.by === "peer" ? LEFT_ALONE_MS[close.code] : undefined;
     if (aloneMs !== undefined) this.#refusersUntilUs.set(id, this.#init.env.clock.monotonicUs() + aloneMs * 1_000);
   }
@@ -121,17 +121,17 @@ export class NetworkAdmission implements NetworkGate {
     else this.#refusersUntilUs.delete(id);
   }
 
-  standingOf(id: PeerId): Standing | undefined {
-    return this.isRequired ? this.#standings.get(id) : undefined;
+  verdictOf(id: PeerId): PeerVerdict | undefined {
+    return this.isRequired ? this.#verdicts.get(id) : undefined;
   }
 
-  decide(shown: Credentials): Standing | Promise<Standing> {
+  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict> {
     // A known peer that connects as an inspection client is still checked by its entry.
     return this.#decide(this.#init.catalog.get(shown.id) ?? shown);
   }
 
-  #decide(shown: Credentials, withinMs?: number): Standing | Promise<Standing> {
-    return this.isRequired ? this.#standings.decide(shown, withinMs) : ADMITTED;
+  #decide(shown: Credentials, withinMs?: number): PeerVerdict | Promise<PeerVerdict> {
+    return this.isRequired ? this.#verdicts.decide(shown, withinMs) : ADMITTED;
   }
 
   // ── The admitted part of the catalog ──
@@ -146,7 +146,7 @@ export class NetworkAdmission implements NetworkGate {
 
   /** Whether a peer of the catalog may still turn out to be a member. */
   get hasUndecided(): boolean {
-    return [...this.#hidden].some((id) => this.#standings.get(id)?.type === "undecided");
+    return [...this.#hidden].some((id) => this.#verdicts.get(id)?.type === "undecided");
   }
 
   get(id: PeerId): PeerEntry | undefined {
@@ -160,7 +160,7 @@ export class NetworkAdmission implements NetworkGate {
 
   /** True if the peer's tickets have expired. It may have newer ones, so it is worth dialling. */
   hasLapsed(id: PeerId): boolean {
-    return this.#standings.hasLapsed(id);
+    return this.#verdicts.hasLapsed(id);
   }
 
   /** Called with each change of the catalog. */
@@ -168,13 +168,13 @@ export class NetworkAdmission implements NetworkGate {
     const wasListed = type !== "joined" && !this.#hidden.has(entry.id);
     if (type !== "left" && this.isRequired) {
       this.#changing = entry.id;
-      this.#standings.show(entry);
+      this.#verdicts.show(entry);
       this.#changing = undefined;
     }
-    this.#list(entry, wasListed, type !== "left");
+    this.#updateListing(entry, wasListed, type !== "left");
   }
 
-  #list(entry: PeerEntry, wasListed: boolean, isInCatalog: boolean): void {
+  #updateListing(entry: PeerEntry, wasListed: boolean, isInCatalog: boolean): void {
     const isListed = isInCatalog && this.admits(entry.id);
     if (isInCatalog && !isListed) this.#hidden.add(entry.id);
     else this.#hidden.delete(entry.id);
@@ -182,22 +182,22 @@ export class NetworkAdmission implements NetworkGate {
     else if (wasListed) this.#init.onChange({ type: "left", entry });
   }
 
-  #onStanding(id: PeerId, standing: Standing): void {
+  #onVerdict(id: PeerId, verdict: PeerVerdict): void {
     const { catalog, logger } = this.#init;
     if (id === catalog.selfId) return;
     const entry = catalog.get(id);
     const wasListed = !this.#hidden.has(id);
-    const isAdmitted = standing.type === "admitted";
+    const isAdmitted = verdict.type === "admitted";
     if (isAdmitted) this.#refusals.onLinked(id);
-    else this.#cut(id, standing.type);
+    else this.#disconnectPeer(id, verdict.type);
     if (entry === undefined || id === this.#changing || wasListed === isAdmitted) return;
     // The peer was admitted with credentials that differ from the entry that would be listed. Its next entry decides.
-    if (isAdmitted && !this.#standings.isAbout(entry)) return;
-    if (!isAdmitted) logger.info({ reason: standing.reason }, `${describePeer(id, entry)} is no longer admitted`);
-    this.#list(entry, wasListed, true);
+    if (isAdmitted && !this.#verdicts.isAbout(entry)) return;
+    if (!isAdmitted) logger.info({ reason: verdict.reason }, `${describePeer(id, entry)} is no longer admitted`);
+    this.#updateListing(entry, wasListed, true);
   }
 
-  #cut(id: PeerId, type: "refused" | "undecided"): void {
+  #disconnectPeer(id: PeerId, type: "refused" | "undecided"): void {
     // On this code, other protocols introduce themselves, which brings them to the entrance.
     const unknown = { code: CLOSE.unknownPeer, reason: "this peer is not admitted" };
     this.#init.endpoint.cut(id, ({ protocol, features }) =>
@@ -212,19 +212,19 @@ export class NetworkAdmission implements NetworkGate {
    * address, and would form a separate group if it were rejected afterwards.
    */
   refusalOfHello(id: PeerId, features: number): Pick<LinkClose, "code" | "reason"> | undefined {
-    return this.#standings.isReady || this.admits(id) ? undefined : refusalFor(features, "undecided");
+    return this.#verdicts.isReady || this.admits(id) ? undefined : refusalFor(features, "undecided");
   }
 
   /**
    * Takes a link that this node has dialled, in the tick in which it came up. Resolves once both sides have admitted each other.
    *
-   * @param isJudging - the acceptor sends nothing until it has checked us
+   * @param isEvaluating - the acceptor sends nothing until it has checked us
    * @throws LinkRefused, even after an abort
    */
-  async enter(link: Link, isJudging: boolean, signal: AbortSignal): Promise<void> {
-    if (!isJudging && this.admits(link.remoteId)) return;
-    const passed = this.entrance.hold(link);
-    if (isJudging) this.#init.scope.spawn(() => this.#showOurselves(link));
+  async enter(link: Link, isEvaluating: boolean, signal: AbortSignal): Promise<void> {
+    if (!isEvaluating && this.admits(link.remoteId)) return;
+    const passed = this.gate.hold(link);
+    if (isEvaluating) this.#init.scope.spawn(() => this.#sendCredentials(link));
     const endListening = whenAborted(signal, () => link.destroy());
     try {
       await passed;
@@ -239,10 +239,10 @@ export class NetworkAdmission implements NetworkGate {
 
   /** Reports a peer that does not admit this node. */
   #onClosed(link: Link, close: LinkClose): void {
-    this.noteRefusal(link.remoteId, close);
+    this.recordRefusal(link.remoteId, close);
     if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
     // The peer sends no reason, but its rule is probably the same as ours.
-    const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
+    const own = this.isRequired ? this.#verdicts.show(this.#init.local.entry) : undefined;
     const why = own?.type === "refused" ? `, and neither would this node's own \`require\` (${own.reason})` : "";
     const fix = "give this node `tickets` that the other node's `require` accepts; see that node's log for details";
     const summary = `the node at ${link.remoteAddress} does not admit this node${why}`;
@@ -250,25 +250,27 @@ export class NetworkAdmission implements NetworkGate {
   }
 
   /** Without a secret any process may answer at an address, so the acceptor gets our tickets first, and our entry once it has presented valid ones. */
-  async #showOurselves(link: Link): Promise<void> {
-    const isStranger =
-      !this.#init.hasSecret() && !this.admits(link.remoteId) && asList(this.#standings.rule.ticket).length > 0;
-    if (isStranger) await this.#showLeast(link);
+  async #sendCredentials(link: Link): Promise<void> {
+    const isUnauthenticated =
+      !this.#init.hasSecret() && !this.admits(link.remoteId) && asList(this.#verdicts.rule.ticket).length > 0;
+    if (isUnauthenticated) await this.#sendMinimalEntry(link);
     else this.#sendEntry(link);
   }
 
   /** Sends our bare tickets, or our entry if they would not be enough. */
-  async #showLeast(link: Link): Promise<void> {
+  async #sendMinimalEntry(link: Link): Promise<void> {
     const { local, env, logger } = this.#init;
     // Both verdicts are about one entry. After a renewal between them, an expired ticket would look like a rule that needs attributes.
     const { entry } = local;
     const bare = bareCredentials(entry.id, entry.tickets);
-    const isRefused = (await this.#bareStandings.decide(bare, LIMITS.entranceJudgeMsMax)).type === "refused";
+    const isRefused = (await this.#bareVerdicts.decide(bare, LIMITS.entranceEvaluateMsMax)).type === "refused";
     // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets. A cached rejection
     // may be a second old and outdated, so both checks run again.
-    const { rule } = this.#standings;
+    const { rule } = this.#verdicts;
     const context = { clock: env.clock, logger };
-    const asked = isRefused ? Promise.all([judge(withoutTags(rule), bare, context), judge(rule, entry, context)]) : [];
+    const asked = isRefused
+      ? Promise.all([evaluate(withoutTags(rule), bare, context), evaluate(rule, entry, context)])
+      : [];
     const [ofBare, ofEntry] = await Promise.race([asked, link.closed.then(() => [])]);
     const needsEntry = ofBare?.type === "refused" && ofEntry?.type === "admitted";
     if (needsEntry) this.#sendEntry(link);
@@ -299,22 +301,22 @@ export class NetworkAdmission implements NetworkGate {
   // ── Changes ──
 
   /** Checks all peers again, against a new rule or the same one. Resolves when the validators have answered or timed out. */
-  async replace(rule: AdmissionRule = this.#standings.rule): Promise<void> {
+  async replace(rule: AdmissionRule = this.#verdicts.rule): Promise<void> {
     const { catalog, endpoint } = this.#init;
     const isFirst = !this.isRequired && isRestrictive(rule);
-    if (isFirst) for (const entry of catalog.entries()) this.#standings.assume(entry);
-    void this.#bareStandings.replace(rule === this.#standings.rule ? undefined : withoutTags(rule));
-    const judged = this.#standings.replace(rule);
+    if (isFirst) for (const entry of catalog.entries()) this.#verdicts.assume(entry);
+    void this.#bareVerdicts.replace(rule === this.#verdicts.rule ? undefined : withoutTags(rule));
+    const evaluated = this.#verdicts.replace(rule);
     // A peer without an entry, such as an inspection client, must reconnect and present its tickets.
     const linked = isFirst ? [...endpoint.links].map(({ remoteId }) => remoteId) : [];
-    for (const id of new Set(linked)) if (!this.admits(id)) this.#cut(id, "undecided");
-    await Promise.all([judged, this.prepared]);
+    for (const id of new Set(linked)) if (!this.admits(id)) this.#disconnectPeer(id, "undecided");
+    await Promise.all([evaluated, this.prepared]);
   }
 
   /** Called about once a second. */
   sweep(): void {
-    this.#standings.sweep();
-    this.#bareStandings.sweep();
+    this.#verdicts.sweep();
+    this.#bareVerdicts.sweep();
     for (const id of this.#refusersUntilUs.keys()) if (!this.isRefusedBy(id)) this.#refusersUntilUs.delete(id);
   }
 }

@@ -16,7 +16,7 @@ export interface PreparationInit {
 }
 
 /** Calls `prepare` on each validator of a rule, and retries until it succeeds. */
-export class Preparation {
+export class ValidatorSetup {
   /** Resolves once each validator has succeeded or failed for the first time. Never rejects. */
   readonly tried: Promise<void>;
   readonly #init: PreparationInit;
@@ -37,10 +37,10 @@ export class Preparation {
   close(): void {
     this.#isClosed = true;
     for (const timer of this.#timers.values()) timer.cancel();
-    this.#init.problems.end("ticket", this.#key);
+    this.#init.problems.end("ticket", this.#problemKey);
   }
 
-  get #key(): string {
+  get #problemKey(): string {
     return `prepare/${this.#init.subject}`;
   }
 
@@ -51,12 +51,12 @@ export class Preparation {
     try {
       await withTimeout(scope, limit, (signal) => orAborted((async () => validator.prepare?.())(), signal));
       this.#unready.delete(validator);
-      if (this.isReady && !this.#isClosed) problems.end("ticket", this.#key);
+      if (this.isReady && !this.#isClosed) problems.end("ticket", this.#problemKey);
     } catch (cause) {
       if (this.#isClosed || scope.isClosed) return;
       logger.debug({ cause }, "a validator failed to prepare");
       const reason = TicketObjection.is(cause) ? shortLine(cause.message) : "a validator's `prepare` threw";
-      problems.begin("ticket", this.#key, cannotJudge(subject, reason));
+      problems.begin("ticket", this.#problemKey, cannotEvaluate(subject, reason));
       this.#timers.set(
         validator,
         scope.after(RETRY_MS, () => void this.#prepare(validator)),
@@ -66,6 +66,6 @@ export class Preparation {
 }
 
 /** The message of the problem. */
-export function cannotJudge(subject: string, reason: string): string {
+export function cannotEvaluate(subject: string, reason: string): string {
   return `${subject} cannot validate tickets (${reason}): admitted peers stay connected and new peers wait; restore the service that the validator depends on, such as its key server`;
 }

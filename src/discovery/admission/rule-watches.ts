@@ -2,8 +2,8 @@ import type { Env, Logger, ProblemReporter, Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { type AdmissionRule, isRestrictive } from "../options/index.ts";
-import { Standings } from "./standings.ts";
-import { ADMITTED, type Credentials, type Standing } from "./verdict.ts";
+import { VerdictCache } from "./standings.ts";
+import { ADMITTED, type Credentials, type PeerVerdict } from "./verdict.ts";
 
 export interface RuleWatchOptions {
   /** As `checkAdmissionRule` returns it. */
@@ -12,18 +12,18 @@ export interface RuleWatchOptions {
   readonly subject: string;
   readonly problems: ProblemReporter;
   /**
-   * Called when the standing of a peer has changed its type, if `standingOf` was asked about that peer. It is never
-   * called from within `standingOf` for the same peer.
+   * Called when the standing of a peer has changed its type, if `verdictOf` was asked about that peer. It is never
+   * called from within `verdictOf` for the same peer.
    */
-  readonly onChange: (id: PeerId, standing: Standing) => void;
+  readonly onChange: (id: PeerId, verdict: PeerVerdict) => void;
 }
 
-/** Tracks the verdicts of one group rule. See `Standings` for the guarantees. */
+/** Tracks the verdicts of one group rule. See `VerdictCache` for the guarantees. */
 export interface RuleWatch {
   /** The standing of a peer, or of this node. Undecided while its entry is not known. Cheap enough for each command. */
-  standingOf(id: PeerId): Standing;
-  /** The standing of an inspection client, which has no entry. Resolves within `LIMITS.judgeMsMax`. */
-  decide(shown: Credentials): Standing | Promise<Standing>;
+  verdictOf(id: PeerId): PeerVerdict;
+  /** The standing of an inspection client, which has no entry. Resolves within `LIMITS.evaluateMsMax`. */
+  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict>;
   /**
    * Replaces the rule. A peer that was admitted stays admitted until the new rule has answered.
    *
@@ -43,12 +43,12 @@ export interface RuleWatchesInit {
   readonly isLinked: (id: PeerId) => boolean;
 }
 
-const UNKNOWN: Standing = { type: "undecided", reason: "it has not been discovered yet" };
+const UNKNOWN: PeerVerdict = { type: "undecided", reason: "it has not been discovered yet" };
 
 /** Holds the rules of the layers above, and notifies them of new entries, elapsed time and `network.update`. */
 export class RuleWatches {
   readonly #init: RuleWatchesInit;
-  readonly #open = new Map<Standings, (id: PeerId) => void>();
+  readonly #open = new Map<VerdictCache, (id: PeerId) => void>();
   readonly #listeners = new Set<() => void>();
 
   constructor(init: RuleWatchesInit) {
@@ -60,43 +60,43 @@ export class RuleWatches {
     let asked: PeerId | undefined;
     /** Peers that were asked about before their entry was known. Bounded by the number of links. */
     const awaited = new Set<PeerId>();
-    const standings = new Standings({
+    const verdicts = new VerdictCache({
       ...this.#init,
       ...options,
       isNeeded: (id) => entryOf(id) !== undefined || isLinked(id),
-      onChange: (id, standing) => id !== asked && onChange(id, standing),
+      onChange: (id, verdict) => id !== asked && onChange(id, verdict),
     });
-    this.#open.set(standings, (id) => {
+    this.#open.set(verdicts, (id) => {
       const entry = entryOf(id);
-      if (entry !== undefined && (awaited.delete(id) || standings.get(id) !== undefined)) standings.show(entry);
+      if (entry !== undefined && (awaited.delete(id) || verdicts.get(id) !== undefined)) verdicts.show(entry);
     });
     return {
-      standingOf: (id) => {
-        if (!isRestrictive(standings.rule)) return ADMITTED;
+      verdictOf: (id) => {
+        if (!isRestrictive(verdicts.rule)) return ADMITTED;
         const entry = entryOf(id);
         asked = id;
-        const standing = entry === undefined ? standings.get(id) : standings.show(entry);
+        const verdict = entry === undefined ? verdicts.get(id) : verdicts.show(entry);
         asked = undefined;
-        if (standing !== undefined) return standing;
+        if (verdict !== undefined) return verdict;
         for (const other of awaited) if (!isLinked(other)) awaited.delete(other);
         awaited.add(id);
         return UNKNOWN;
       },
       // A member that connects as an inspection client is still checked by its entry.
-      decide: (shown) => (isRestrictive(standings.rule) ? standings.decide(entryOf(shown.id) ?? shown) : ADMITTED),
+      decide: (shown) => (isRestrictive(verdicts.rule) ? verdicts.decide(entryOf(shown.id) ?? shown) : ADMITTED),
       replace: (rule, present) => {
-        const entries = isRestrictive(standings.rule) ? [] : present.flatMap((id) => entryOf(id) ?? []);
-        for (const entry of entries) standings.assume(entry);
-        return standings.replace(rule);
+        const entries = isRestrictive(verdicts.rule) ? [] : present.flatMap((id) => entryOf(id) ?? []);
+        for (const entry of entries) verdicts.assume(entry);
+        return verdicts.replace(rule);
       },
       close: () => {
-        this.#open.delete(standings);
-        standings.close();
+        this.#open.delete(verdicts);
+        verdicts.close();
       },
     };
   }
 
-  onRejudge(listener: () => void): () => void {
+  onReevaluate(listener: () => void): () => void {
     const own = (): void => listener();
     this.#listeners.add(own);
     return () => {
@@ -109,14 +109,14 @@ export class RuleWatches {
     for (const onEntry of [...this.#open.values()]) onEntry(id);
   }
 
-  /** Evaluates all rules again. Resolves within `LIMITS.judgeMsMax`. */
-  async rejudge(): Promise<void> {
+  /** Evaluates all rules again. Resolves within `LIMITS.evaluateMsMax`. */
+  async reevaluate(): Promise<void> {
     for (const listener of [...this.#listeners]) listener();
-    await Promise.all([...this.#open.keys()].map((standings) => standings.replace()));
+    await Promise.all([...this.#open.keys()].map((verdicts) => verdicts.replace()));
   }
 
   /** Called about once a second. */
   sweep(): void {
-    for (const standings of [...this.#open.keys()]) standings.sweep();
+    for (const verdicts of [...this.#open.keys()]) verdicts.sweep();
   }
 }

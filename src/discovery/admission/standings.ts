@@ -1,16 +1,16 @@
 import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type AdmissionRule, areSameActivities, asList, isRestrictive } from "../options/index.ts";
-import { cannotJudge, Preparation } from "./preparation.ts";
+import { cannotEvaluate, ValidatorSetup } from "./preparation.ts";
 import {
   ADMITTED,
   areSameCredentials,
   type Credentials,
+  evaluate,
   isThenable,
-  judge,
+  type PeerVerdict,
   QUESTION_MS_MAX,
   REFUSED_AGAIN_MS,
-  type Standing,
   UNDECIDED_AGAIN_MS,
 } from "./verdict.ts";
 
@@ -20,9 +20,9 @@ const KEPT_MS = 60_000;
 const KEPT_MAX = 256;
 /** The problem of an undecided validator clears unless it recurs within this time. */
 const UNDECIDED_LASTS_MS = 3_000;
-const NOT_ANSWERED: Standing = { type: "undecided", reason: "a validator has not answered" };
+const NOT_ANSWERED: PeerVerdict = { type: "undecided", reason: "a validator has not answered" };
 
-export interface StandingsInit {
+export interface VerdictCacheInit {
   readonly env: Env;
   readonly scope: Scope;
   readonly logger: Logger;
@@ -32,10 +32,10 @@ export interface StandingsInit {
   readonly rule: AdmissionRule;
   /** Whether the peer is in the catalog, or has a link. Other peers are not checked again, and are forgotten after a while. */
   readonly isNeeded: (id: PeerId) => boolean;
-  /** False if another `Standings` calls `prepare` of the same validators. Default: true. */
+  /** False if another `VerdictCache` calls `prepare` of the same validators. Default: true. */
   readonly prepares?: boolean;
   /** Called after the type of a peer's standing has changed, even from within `show`. A peer starts as undecided. */
-  readonly onChange: (id: PeerId, standing: Standing) => void;
+  readonly onChange: (id: PeerId, current: PeerVerdict) => void;
 }
 
 /** One evaluation of a rule for a peer. */
@@ -50,7 +50,7 @@ interface Question {
 /** The admission state of one peer. */
 interface Case {
   shown: Credentials;
-  standing: Standing;
+  verdict: PeerVerdict;
   /** The latest question. A peer that changes its entry gets the next one after the answer. */
   question: Question;
   /** The number of the latest question that was answered. Answers to earlier ones are ignored. */
@@ -76,15 +76,15 @@ interface Case {
  * 3. An admission ends at most `LIMITS.ticketGraceMs` after its tickets expire. A rejection before they expire ends it immediately, as does
  *    any rejection in `replace`.
  */
-export class Standings {
-  readonly #init: StandingsInit;
+export class VerdictCache {
+  readonly #init: VerdictCacheInit;
   /** The oldest comes first. */
   readonly #cases = new Map<PeerId, Case>();
   #rule: AdmissionRule;
-  #preparation: Preparation;
+  #preparation: ValidatorSetup;
   #isClosed = false;
 
-  constructor(init: StandingsInit) {
+  constructor(init: VerdictCacheInit) {
     this.#init = init;
     this.#rule = init.rule;
     this.#preparation = this.#prepare();
@@ -105,8 +105,8 @@ export class Standings {
   }
 
   /** Undefined for a peer that has presented no credentials. */
-  get(id: PeerId): Standing | undefined {
-    return this.#cases.get(id)?.standing;
+  get(id: PeerId): PeerVerdict | undefined {
+    return this.#cases.get(id)?.verdict;
   }
 
   /** Whether the peer's standing is about these credentials, or will be after the next answer. */
@@ -131,26 +131,26 @@ export class Standings {
   }
 
   /** Records a peer's credentials, and evaluates the rule if they are new. Returns the standing, which a later answer may change. */
-  show(shown: Credentials): Standing {
+  show(shown: Credentials): PeerVerdict {
     const known = this.#cases.get(shown.id);
-    if (known?.shown === shown) return known.standing;
+    if (known?.shown === shown) return known.verdict;
     const held = known ?? this.#open(shown, NOT_ANSWERED);
     held.shown = shown;
     held.neededMs = this.#nowMs;
-    if (known === undefined || (!isOpen(held) && this.#hasChanged(held))) this.#ask(held);
-    return held.standing;
+    if (known === undefined || (!isOpen(held) && this.#hasChanged(held))) this.#requestVerdict(held);
+    return held.verdict;
   }
 
   /** Like `show`, for a peer that waits at the entrance. An old rejection is checked again. Resolves within `withinMs`. */
-  decide(shown: Credentials, withinMs: number = LIMITS.judgeMsMax): Standing | Promise<Standing> {
+  decide(shown: Credentials, withinMs: number = LIMITS.evaluateMsMax): PeerVerdict | Promise<PeerVerdict> {
     this.show(shown);
     const held = this.#cases.get(shown.id);
     if (held === undefined) return NOT_ANSWERED;
-    if (held.standing.type === "admitted") return held.standing;
-    if (!isOpen(held) && this.#nowMs - held.question.sinceMs >= UNDECIDED_AGAIN_MS) this.#ask(held);
-    if (!isOpen(held)) return held.standing;
-    return this.#answerOf(held, withinMs).then(() =>
-      !isOpen(held) || held.standing.type === "admitted" ? held.standing : NOT_ANSWERED,
+    if (held.verdict.type === "admitted") return held.verdict;
+    if (!isOpen(held) && this.#nowMs - held.question.sinceMs >= UNDECIDED_AGAIN_MS) this.#requestVerdict(held);
+    if (!isOpen(held)) return held.verdict;
+    return this.#awaitVerdict(held, withinMs).then(() =>
+      !isOpen(held) || held.verdict.type === "admitted" ? held.verdict : NOT_ANSWERED,
     );
   }
 
@@ -159,7 +159,7 @@ export class Standings {
     this.#open(shown, ADMITTED);
   }
 
-  /** Checks all peers again, against a new rule or the same one. Resolves when all answers are in, or after `LIMITS.judgeMsMax`. */
+  /** Checks all peers again, against a new rule or the same one. Resolves when all answers are in, or after `LIMITS.evaluateMsMax`. */
   async replace(rule: AdmissionRule = this.#rule): Promise<void> {
     const isNew = rule !== this.#rule;
     if (isNew) {
@@ -170,10 +170,10 @@ export class Standings {
     for (const [id, held] of [...this.#cases]) {
       if (this.#init.isNeeded(id)) continue;
       // A late admission is kept for the newcomer's next dial, but a new rule discards it. Unknown peers that have left are not checked again.
-      const isKept = held.standing.type === "admitted" ? !isNew : isOpen(held);
+      const isKept = held.verdict.type === "admitted" ? !isNew : isOpen(held);
       if (!isKept) this.#cases.delete(id);
     }
-    await Promise.all([...this.#cases.values()].map((held) => this.#rejudge(held)));
+    await Promise.all([...this.#cases.values()].map((held) => this.#reevaluate(held)));
   }
 
   /** Called about once a second. Reads the wall clock each time, because a host may sleep through a timer. */
@@ -185,8 +185,8 @@ export class Standings {
       if (isNeeded) held.neededMs = nowMs;
       if (isOpen(held) && nowMs - held.question.sinceMs >= QUESTION_MS_MAX)
         this.#settle(held, held.question, NOT_ANSWERED, true);
-      if (isNeeded && !isOpen(held) && this.#isDue(held)) this.#ask(held);
-      if (this.#isOver(held.standing)) this.#set(held, { type: "refused", reason: "its ticket has expired" });
+      if (isNeeded && !isOpen(held) && this.#isDue(held)) this.#requestVerdict(held);
+      if (this.#isOver(held.verdict)) this.#set(held, { type: "refused", reason: "its ticket has expired" });
       if (!isNeeded && (++kept > KEPT_MAX || nowMs - held.neededMs >= KEPT_MS)) this.#cases.delete(held.shown.id);
     }
   }
@@ -201,19 +201,19 @@ export class Standings {
     return this.#init.env.clock.monotonicMs();
   }
 
-  #prepare(): Preparation {
-    return new Preparation({
+  #prepare(): ValidatorSetup {
+    return new ValidatorSetup({
       ...this.#init,
       validators: this.#init.prepares === false ? [] : asList(this.#rule.ticket),
     });
   }
 
-  #open(shown: Credentials, standing: Standing): Case {
-    if (this.#cases.size >= LIMITS.standingsMax) this.#forgetOne();
+  #open(shown: Credentials, current: PeerVerdict): Case {
+    if (this.#cases.size >= LIMITS.verdictsMax) this.#evictOne();
     const nowMs = this.#nowMs;
     const held: Case = {
       shown,
-      standing,
+      verdict: current,
       question: { number: 0, about: shown, sinceMs: nowMs },
       answered: 0,
       againMs: Number.POSITIVE_INFINITY,
@@ -228,7 +228,7 @@ export class Standings {
   }
 
   /** Unauthenticated peers can create any number of ids. Peers in the catalog or with a link are bounded elsewhere, so they stay. */
-  #forgetOne(): void {
+  #evictOne(): void {
     for (const id of this.#cases.keys()) {
       if (this.#init.isNeeded(id)) continue;
       this.#cases.delete(id);
@@ -237,49 +237,49 @@ export class Standings {
   }
 
   #isDue(held: Case): boolean {
-    const { standing } = held;
+    const { verdict: current } = held;
     if (this.#nowMs >= held.againMs) return true;
-    if (standing.type !== "admitted" || held.askedAtEndMs === standing.untilMs) return false;
-    return this.#init.env.clock.wallMs() >= standing.untilMs;
+    if (current.type !== "admitted" || held.askedAtEndMs === current.untilMs) return false;
+    return this.#init.env.clock.wallMs() >= current.untilMs;
   }
 
-  #isOver(standing: Standing): boolean {
-    return standing.type === "admitted" && this.#init.env.clock.wallMs() >= standing.untilMs + LIMITS.ticketGraceMs;
+  #isOver(current: PeerVerdict): boolean {
+    return current.type === "admitted" && this.#init.env.clock.wallMs() >= current.untilMs + LIMITS.ticketGraceMs;
   }
 
-  async #rejudge(held: Case): Promise<void> {
-    const before = held.standing;
-    this.#ask(held, { hasGrace: false });
-    if (isOpen(held)) await this.#answerOf(held);
-    if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
+  async #reevaluate(held: Case): Promise<void> {
+    const before = held.verdict;
+    this.#requestVerdict(held, { hasGrace: false });
+    if (isOpen(held)) await this.#awaitVerdict(held);
+    if (before.type !== "admitted" || before.tickets === undefined || held.verdict !== before) return;
     // The admission holds only because there is no verdict. A revoked peer must not stay by presenting a ticket that cannot be validated.
     const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
     // The validators that accepted these tickets are asked, because a new one may need another of the peer's tickets.
     const classes = asList(this.#rule.ticket).map((validator) => validator.class);
     const former = asList(held.admittedBy?.ticket).filter((validator) => classes.includes(validator.class));
-    this.#judge({ ticket: former }, basis, (verdict) => {
-      if (verdict.type === "refused" && held.standing === before) this.#set(held, verdict);
+    this.#runValidators({ ticket: former }, basis, (verdict) => {
+      if (verdict.type === "refused" && held.verdict === before) this.#set(held, verdict);
     });
   }
 
-  #ask(held: Case, { hasGrace } = { hasGrace: true }): void {
-    const { standing, shown } = held;
-    if (standing.type === "admitted" && this.#init.env.clock.wallMs() >= standing.untilMs)
-      held.askedAtEndMs = standing.untilMs;
+  #requestVerdict(held: Case, { hasGrace } = { hasGrace: true }): void {
+    const { verdict: current, shown } = held;
+    if (current.type === "admitted" && this.#init.env.clock.wallMs() >= current.untilMs)
+      held.askedAtEndMs = current.untilMs;
     const question = { number: held.question.number + 1, about: shown, sinceMs: this.#nowMs };
     held.question = question;
     // The answer to an earlier question counts, too, because updates may arrive faster than a validator answers.
-    this.#judge(this.#rule, shown, (verdict) => {
+    this.#runValidators(this.#rule, shown, (verdict) => {
       if (question.number > held.answered) this.#settle(held, question, verdict, hasGrace);
     });
   }
 
   /** Calls back with the verdict, synchronously if the validators allow it. The verdict is dropped if the rule was replaced meanwhile. */
-  #judge(by: AdmissionRule, shown: Credentials, onVerdict: (verdict: Standing) => void): void {
+  #runValidators(by: AdmissionRule, shown: Credentials, onVerdict: (verdict: PeerVerdict) => void): void {
     const { env, logger, scope } = this.#init;
     const rule = this.#rule;
-    const verdict = isRestrictive(by) ? judge(by, shown, { clock: env.clock, logger }) : ADMITTED;
+    const verdict = isRestrictive(by) ? evaluate(by, shown, { clock: env.clock, logger }) : ADMITTED;
     if (!isThenable(verdict)) return onVerdict(verdict);
     // Not a task of the scope, because a scope waits for its tasks, and a validator may never answer.
     void Promise.resolve(verdict).then((later) =>
@@ -287,38 +287,38 @@ export class Standings {
     );
   }
 
-  #settle(held: Case, question: Question, verdict: Standing, hasGrace: boolean): void {
+  #settle(held: Case, question: Question, verdict: PeerVerdict, hasGrace: boolean): void {
     const { env, problems, subject } = this.#init;
-    const { standing } = held;
+    const { verdict: current } = held;
     held.answered = question.number;
     const waitsMs = { admitted: Number.POSITIVE_INFINITY, undecided: UNDECIDED_AGAIN_MS, refused: REFUSED_AGAIN_MS };
     held.againMs = this.#nowMs + waitsMs[verdict.type];
     if (verdict.type === "undecided" && this.isReady) {
       const lastsMs = UNDECIDED_LASTS_MS + (verdict === NOT_ANSWERED ? QUESTION_MS_MAX : 0);
-      problems.begin("ticket", `undecided/${subject}`, cannotJudge(subject, verdict.reason), { lastsMs });
+      problems.begin("ticket", `undecided/${subject}`, cannotEvaluate(subject, verdict.reason), { lastsMs });
     }
-    const hasEnded = standing.type === "admitted" && env.clock.wallMs() >= standing.untilMs;
+    const hasEnded = current.type === "admitted" && env.clock.wallMs() >= current.untilMs;
     const isHeld =
-      standing.type === "admitted" &&
+      current.type === "admitted" &&
       (verdict.type === "undecided" || (verdict.type === "refused" && hasEnded && hasGrace));
-    if (!isHeld || this.#isOver(standing)) this.#set(held, verdict);
-    if (!isOpen(held) && this.#hasChanged(held)) this.#ask(held);
+    if (!isHeld || this.#isOver(current)) this.#set(held, verdict);
+    if (!isOpen(held) && this.#hasChanged(held)) this.#requestVerdict(held);
     if (!isOpen(held)) for (const wake of [...held.waiters]) wake();
   }
 
-  #set(held: Case, standing: Standing): void {
-    const before = held.standing;
-    held.standing = standing;
-    if (standing.type === "admitted") held.admittedBy = this.#rule;
+  #set(held: Case, current: PeerVerdict): void {
+    const before = held.verdict;
+    held.verdict = current;
+    if (current.type === "admitted") held.admittedBy = this.#rule;
     if (before.type === "admitted")
-      held.hasLapsed = standing.type !== "admitted" && this.#init.env.clock.wallMs() >= before.untilMs;
-    else held.hasLapsed &&= standing.type !== "admitted";
-    if (standing.type !== before.type && this.#cases.get(held.shown.id) === held)
-      this.#init.onChange(held.shown.id, standing);
+      held.hasLapsed = current.type !== "admitted" && this.#init.env.clock.wallMs() >= before.untilMs;
+    else held.hasLapsed &&= current.type !== "admitted";
+    if (current.type !== before.type && this.#cases.get(held.shown.id) === held)
+      this.#init.onChange(held.shown.id, current);
   }
 
   /** Resolves when the open question is answered, or after `withinMs`. */
-  async #answerOf({ waiters }: Case, withinMs: number = LIMITS.judgeMsMax): Promise<void> {
+  async #awaitVerdict({ waiters }: Case, withinMs: number = LIMITS.evaluateMsMax): Promise<void> {
     const answered = new AbortController();
     const wake = (): void => answered.abort();
     waiters.add(wake);

@@ -17,7 +17,7 @@ import { issueTicket, TicketObjection, type TicketSource } from "../options/inde
 import { shortLine } from "./verdict.ts";
 
 /** The wall clock is read at this interval, because a host may sleep through a long timer, and its clock may be changed. */
-const LOOK_EVERY_MS = 1_000;
+const CHECK_EVERY_MS = 1_000;
 const RETRY_MS = { firstMs: 1_000, maxMs: 60_000, endedMaxMs: 5_000 };
 /** A function that takes longer has failed. */
 const ISSUE_MS_MAX = 30_000;
@@ -51,7 +51,7 @@ export class TicketRenewal {
   readonly #init: TicketRenewalInit;
   readonly #scope: Scope;
   #holdings: readonly Holding[] = [];
-  #isLooking = false;
+  #isChecking = false;
 
   constructor(init: TicketRenewalInit) {
     this.#init = init;
@@ -75,9 +75,9 @@ export class TicketRenewal {
       const ticket = tickets[at] as Ticket;
       return { source, place: at + 1, ticket, dueMs: this.#dueMsOf(ticket), failures: 0, isAsking: false };
     });
-    if (this.#isLooking || this.#holdings.every(({ ticket }) => ticket.expires === undefined)) return;
-    this.#isLooking = true;
-    this.#scope.every(LOOK_EVERY_MS, () => this.#look());
+    if (this.#isChecking || this.#holdings.every(({ ticket }) => ticket.expires === undefined)) return;
+    this.#isChecking = true;
+    this.#scope.every(CHECK_EVERY_MS, () => this.#renewIfDue());
   }
 
   close(): Promise<void> {
@@ -91,7 +91,7 @@ export class TicketRenewal {
     return clock.wallMs() + Math.floor((lifeMs * (RENEW_AT.from + random.below(RENEW_AT.spread))) / 1_000);
   }
 
-  #look(): void {
+  #renewIfDue(): void {
     const nowMs = this.#init.env.clock.wallMs();
     for (const holding of this.#holdings) {
       // A clock that was set back must not delay a retry.

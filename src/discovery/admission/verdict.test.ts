@@ -4,7 +4,7 @@ import fc from "../../../test/support/property.ts";
 import { type Clock, silentLogger } from "../../env/index.ts";
 import { hash, hashBytes, Identity } from "../../identity/index.ts";
 import { makePeer, TicketObjection, type TicketValidator } from "../options/index.ts";
-import { bareCredentials, judge, judgeTickets, type Standing } from "./verdict.ts";
+import { bareCredentials, evaluate, evaluateTickets, type PeerVerdict } from "./verdict.ts";
 
 const NOW = 1_000;
 const FOREVER = Number.POSITIVE_INFINITY;
@@ -18,7 +18,7 @@ type Answers = readonly (readonly unknown[])[];
 /** The expiry time, if the peer is admitted. */
 type Outcome = number | "refused" | "undecided";
 
-const outcomeOf = (standing: Standing): Outcome => (standing.type === "admitted" ? standing.untilMs : standing.type);
+const outcomeOf = (standing: PeerVerdict): Outcome => (standing.type === "admitted" ? standing.untilMs : standing.type);
 
 function setUp(answers: Answers, wallMs = () => NOW) {
   const validators = answers.map(
@@ -36,13 +36,13 @@ function setUp(answers: Answers, wallMs = () => NOW) {
   const shown = bareCredentials(ID, tickets);
   const context = { clock: { wallMs } as Clock, logger: silentLogger };
   return {
-    byRule: async () => outcomeOf(await judge({ ticket: validators }, shown, context)),
+    byRule: async () => outcomeOf(await evaluate({ ticket: validators }, shown, context)),
     byTickets: async () =>
-      outcomeOf(await judgeTickets(validators, { peer: makePeer(shown, undefined), tickets }, context)),
+      outcomeOf(await evaluateTickets(validators, { peer: makePeer(shown, undefined), tickets }, context)),
   };
 }
 
-/** Also checks that `judge` and `judgeTickets` agree. */
+/** Also checks that `evaluate` and `evaluateTickets` agree. */
 async function verdictOn(answers: Answers): Promise<Outcome> {
   const { byRule, byTickets } = setUp(answers);
   const outcome = await byRule();
@@ -110,7 +110,7 @@ describe("the verdict on a peer's tickets", () => {
       (name): TicketValidator => ({ class: hash(name), validate: ({ data }) => void seen.push(`${name} ${data}`) }),
     );
     const tickets = ["one", "two"].map((name, i) => ({ class: hash(name), data: Uint8Array.of(i + 1) }));
-    await judge({ ticket: validators }, bareCredentials(ID, tickets), {
+    await evaluate({ ticket: validators }, bareCredentials(ID, tickets), {
       clock: { wallMs: () => NOW } as Clock,
       logger: silentLogger,
     });

@@ -19,7 +19,7 @@ import {
 export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes" | "tickets"> & Activities;
 
 /** A rule's verdict on a peer. A `reason` is one line without secrets, meant for this node's operators, and is never sent to an unauthenticated peer. */
-export type Standing =
+export type PeerVerdict =
   /** `untilMs` is when the tickets expire, by the wall clock, or `Infinity`. `tickets` has the accepted ones, and `by` the validators' descriptions of them. */
   | {
       readonly type: "admitted";
@@ -31,13 +31,13 @@ export type Standing =
   | { readonly type: "undecided"; readonly reason: string }
   | { readonly type: "refused"; readonly reason: string };
 
-export interface JudgeContext {
+export interface EvaluationContext {
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /** The standing of a peer under a rule that asks for no ticket. */
-export const ADMITTED: Standing = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
+export const ADMITTED: PeerVerdict = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
 /** How long the validators may take. After that, a network or group treats the peer as undecided, and a stream rejects it. */
 export const QUESTION_MS_MAX = 10_000;
 /** A validator that cannot decide is asked again after this time. */
@@ -55,10 +55,14 @@ export function bareCredentials(id: PeerId, tickets: readonly Ticket[]): Credent
 }
 
 /** Checks a peer against a rule once. Returns synchronously if all validators do. Never throws or rejects. */
-export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeContext): Standing | Promise<Standing> {
+export function evaluate(
+  rule: AdmissionRule,
+  shown: Credentials,
+  context: EvaluationContext,
+): PeerVerdict | Promise<PeerVerdict> {
   const peer = makePeer(shown, undefined);
-  const misfit = misfitOf(rule, peer, context.logger);
-  if (misfit !== undefined) return refused(misfit);
+  const mismatch = mismatchOf(rule, peer, context.logger);
+  if (mismatch !== undefined) return refused(mismatch);
   const answers = asList(rule.ticket).map((validator) => {
     const ofOne = ticketsFor(validator, shown.tickets).map((ticket) => ask(validator, ticket, peer, context, describe));
     return combine(ofOne, bestOf, "admitted");
@@ -67,14 +71,14 @@ export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeCon
 }
 
 /**
- * Validates only the tickets, for callers that apply the rest of their rule themselves. Unlike `judge`, it waits for every answer, so the
+ * Validates only the tickets, for callers that apply the rest of their rule themselves. Unlike `evaluate`, it waits for every answer, so the
  * longest-lived ticket counts even if its answer comes last, and no call is still running afterwards. It leaves `by` empty. Never rejects.
  */
-export async function judgeTickets(
+export async function evaluateTickets(
   validators: readonly TicketValidator[],
   { peer, tickets }: { readonly peer: Peer; readonly tickets: readonly Ticket[] },
-  context: JudgeContext,
-): Promise<Standing> {
+  context: EvaluationContext,
+): Promise<PeerVerdict> {
   const answers = await Promise.all(
     validators.map((validator) =>
       Promise.all(ticketsFor(validator, tickets).map((ticket) => ask(validator, ticket, peer, context))),
@@ -85,7 +89,7 @@ export async function judgeTickets(
 }
 
 /** Why the tags or `where` of a rule keep a peer out. Undefined if they do not. */
-function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): string | undefined {
+function mismatchOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): string | undefined {
   const missing = asList(tags).find((tag) => !peer.tags.has(tag));
   if (missing !== undefined) return `it lacks the tag \`${missing}\``;
   try {
@@ -124,18 +128,18 @@ function ask(
   validator: TicketValidator,
   ticket: Ticket,
   peer: Peer,
-  context: JudgeContext,
+  context: EvaluationContext,
   describeTicket?: typeof describe,
-): Standing | Promise<Standing> {
+): PeerVerdict | Promise<PeerVerdict> {
   // A copy, because the catalog keeps the original.
   const shown = { class: ticket.class, data: ticket.data.slice() };
-  const onThrow = (cause: unknown): Standing => {
+  const onThrow = (cause: unknown): PeerVerdict => {
     if (TicketObjection.is(cause))
       return { type: cause.isUndecided ? "undecided" : "refused", reason: shortLine(cause.message) };
     context.logger.debug({ peer: UniqueId.short(peer.id), cause }, "a ticket was rejected");
     return refused("a validator rejected its ticket");
   };
-  const onEnd = (end: unknown): Standing => {
+  const onEnd = (end: unknown): PeerVerdict => {
     logWarning(validator, context);
     const untilMs = expiryOf(end);
     if (untilMs === undefined) return refused("a validator returned something other than a date");
@@ -151,7 +155,7 @@ function ask(
   }
 }
 
-function logWarning(validator: TicketValidator, { clock, logger }: JudgeContext): void {
+function logWarning(validator: TicketValidator, { clock, logger }: EvaluationContext): void {
   // Validators for earlier versions may have any other field of this name.
   if (typeof validator.warning !== "function") return;
   if (Math.abs(clock.wallMs() - (warnedMs.get(validator) ?? Number.NEGATIVE_INFINITY)) < WARN_EVERY_MS) return;
@@ -173,7 +177,7 @@ function expiryOf(result: unknown): number | undefined {
   return typeof untilMs === "number" ? untilMs : undefined;
 }
 
-function unlessExpired(answer: Standing, clock: Clock): Standing {
+function unlessExpired(answer: PeerVerdict, clock: Clock): PeerVerdict {
   // An invalid date gives NaN, which fails the comparison and so counts as expired.
   return answer.type !== "admitted" || answer.untilMs > clock.wallMs() ? answer : refused("its ticket has expired");
 }
@@ -188,7 +192,7 @@ function describe(validator: TicketValidator, ticket: Ticket): string {
 }
 
 /** One validator needs one valid ticket. The one that lasts longest counts. */
-function bestOf(answers: readonly Standing[]): Standing {
+function bestOf(answers: readonly PeerVerdict[]): PeerVerdict {
   const [longest] = answers
     .filter((answer) => answer.type === "admitted")
     .sort((a, b) => Number(b.untilMs > a.untilMs) - Number(b.untilMs < a.untilMs));
@@ -201,7 +205,7 @@ function bestOf(answers: readonly Standing[]): Standing {
 }
 
 /** Every validator must accept. The admission ends when the first ticket expires. */
-function allOf(answers: readonly Standing[]): Standing {
+function allOf(answers: readonly PeerVerdict[]): PeerVerdict {
   const objection = answers.find(({ type }) => type === "refused") ?? answers.find(({ type }) => type === "undecided");
   if (objection !== undefined) return objection;
   const admitted = answers.filter((answer) => answer.type === "admitted");
@@ -215,15 +219,15 @@ function allOf(answers: readonly Standing[]): Standing {
 
 /** @param final - the type of an answer that decides by itself. Answers that are still to come cannot hold it up */
 function combine(
-  answers: readonly (Standing | Promise<Standing>)[],
-  merge: (answers: readonly Standing[]) => Standing,
-  final: Standing["type"],
-): Standing | Promise<Standing> {
-  const present = answers.filter((answer): answer is Standing => !isThenable(answer));
+  answers: readonly (PeerVerdict | Promise<PeerVerdict>)[],
+  merge: (answers: readonly PeerVerdict[]) => PeerVerdict,
+  final: PeerVerdict["type"],
+): PeerVerdict | Promise<PeerVerdict> {
+  const present = answers.filter((answer): answer is PeerVerdict => !isThenable(answer));
   const isDecided = (): boolean => present.length === answers.length || present.some(({ type }) => type === final);
   if (isDecided()) return merge(present);
   return new Promise((resolve) => {
-    for (const later of answers.filter((answer): answer is Promise<Standing> => isThenable(answer))) {
+    for (const later of answers.filter((answer): answer is Promise<PeerVerdict> => isThenable(answer))) {
       void later.then((answer) => {
         present.push(answer);
         if (isDecided()) resolve(merge(present));
@@ -237,6 +241,6 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === "function";
 }
 
-function refused(reason: string): Standing {
+function refused(reason: string): PeerVerdict {
   return { type: "refused", reason };
 }

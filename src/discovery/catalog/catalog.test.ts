@@ -129,7 +129,7 @@ test("the same entry again is no sign of life, however young the sender says it 
   merge(catalog, signedAt(1, 10, 20), at(0));
   for (const nowMs of [30, 60, 99]) {
     assert.equal(merge(catalog, signedAt(1, 10, 20), at(nowMs)), "known");
-    catalog.noteAge(idOf(1), 0, at(nowMs));
+    catalog.recordAge(idOf(1), 0, at(nowMs));
     assert.deepEqual(catalog.expire(at(nowMs)), []);
   }
   assert.equal(catalog.expire(at(100)).length, 1);
@@ -138,12 +138,12 @@ test("the same entry again is no sign of life, however young the sender says it 
 test("overstating the age of an entry or a departure hides no peer: the youngest age counts", () => {
   const catalog = open({ expireAfterMs: 100 });
   merge(catalog, signedAt(1, 10, 20), at(0), 99);
-  catalog.noteAge(idOf(1), 5, at(0));
-  catalog.noteAge(idOf(1), 50, at(0));
+  catalog.recordAge(idOf(1), 5, at(0));
+  catalog.recordAge(idOf(1), 50, at(0));
   assert.deepEqual(catalog.expire(at(94)), []);
   assert.equal(catalog.expire(at(95)).length, 1);
   depart(catalog, departureOf(2, 10), at(0), 199);
-  catalog.noteAge(idOf(2), 0, at(1));
+  catalog.recordAge(idOf(2), 0, at(1));
   catalog.expire(at(199));
   assert.equal(merge(catalog, signedAt(2, 10, 20), at(199)), "departed");
 });
@@ -163,7 +163,7 @@ test("a peer out of reach is gone until it speaks to us or something newer is he
   assert.equal(catalog.silence(idOf(1), at(5))?.id, idOf(1));
   assert.equal(catalog.silence(idOf(1), at(5)), undefined);
   assert.equal(merge(catalog, signedAt(1, 10, 20)), "silenced");
-  catalog.unsilence(idOf(1));
+  catalog.markAlive(idOf(1));
   assert.equal(merge(catalog, signedAt(1, 10, 20)), "new");
 });
 
@@ -197,20 +197,20 @@ test("what will be refused is told apart before a signature is verified", () => 
   merge(catalog, signedAt(2, 10, 20));
   depart(catalog, departureOf(2, 10));
   const limit = 1_000_000 + LIMITS.clockDriftMsMax;
-  const judge = ({ entry, signature }: SignedEntry, ageMs = 0): string =>
-    catalog.judge(entry.id, entry.version, signature, ageMs, at(0));
-  assert.equal(judge(known), "known");
-  assert.equal(judge(signedAt(1, 10, 19)), "older");
-  assert.equal(judge(signedAt(1, 10, 21)), "news");
-  assert.equal(judge(signedAt(1, 10, 21), 100), "stale");
-  assert.equal(judge(signedAt(1, 10, limit + 1)), "clock-drift");
-  assert.equal(judge(signedAt(2, 10, 21)), "departed");
-  assert.equal(judge(signedAt(3, 1, 1)), "news");
-  assert.equal(judge(signedOf(SELF)), "known");
-  assert.equal(judge(signedAt(SELF, 999, 9_999)), "older");
-  assert.equal(judge(signedAt(SELF, 9_999, 1)), "self");
+  const evaluate = ({ entry, signature }: SignedEntry, ageMs = 0): string =>
+    catalog.classify(entry.id, entry.version, signature, ageMs, at(0));
+  assert.equal(evaluate(known), "known");
+  assert.equal(evaluate(signedAt(1, 10, 19)), "older");
+  assert.equal(evaluate(signedAt(1, 10, 21)), "news");
+  assert.equal(evaluate(signedAt(1, 10, 21), 100), "stale");
+  assert.equal(evaluate(signedAt(1, 10, limit + 1)), "clock-drift");
+  assert.equal(evaluate(signedAt(2, 10, 21)), "departed");
+  assert.equal(evaluate(signedAt(3, 1, 1)), "news");
+  assert.equal(evaluate(signedOf(SELF)), "known");
+  assert.equal(evaluate(signedAt(SELF, 999, 9_999)), "older");
+  assert.equal(evaluate(signedAt(SELF, 9_999, 1)), "self");
   const judgeDeparture = (number: number, startMs: number, ageMs = 0): string =>
-    catalog.judgeDeparture(idOf(number), startMs, ageMs, at(0));
+    catalog.evaluateDeparture(idOf(number), startMs, ageMs, at(0));
   assert.equal(judgeDeparture(1, 10), "news");
   assert.equal(judgeDeparture(1, 9), "older");
   assert.equal(judgeDeparture(1, 10, 200), "stale");

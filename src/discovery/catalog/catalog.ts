@@ -147,7 +147,7 @@ export class Catalog {
    *
    * @param ageMs - the time since the peer's last sign of life, as the sender counts it. It lets an entry expire although nodes keep forwarding it.
    */
-  judge(id: PeerId, version: EntryVersion, signature: Uint8Array, ageMs: number, now: Now): "news" | RejectReason {
+  classify(id: PeerId, version: EntryVersion, signature: Uint8Array, ageMs: number, now: Now): "news" | RejectReason {
     if (isTooFarAhead(version, now)) return "clock-drift";
     if (id === this.selfId) {
       const order = this.#self === undefined ? 1 : compareToSigned(version, signature, this.#self);
@@ -165,7 +165,7 @@ export class Catalog {
    *
    * @param ageMs - the time since the departure, as the sender counts it
    */
-  judgeDeparture(id: PeerId, startMs: number, ageMs: number, now: Now): "news" | RejectReason {
+  evaluateDeparture(id: PeerId, startMs: number, ageMs: number, now: Now): "news" | RejectReason {
     if (isTooFarAhead({ startMs, updateMs: 0 }, now)) return "clock-drift";
     if (id === this.selfId) return startMs >= (this.#self?.entry.version.startMs ?? 0) ? "self" : "older";
     const record = this.#records.get(id);
@@ -179,13 +179,13 @@ export class Catalog {
   /**
    * Stores a verified entry, if it is newer than what is known.
    *
-   * @param ageMs - as in `judge`
+   * @param ageMs - as in `classify`
    * @param isPinned - true for peers that a full catalog must keep, such as neighbours
    */
   merge(signed: SignedEntry, ageMs: number, now: Now, isPinned: (id: PeerId) => boolean = () => false): MergeResult {
     const { entry } = signed;
     if (entry.network !== this.network) return rejected("network");
-    const verdict = this.judge(entry.id, entry.version, signed.signature, ageMs, now);
+    const verdict = this.classify(entry.id, entry.version, signed.signature, ageMs, now);
     if (verdict !== "news") return rejected(verdict);
 
     const aliveMs = now.monotonicMs - ageMs;
@@ -199,11 +199,11 @@ export class Catalog {
     return wasLive ? { type: "updated", entry } : { type: "new", entry, evicted };
   }
 
-  /** Stores a verified departure, if it is newer than what is known. @param ageMs - as in `judgeDeparture` */
+  /** Stores a verified departure, if it is newer than what is known. @param ageMs - as in `evaluateDeparture` */
   mergeDeparture(departure: Departure, ageMs: number, now: Now): MergeResult {
     const { id, startMs } = departure;
     if (departure.network !== this.network) return rejected("network");
-    const verdict = this.judgeDeparture(id, startMs, ageMs, now);
+    const verdict = this.evaluateDeparture(id, startMs, ageMs, now);
     if (verdict !== "news") return rejected(verdict);
     const record = this.#records.get(id);
     this.#put(id, { state: "departed", departure, sinceMs: now.monotonicMs - ageMs, heardMs: now.monotonicMs });
@@ -216,7 +216,7 @@ export class Catalog {
    * Ages are not signed, so a peer can report a false one. The youngest age wins, which corrects one that was too old. It is capped at the
    * time when this node first received the record, so a peer that repeats an old entry cannot keep a dead peer in the catalog.
    */
-  noteAge(id: PeerId, ageMs: number, now: Now): void {
+  recordAge(id: PeerId, ageMs: number, now: Now): void {
     const record = this.#records.get(id);
     if (record === undefined || record.state === "silenced") return;
     const atMs = Math.min(record.heardMs, now.monotonicMs - ageMs);
@@ -240,12 +240,12 @@ export class Catalog {
   }
 
   /** Forgets that the peer was silenced, because it has opened a link to this node. */
-  unsilence(id: PeerId): void {
+  markAlive(id: PeerId): void {
     if (this.#records.get(id)?.state === "silenced") this.#drop(id);
   }
 
   /** Forgets which peers were silenced since `sinceMs`. This node had no neighbours then, so those peers may be alive. */
-  unsilenceSince(sinceMs: number): void {
+  markAliveSince(sinceMs: number): void {
     for (const id of [...this.#ids.all()]) {
       const record = this.#records.get(id);
       if (record?.state === "silenced" && record.sinceMs >= sinceMs) this.#drop(id);

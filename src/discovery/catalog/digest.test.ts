@@ -204,7 +204,7 @@ test("messages come back as they were sent", () => {
   assert.deepEqual(GOSSIP_FRAMES.want.decode(GOSSIP_FRAMES.want.encode([idOf(1), idOf(2)])), [idOf(1), idOf(2)]);
   const suspicion = { id: idOf(1), version: { startMs: 1, updateMs: 2 } };
   assert.deepEqual(GOSSIP_FRAMES.suspect.decode(GOSSIP_FRAMES.suspect.encode(suspicion)), suspicion);
-  assert.deepEqual(decodeDiscoveryHello(encodeDiscoveryHello(123_456)), { wallMs: 123_456, isJudging: false });
+  assert.deepEqual(decodeDiscoveryHello(encodeDiscoveryHello(123_456)), { wallMs: 123_456, isEvaluating: false });
 });
 
 test("random and mutated frames give a DecodeError and nothing else", () => {

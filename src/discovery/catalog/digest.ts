@@ -52,7 +52,7 @@ const HIGHEST = "f".repeat(64) as UniqueId;
 
 /** The first message of a comparison. It covers all ids. */
 export function openDigest(catalog: Catalog): readonly DigestRange[] {
-  return tell(catalog, LOWEST, HIGHEST, RANGE_ITEMS_MAX * 2);
+  return report(catalog, LOWEST, HIGHEST, RANGE_ITEMS_MAX * 2);
 }
 
 /** @param ranges - ascending and disjoint, so that one message costs at most one pass over the catalog */
@@ -65,7 +65,7 @@ export function answerDigest(catalog: Catalog, ranges: readonly DigestRange[], n
     }
     const own = fingerprint(catalog, catalog.idsBetween(range.after, range.upTo));
     if (isSame(own, range.print)) continue;
-    answer.ranges.push(...tell(catalog, range.after, range.upTo, RANGE_ITEMS_MAX));
+    answer.ranges.push(...report(catalog, range.after, range.upTo, RANGE_ITEMS_MAX));
   }
   return answer;
 }
@@ -89,7 +89,7 @@ export function splitRanges(ranges: readonly DigestRange[]): readonly (readonly 
   return messages;
 }
 
-function tell(catalog: Catalog, after: UniqueId, upTo: UniqueId, itemsMax: number): DigestRange[] {
+function report(catalog: Catalog, after: UniqueId, upTo: UniqueId, itemsMax: number): DigestRange[] {
   const ids = catalog.idsBetween(after, upTo);
   if (ids.length <= itemsMax) {
     return [{ type: "items", after, upTo, items: ids.flatMap((id) => itemOf(catalog, id) ?? []) }];

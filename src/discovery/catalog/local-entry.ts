@@ -75,7 +75,7 @@ export class LocalEntry {
     return this.#signed;
   }
 
-  /** How far our version is ahead of our clock. 0 if peers accept that, or if `beginAnew` would not help. */
+  /** How far our version is ahead of our clock. 0 if peers accept that, or if `restart` would not help. */
   aheadMs(wallMs: number): number {
     const { startMs, updateMs } = this.entry.version;
     const aheadMs = Math.max(startMs, updateMs) - wallMs;
@@ -86,7 +86,7 @@ export class LocalEntry {
   }
 
   /** Restarts the version at the current time, after our clock was set back. Peers reject entries that are signed in their future. */
-  beginAnew(wallMs: number): SignedEntry {
+  restart(wallMs: number): SignedEntry {
     this.#signed = this.#sign({ ...this.entry, version: { startMs: wallMs, updateMs: wallMs } });
     return this.#signed;
   }

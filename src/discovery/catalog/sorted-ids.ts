@@ -9,22 +9,22 @@ export class SortedIds {
   }
 
   add(id: PeerId): void {
-    const position = this.#after(id);
+    const position = this.#countUpTo(id);
     if (this.#ids[position - 1] !== id) this.#ids.splice(position, 0, id);
   }
 
   delete(id: PeerId): void {
-    const position = this.#after(id) - 1;
+    const position = this.#countUpTo(id) - 1;
     if (this.#ids[position] === id) this.#ids.splice(position, 1);
   }
 
   /** The ids with `after` < id <= `upTo`. */
   between(after: UniqueId, upTo: UniqueId): readonly PeerId[] {
-    return this.#ids.slice(this.#after(after), this.#after(upTo));
+    return this.#ids.slice(this.#countUpTo(after), this.#countUpTo(upTo));
   }
 
   /** The number of ids that are <= `id`. */
-  #after(id: UniqueId): number {
+  #countUpTo(id: UniqueId): number {
     let low = 0;
     let high = this.#ids.length;
     while (low < high) {

@@ -40,9 +40,9 @@ const DIALS_AT_ONCE_MAX = 8;
  * The time between two checks for unknown peers. It doubles from `firstMs` to `maxMs` after the start. It also grows
  * with the network, from `peers` to `peersMax` peers. There it is 5 minutes on average, and 10 at most.
  */
-const LOOK_MS = { firstMs: 5_000, maxMs: 60_000, peers: 10, peersMax: 50 };
+const CHECK_MS = { firstMs: 5_000, maxMs: 60_000, peers: 10, peersMax: 50 };
 /** The wait for a check is adjusted to the size of the network at this interval. */
-const LOOK_STEP_MS = 60_000;
+const CHECK_STEP_MS = 60_000;
 
 export interface BootstrapAddressesInit {
   readonly env: Env;
@@ -57,8 +57,8 @@ export interface BootstrapAddressesInit {
   /** Resolves a host name, as `Endpoint.resolve` does. */
   readonly resolve: Resolve;
   readonly dial: (address: PeerAddress) => Promise<Link>;
-  /** Adopts a new link, in the tick in which it came up. @param isLook - the link only serves to find out which peer answers */
-  readonly adopt: (link: Link, isLook: boolean) => void;
+  /** Adopts a new link, in the tick in which it came up. @param isCheck - the link only serves to find out which peer answers */
+  readonly adopt: (link: Link, isCheck: boolean) => void;
   readonly isLinked: (id: PeerId) => boolean;
   /** Whether the peer is linked, or in the catalog. */
   readonly isKnown: (id: PeerId) => boolean;
@@ -81,8 +81,8 @@ export class BootstrapAddresses {
   readonly #init: BootstrapAddressesInit;
   #all: readonly BootstrapItem[];
   /** Checks for unknown peers since the start, or since this node was last alone. */
-  #looks = 0;
-  #looking: Timer | undefined;
+  #checks = 0;
+  #checking: Timer | undefined;
   /** Resolves when the searches of replaced items have ended. */
   #ended: Promise<unknown> = Promise.resolve();
 
@@ -104,7 +104,7 @@ export class BootstrapAddresses {
 
   start(): void {
     this.dialDue();
-    if (this.#all.length > 0) this.#lookLater();
+    if (this.#all.length > 0) this.#scheduleProbe();
   }
 
   /** Replaces the items. An address that stays keeps its state. */
@@ -115,7 +115,7 @@ export class BootstrapAddresses {
     this.#all = items.map(newItem).map((next) => before.find((known) => isSame(known, next)) ?? next);
     for (const gone of before.filter((bootstrap) => !this.#all.includes(bootstrap))) {
       for (const { timer } of [gone, ...gone.sources.values()]) timer?.cancel();
-      this.#right(gone);
+      this.#clearProblem(gone);
       if (gone.rendezvous !== undefined)
         this.#ended = Promise.all([this.#ended, gone.rendezvous.close()]).then(() => {});
     }
@@ -135,7 +135,7 @@ export class BootstrapAddresses {
   /** Ends the back-off of sources that have rejected our tickets or our secret. */
   retryRefused(): void {
     for (const source of this.#sources()) {
-      if (source.isRefused && source.timer !== undefined) this.#wait(source, this.#retryMs(1));
+      if (source.isRefused && source.timer !== undefined) this.#scheduleDial(source, this.#retryMs(1));
     }
   }
 
@@ -158,12 +158,12 @@ export class BootstrapAddresses {
     for (const source of this.#sources()) {
       if (source.peer !== id) continue;
       source.breaks = isSteady ? 0 : source.breaks + 1;
-      if (!isSteady) this.#wait(source, backoffMs(source.breaks, BROKEN_RETRY_MS, this.#init.env.random));
+      if (!isSteady) this.#scheduleDial(source, backoffMs(source.breaks, BROKEN_RETRY_MS, this.#init.env.random));
     }
     if (this.#init.hasNeighbours()) return;
-    if (isMeant) this.#waitForAll();
-    else if (isSteady) this.#hurry();
-    this.#looks = 0;
+    if (isMeant) this.#delayAllDials();
+    else if (isSteady) this.#skipBackoff();
+    this.#checks = 0;
     this.dialDue();
   }
 
@@ -171,7 +171,7 @@ export class BootstrapAddresses {
   onLinked(id: PeerId): void {
     for (const bootstrap of this.#all) {
       for (const source of bootstrap.sources.values())
-        if (source.id === id || source.peer === id) this.#answered(bootstrap, source, id);
+        if (source.id === id || source.peer === id) this.#onAnswered(bootstrap, source, id);
     }
   }
 
@@ -226,7 +226,7 @@ export class BootstrapAddresses {
           over();
           if (!this.#all.includes(bootstrap)) return;
           bootstrap.failures = 0;
-          this.#found(bootstrap, found);
+          this.#setAddresses(bootstrap, found);
         },
         (cause: unknown) => {
           over();
@@ -248,7 +248,7 @@ export class BootstrapAddresses {
     bootstrap.lookedUpMs = nowMs();
     if (bootstrap.rendezvous !== undefined) return bootstrap.rendezvous.look();
     const rendezvous = openRendezvous(item, () => {
-      this.#found(bootstrap, rendezvous.found);
+      this.#setAddresses(bootstrap, rendezvous.found);
       this.#reportSearch(bootstrap);
     });
     bootstrap.rendezvous = rendezvous;
@@ -262,7 +262,7 @@ export class BootstrapAddresses {
     const isStuck = sources.size > 0 && [...sources.values()].every(hasFailed) && !isOurselves(bootstrap);
     const problem =
       rendezvous?.problem ?? (isStuck && !this.#init.hasNeighbours() ? unreachedText(bootstrap) : undefined);
-    if (problem === undefined) return this.#right(bootstrap);
+    if (problem === undefined) return this.#clearProblem(bootstrap);
     bootstrap.problem = problem;
     const diagnosis = { code: "no-node", summary: `no node was found with \`${text}\`` } as const;
     const message = `this node cannot find others with \`${text}\`: ${problem}; it keeps trying`;
@@ -270,7 +270,7 @@ export class BootstrapAddresses {
   }
 
   /** Replaces the addresses of an item. Those that it has lost are not dialled again. */
-  #found(bootstrap: BootstrapItem, found: readonly FoundAddress[]): void {
+  #setAddresses(bootstrap: BootstrapItem, found: readonly FoundAddress[]): void {
     const before = bootstrap.sources;
     const sourceOf = (one: FoundAddress): BootstrapSource => before.get(keyOf(one)) ?? newSource(one);
     bootstrap.sources = new Map(found.map((one) => [keyOf(one), sourceOf(one)]));
@@ -285,12 +285,12 @@ export class BootstrapAddresses {
     const { env, hasNeighbours } = this.#init;
     const sources = [...bootstrap.sources.values()];
     const idle = sources.filter((source) => source.timer === undefined && !source.isDialling);
-    if (hasNeighbours() && idle.some((source) => !source.hasAnswered)) this.#learn(bootstrap, idle);
+    if (hasNeighbours() && idle.some((source) => !source.hasAnswered)) this.#markKnownSources(bootstrap, idle);
     const wanted = idle.filter((source) => this.#isWanted(source));
     for (const source of idle) {
       // A peer that is known again is not dialled, so nothing else would end the problem.
       const { failures, peer } = source;
-      if (failures > 0 && peer !== undefined && !this.#isWanted(source)) this.#answered(bootstrap, source, peer);
+      if (failures > 0 && peer !== undefined && !this.#isWanted(source)) this.#onAnswered(bootstrap, source, peer);
     }
     let room = DIALS_AT_ONCE_MAX - sources.filter((source) => source.isDialling).length;
     for (; room > 0 && wanted.length > 0; room -= 1) {
@@ -301,17 +301,17 @@ export class BootstrapAddresses {
   }
 
   /** Marks sources as answered whose address is in the entry of a known peer. There is no need to dial them. */
-  #learn(bootstrap: BootstrapItem, sources: readonly BootstrapSource[]): void {
+  #markKnownSources(bootstrap: BootstrapItem, sources: readonly BootstrapSource[]): void {
     if (bootstrap.rendezvous !== undefined) {
       for (const source of sources) {
-        if (source.id !== undefined && this.#init.isKnown(source.id)) this.#answered(bootstrap, source, source.id);
+        if (source.id !== undefined && this.#init.isKnown(source.id)) this.#onAnswered(bootstrap, source, source.id);
       }
       return;
     }
-    const told = this.#init.peersByAddress();
+    const reported = this.#init.peersByAddress();
     for (const source of sources) {
-      const peer = isLoopbackAddress(source.address) ? undefined : told.get(source.address);
-      if (!source.hasAnswered && !source.isSelf && peer !== undefined) this.#answered(bootstrap, source, peer);
+      const peer = isLoopbackAddress(source.address) ? undefined : reported.get(source.address);
+      if (!source.hasAnswered && !source.isSelf && peer !== undefined) this.#onAnswered(bootstrap, source, peer);
     }
   }
 
@@ -321,11 +321,11 @@ export class BootstrapAddresses {
     return !hasNeighbours() || !isKnown(source.peer);
   }
 
-  #dial(bootstrap: BootstrapItem, source: BootstrapSource, isLook = false): void {
+  #dial(bootstrap: BootstrapItem, source: BootstrapSource, isCheck = false): void {
     const { dial, adopt, scope, isLinked } = this.#init;
     const { id } = source;
     if (id !== undefined && isLinked(id)) {
-      this.#answered(bootstrap, source, id);
+      this.#onAnswered(bootstrap, source, id);
       return;
     }
     source.isDialling = true;
@@ -333,42 +333,42 @@ export class BootstrapAddresses {
       dial({ id, addresses: [source.address] }).then(
         (link) => {
           source.isDialling = false;
-          this.#answered(bootstrap, source, link.remoteId);
-          adopt(link, isLook);
+          this.#onAnswered(bootstrap, source, link.remoteId);
+          adopt(link, isCheck);
         },
         (cause: unknown) => {
           source.isDialling = false;
-          if (!scope.isClosed && this.#all.includes(bootstrap)) this.#failed(bootstrap, source, cause);
+          if (!scope.isClosed && this.#all.includes(bootstrap)) this.#onDialFailed(bootstrap, source, cause);
         },
       ),
     );
   }
 
-  #answered(bootstrap: BootstrapItem, source: BootstrapSource, peer: PeerId): void {
+  #onAnswered(bootstrap: BootstrapItem, source: BootstrapSource, peer: PeerId): void {
     source.isSelf = false;
     source.hasAnswered = true;
     source.peer = peer;
     source.failures = 0;
     source.selfDials = 0;
     source.isSilent = false;
-    if (bootstrap.rendezvous === undefined) this.#right(bootstrap);
+    if (bootstrap.rendezvous === undefined) this.#clearProblem(bootstrap);
     else this.#reportSearch(bootstrap);
   }
 
   /** Clears the problem of an item. */
-  #right(bootstrap: BootstrapItem): void {
+  #clearProblem(bootstrap: BootstrapItem): void {
     if (bootstrap.problem === undefined) return;
     bootstrap.problem = undefined;
     this.#init.problems.end("no-bootstrap", bootstrap.text);
   }
 
-  #failed(bootstrap: BootstrapItem, source: BootstrapSource, cause: unknown): void {
+  #onDialFailed(bootstrap: BootstrapItem, source: BootstrapSource, cause: unknown): void {
     if (cause instanceof DialError && cause.failure === "self") {
       source.isSelf = true;
       source.selfDials += 1;
       if (bootstrap.rendezvous !== undefined) this.#reportSearch(bootstrap);
-      else if (isOurselves(bootstrap)) this.#right(bootstrap);
-      this.#wait(source, backoffMs(source.selfDials, SELF_RETRY_MS, this.#init.env.random));
+      else if (isOurselves(bootstrap)) this.#clearProblem(bootstrap);
+      this.#scheduleDial(source, backoffMs(source.selfDials, SELF_RETRY_MS, this.#init.env.random));
       return;
     }
     source.isSelf = false;
@@ -379,7 +379,7 @@ export class BootstrapAddresses {
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
     const undecidedMs =
       isRefusedWith(cause, CLOSE.undecided) && backoffMs(source.failures, UNDECIDED_RETRY_MS, this.#init.env.random);
-    this.#wait(source, undecidedMs || this.#retryMs(source.failures));
+    this.#scheduleDial(source, undecidedMs || this.#retryMs(source.failures));
   }
 
   /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */
@@ -391,7 +391,7 @@ export class BootstrapAddresses {
     if (!isBad) return;
     bootstrap.problem = fields.problem;
     // The problem `refused` says what to do then.
-    if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#right(bootstrap);
+    if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#clearProblem(bootstrap);
     const summary = `no node answered at ${bootstrap.text} (${describeFailure(cause)})`;
     const diagnosis = isRefusedWith(cause, CLOSE.undecided) ? undefined : ({ code: "no-node", summary } as const);
     const text = (this.#mayLackListen(cause) ? withoutListenText : problemText)(bootstrap, cause);
@@ -412,7 +412,7 @@ export class BootstrapAddresses {
     return backoffMs(failures, hasNeighbours() ? IDLE_RETRY_MS : RETRY_MS, env.random);
   }
 
-  #wait(source: BootstrapSource, delayMs: number): void {
+  #scheduleDial(source: BootstrapSource, delayMs: number): void {
     source.timer?.cancel();
     source.timer = this.#init.scope.after(delayMs, () => {
       source.timer = undefined;
@@ -421,7 +421,7 @@ export class BootstrapAddresses {
   }
 
   /** Ends the back-off of all sources, because this node has just lost its last neighbour. Sources that disconnect quickly keep theirs. */
-  #hurry(): void {
+  #skipBackoff(): void {
     for (const source of this.#sources()) {
       if (source.breaks > 0) continue;
       source.timer?.cancel();
@@ -431,9 +431,9 @@ export class BootstrapAddresses {
   }
 
   /** Delays all dials, because a peer has closed our last link on purpose. */
-  #waitForAll(): void {
+  #delayAllDials(): void {
     for (const source of this.#sources()) {
-      if (source.timer === undefined && !source.isDialling) this.#wait(source, this.#retryMs(6));
+      if (source.timer === undefined && !source.isDialling) this.#scheduleDial(source, this.#retryMs(6));
     }
   }
 
@@ -444,24 +444,24 @@ export class BootstrapAddresses {
    *
    * In a large network the part that depends on its size is drawn from zero to twice its mean. So one of many nodes always checks soon.
    */
-  #lookLater(): void {
+  #scheduleProbe(): void {
     const { env, scope, peerCount, nowMs } = this.#init;
     const beganMs = nowMs();
-    const meanMs = backoffMs(this.#looks + 1, LOOK_MS);
+    const meanMs = backoffMs(this.#checks + 1, CHECK_MS);
     const waitMs = jitterMs(env.random, meanMs);
     const moreMs = 2 * waitMs - meanMs;
     const wait = (): void => {
-      const scale = Math.min(LOOK_MS.peersMax, Math.max(LOOK_MS.peers, peerCount())) / LOOK_MS.peers;
+      const scale = Math.min(CHECK_MS.peersMax, Math.max(CHECK_MS.peers, peerCount())) / CHECK_MS.peers;
       const leftMs = beganMs + waitMs + Math.ceil(moreMs * (scale - 1)) - nowMs();
       if (leftMs > 0) {
-        this.#looking = scope.after(Math.min(leftMs, LOOK_STEP_MS), wait);
+        this.#checking = scope.after(Math.min(leftMs, CHECK_STEP_MS), wait);
         return;
       }
-      this.#looks += 1;
-      this.#lookLater();
-      this.#look();
+      this.#checks += 1;
+      this.#scheduleProbe();
+      this.#probeUnknownSource();
     };
-    this.#looking?.cancel();
+    this.#checking?.cancel();
     wait();
   }
 
@@ -469,11 +469,11 @@ export class BootstrapAddresses {
    * Dials one source whose address is in no peer's entry. Behind a load balancer or a published port another peer may
    * answer each time. Sources with a peer id are skipped, because only that peer can answer there.
    */
-  #look(): void {
-    const { env, hasNeighbours, peersByAddress: told } = this.#init;
+  #probeUnknownSource(): void {
+    const { env, hasNeighbours, peersByAddress: reported } = this.#init;
     if (!hasNeighbours()) return;
     const candidates: (readonly [BootstrapItem, BootstrapSource])[] = [];
-    const owners = told();
+    const owners = reported();
     for (const bootstrap of this.#all) {
       if (bootstrap.timer === undefined) this.#lookUp(bootstrap);
       for (const source of bootstrap.sources.values()) {

@@ -13,7 +13,7 @@ const LOST_RETRY_MS = { firstMs: 200, maxMs: 2_000 };
 /** A peer whose links break within `STEADY_MS`. */
 const BROKEN_RETRY_MS = { firstMs: 500, maxMs: 30_000 };
 /** The peer with the higher id waits this long, so that the other one dials first. Otherwise most pairs would dial twice. */
-const COURTESY_MS = 300;
+const HEAD_START_MS = 300;
 /**
  * A node with one link gets all news. Further links only make the network robust, so they wait until no peer has joined for `QUIET_MS`, but no longer
  * than `QUIET_WAIT_MS_MAX`. Otherwise their handshakes would slow down a network that is forming.
@@ -230,19 +230,19 @@ export class Dialer {
 
   #firstDelayMs(id: PeerId): number {
     const { selfId, env, linkCount } = this.#init;
-    const courtesyMs = selfId < id ? 0 : COURTESY_MS;
-    return linkCount() === 0 ? courtesyMs / 3 : courtesyMs + env.random.below(SPREAD_MS);
+    const headStartMs = selfId < id ? 0 : HEAD_START_MS;
+    return linkCount() === 0 ? headStartMs / 3 : headStartMs + env.random.below(SPREAD_MS);
   }
 
   #schedule(id: PeerId, plan: DialPlan, delayMs: number): void {
     plan.timer?.cancel();
     plan.timer = this.#init.scope.after(delayMs, () => {
       plan.timer = undefined;
-      this.#onTime(id, plan);
+      this.#onTimer(id, plan);
     });
   }
 
-  #onTime(id: PeerId, plan: DialPlan): void {
+  #onTimer(id: PeerId, plan: DialPlan): void {
     const entry = this.#init.entryOf(id);
     if (entry === undefined || !this.#isWanted(id, plan) || entry.addresses.length === 0) {
       this.#plans.delete(id);
@@ -275,13 +275,13 @@ export class Dialer {
           plan.isDialling = false;
           if (scope.isClosed || this.#plans.get(entry.id) !== plan) return;
           if (isGivenUp) this.forget(entry.id);
-          else this.#failed(entry.id, plan, cause);
+          else this.#onDialFailed(entry.id, plan, cause);
         },
       ),
     );
   }
 
-  #failed(id: PeerId, plan: DialPlan, cause: unknown): void {
+  #onDialFailed(id: PeerId, plan: DialPlan, cause: unknown): void {
     const { env, logger, nowMs, onSuspect, onUnreachable } = this.#init;
     logger.debug({ peer: id, problem: describeFailure(cause) }, "peer cannot be reached");
     plan.failures += 1;

@@ -18,7 +18,7 @@ interface Within {
 export type Resolve = (address: Address, within: Within) => Promise<readonly Address[]>;
 
 /** The time limit for each name that a function returns. A name server that does not answer must not hold up the other names. */
-const TOLD_NAME_MS = 2_000;
+const REPORTED_NAME_MS = 2_000;
 
 /** Finds the addresses that a `bootstrap` item stands for now. Calls a function, and looks each host name up. */
 export async function findAddresses(
@@ -30,11 +30,11 @@ export async function findAddresses(
     return found.map((address) => ({ address, id }));
   };
   if (typeof item !== "function") return find(item.address, timeoutMs);
-  const told = await answerOf(item, env, { signal, timeoutMs });
-  if (told.length === 0) throw new Error("it returned no address");
+  const reported = await answerOf(item, env, { signal, timeoutMs });
+  if (reported.length === 0) throw new Error("it returned no address");
   // A name that does not resolve is kept and dialled by name. A peer may be there, so a lone initial member must not treat the list as empty.
-  const found = told.map(({ address }) =>
-    find(address, TOLD_NAME_MS).catch(() => [{ address: address.addresses[0] ?? "", id: address.id }]),
+  const found = reported.map(({ address }) =>
+    find(address, REPORTED_NAME_MS).catch(() => [{ address: address.addresses[0] ?? "", id: address.id }]),
   );
   const all = await Promise.all(found);
   signal.throwIfAborted();
@@ -48,10 +48,10 @@ async function answerOf(
   { signal, timeoutMs }: Within,
 ): Promise<readonly BootstrapAddress[]> {
   const reason = (): Error => new Error(`it did not answer within ${timeoutMs / 1_000} s`);
-  const told = await withTimeout(env, { timeoutMs, signal, reason }, (either) =>
+  const reported = await withTimeout(env, { timeoutMs, signal, reason }, (either) =>
     orAborted((async () => ask())(), either),
   );
-  const addresses = parseAddresses(told, "bootstrap");
+  const addresses = parseAddresses(reported, "bootstrap");
   if (addresses.length <= LIMITS.bootstrapMax) return addresses;
   throw new Error(`it returned ${addresses.length} addresses, but the limit is ${LIMITS.bootstrapMax}`);
 }

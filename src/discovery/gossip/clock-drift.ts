@@ -65,7 +65,7 @@ export class ClockDrift {
     const aheadMs = theirMs - wallMs();
     this.#neighbours.set(id, { aheadMs, comparedMs: theirMs });
     if (Math.abs(aheadMs) <= LIMITS.clockDriftMsMax) {
-      this.#right(id);
+      this.#clearProblem(id);
       return;
     }
     const refused = this.#wrong.get(id)?.refused ?? [];
@@ -103,7 +103,7 @@ export class ClockDrift {
       const neighbour = this.#neighbours.get(id);
       // The clock was set back, so the time of the last comparison may be in its future.
       if (neighbour !== undefined) neighbour.comparedMs = 0;
-      this.#right(id);
+      this.#clearProblem(id);
     }
     for (const [id, neighbour] of this.#neighbours) if (!this.#wrong.has(id)) this.#update(id, neighbour);
   }
@@ -123,7 +123,7 @@ export class ClockDrift {
     neighbour.aheadMs = leastMs > 0 ? leastMs : Math.min(0, mostMs);
   }
 
-  #right(id: PeerId): void {
+  #clearProblem(id: PeerId): void {
     this.#wrong.delete(id);
     this.#init.problems.end("clock", id);
   }

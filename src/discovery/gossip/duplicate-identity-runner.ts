@@ -20,7 +20,7 @@ export class DuplicateIdentityRunner {
   readonly #init: DuplicateIdentityRunnerInit;
   readonly #duplicateIdentity: DuplicateIdentity;
   #timer: Timer | undefined;
-  #hasToldYield = false;
+  #hasReportedYield = false;
 
   constructor(init: DuplicateIdentityRunnerInit) {
     this.#init = init;
@@ -39,15 +39,15 @@ export class DuplicateIdentityRunner {
     const waitMs = this.#duplicateIdentity.waitMs(nowMs());
     if (waitMs === undefined) return;
     this.#timer?.cancel();
-    this.#timer = scope.after(waitMs, () => this.#bid());
-    if (!this.#duplicateIdentity.hasYielded || this.#hasToldYield) return;
-    this.#hasToldYield = true;
+    this.#timer = scope.after(waitMs, () => this.#reclaimIdentity());
+    if (!this.#duplicateIdentity.hasYielded || this.#hasReportedYield) return;
+    this.#hasReportedYield = true;
     this.#warn("duplicate identity: another node uses our key, and peers see that node instead of this one");
   }
 
-  #bid(): void {
+  #reclaimIdentity(): void {
     this.#warn("duplicate identity: another node, or an earlier run of this one, uses our key");
-    this.#hasToldYield = false;
+    this.#hasReportedYield = false;
     const above = this.#duplicateIdentity.bid();
     if (above !== undefined) this.#init.raiseAbove(above);
   }

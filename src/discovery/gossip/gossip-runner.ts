@@ -80,7 +80,7 @@ export class GossipRunner {
       expireAfterMs: init.expireAfterMs,
       nowMs: () => now().monotonicMs,
       ownAddresses: () => local.entry.addresses,
-      raiseAbove: (other) => this.#apply(this.#gossip.raiseAbove(other, now())),
+      raiseAbove: (other) => this.#runEffects(this.#gossip.raiseAbove(other, now())),
     });
     this.#gossip = new Gossip({
       catalog,
@@ -94,9 +94,9 @@ export class GossipRunner {
     });
     this.#newsQueue = new NewsQueue({
       scope,
-      judge: (news) => this.#gossip.judge(news, now()),
+      classify: (news) => this.#gossip.classify(news, now()),
       take: (from, news, verdict) => {
-        this.#apply(this.#gossip.take(from, news, verdict, now()));
+        this.#runEffects(this.#gossip.take(from, news, verdict, now()));
         if (verdict !== "clock-drift" || news.type !== "entry") return;
         const { id, version } = peekEntry(news.bytes);
         init.onAhead(id, version);
@@ -107,22 +107,22 @@ export class GossipRunner {
   }
 
   open({ id, link }: Neighbour): void {
-    this.#apply(this.#gossip.open(id, link.isInitiator));
+    this.#runEffects(this.#gossip.open(id, link.isInitiator));
   }
 
   /** Starts a comparison, unless the neighbour is not reading what we send. */
   compare(neighbour: Neighbour): void {
-    if (!neighbour.isBlocked) this.#apply([this.#gossip.compare(neighbour.id)]);
+    if (!neighbour.isBlocked) this.#runEffects([this.#gossip.compare(neighbour.id)]);
   }
 
   /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */
   changeLocal(change: Partial<LocalContent>): void {
-    this.#apply(this.#gossip.change(change, this.#init.now()));
+    this.#runEffects(this.#gossip.change(change, this.#init.now()));
   }
 
   sweep(): void {
     const neighbours = this.#links.all().map(({ id }) => id);
-    this.#apply(this.#gossip.sweep(neighbours, this.#init.now()));
+    this.#runEffects(this.#gossip.sweep(neighbours, this.#init.now()));
   }
 
   /** Notifies all neighbours that we can no longer reach a peer, so that they try it too. */
@@ -156,12 +156,12 @@ export class GossipRunner {
   #onDigest(link: Link, ranges: readonly DigestRange[]): void {
     // The peer does not read our answers, so it gets no further ones.
     if (this.#links.get(link.remoteId)?.isBlocked !== false) return;
-    this.#apply(this.#gossip.onDigest(link.remoteId, ranges, this.#init.now()));
+    this.#runEffects(this.#gossip.onDigest(link.remoteId, ranges, this.#init.now()));
     this.#newsQueue.answered(link, this.#catalog.ids().length);
   }
 
   #onWant(link: Link, ids: readonly PeerId[]): void {
-    this.#apply(this.#gossip.onWant(link.remoteId, ids, this.#init.now()));
+    this.#runEffects(this.#gossip.onWant(link.remoteId, ids, this.#init.now()));
     this.#newsQueue.answered(link, ids.length);
   }
 
@@ -174,15 +174,15 @@ export class GossipRunner {
 
   // ── Effects ──
 
-  #apply(effects: readonly GossipEffect[]): void {
-    for (const effect of effects) this.#do(effect);
+  #runEffects(effects: readonly GossipEffect[]): void {
+    for (const effect of effects) this.#runEffect(effect);
   }
 
-  #do(effect: GossipEffect): void {
+  #runEffect(effect: GossipEffect): void {
     const { logger, onJoined, onChanged, onLeft } = this.#init;
     switch (effect.type) {
       case "tell":
-        return this.#links.tell(effect.to, effect.id);
+        return this.#links.enqueue(effect.to, effect.id);
       case "spare":
         this.#links.get(effect.to)?.pending.delete(effect.id);
         return;

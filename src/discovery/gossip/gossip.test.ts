@@ -33,13 +33,13 @@ class Bench {
 
   take({ bytes, signature }: SignedEntry, ageMs: number, now: Now) {
     const news = { type: "entry", ageMs, bytes, signature } as const;
-    const verdict = this.#gossip.judge(news, now);
+    const verdict = this.#gossip.classify(news, now);
     return { verdict, effects: this.#gossip.take(NEIGHBOUR, news, verdict, now) };
   }
 
   takeDeparture(departure: Departure, now: Now) {
     const news = { type: "departure", ageMs: 0, departure } as const;
-    const verdict = this.#gossip.judge(news, now);
+    const verdict = this.#gossip.classify(news, now);
     return { verdict, effects: this.#gossip.take(NEIGHBOUR, news, verdict, now) };
   }
 

@@ -90,7 +90,7 @@ export class Gossip {
 
   /** Sends our own entry over a new link. The initiator also starts a comparison. */
   open(to: PeerId, isInitiator: boolean): GossipEffect[] {
-    this.#catalog.unsilence(to);
+    this.#catalog.markAlive(to);
     this.#linkedLives.delete(to);
     const hello: GossipEffect = { type: "tell", to, id: this.#catalog.selfId };
     return isInitiator ? [hello, this.compare(to)] : [hello];
@@ -128,21 +128,21 @@ export class Gossip {
   // ── News ──
 
   /** Returns what `take` would do with news, before its signature is verified. @throws DecodeError */
-  judge(news: UnverifiedNews, now: Now): NewsVerdict {
+  classify(news: UnverifiedNews, now: Now): NewsVerdict {
     if (news.type === "departure") {
-      return this.#catalog.judgeDeparture(news.departure.id, news.departure.startMs, news.ageMs, now);
+      return this.#catalog.evaluateDeparture(news.departure.id, news.departure.startMs, news.ageMs, now);
     }
     if (!isKnownForm(news.bytes)) return "skipped";
     const { id, version } = peekEntry(news.bytes);
-    return this.#catalog.judge(id, version, news.signature, news.ageMs, now);
+    return this.#catalog.classify(id, version, news.signature, news.ageMs, now);
   }
 
   /**
-   * Applies news after `judge`. Verifies signatures only for the verdicts `news` and `self`, because the other ones change nothing.
+   * Applies news after `classify`. Verifies signatures only for the verdicts `news` and `self`, because the other ones change nothing.
    * @throws DecodeError
    */
   take(from: PeerId, news: UnverifiedNews, verdict: NewsVerdict, now: Now): GossipEffect[] {
-    if (news.type === "entry" && verdict !== "skipped") this.#noteLife(from, news.bytes);
+    if (news.type === "entry" && verdict !== "skipped") this.#recordPeerRun(from, news.bytes);
     if (verdict === "news" || verdict === "self") {
       return news.type === "entry" ? this.#onEntry(from, news, now) : this.#onDeparture(from, news, now);
     }
@@ -157,20 +157,20 @@ export class Gossip {
     const before = this.#catalog.record(signed.entry.id);
     const isAnnouncement = before?.state === "live" && differOnlyInUpdate(before.signed, signed);
     const result = this.#catalog.merge(signed, news.ageMs, now, this.#init.isNeighbour);
-    return this.#merged(from, signed.entry.id, result, signed, isAnnouncement);
+    return this.#onMerged(from, signed.entry.id, result, signed, isAnnouncement);
   }
 
   #onDeparture(from: PeerId, news: Extract<UnverifiedNews, { type: "departure" }>, now: Now): GossipEffect[] {
     const departure = this.#prove.departure(news.departure);
     const { id, startMs } = departure;
     if (id !== this.#catalog.selfId) {
-      return this.#merged(from, id, this.#catalog.mergeDeparture(departure, news.ageMs, now), undefined);
+      return this.#onMerged(from, id, this.#catalog.mergeDeparture(departure, news.ageMs, now), undefined);
     }
     // Another node with our key has left, or an earlier run of this node did while its clock was ahead.
-    return [this.#rival({ startMs, updateMs: Number.MAX_SAFE_INTEGER }, undefined)];
+    return [this.#reportDuplicateIdentity({ startMs, updateMs: Number.MAX_SAFE_INTEGER }, undefined)];
   }
 
-  #merged(
+  #onMerged(
     from: PeerId,
     id: PeerId,
     result: MergeResult,
@@ -182,7 +182,7 @@ export class Gossip {
       case "rejected":
         this.#counters.entriesRejected += 1;
         if (result.reason !== "self" || signed === undefined) return [{ type: "refused", id, reason: result.reason }];
-        return [this.#rival(signed.entry.version, signed.entry.addresses)];
+        return [this.#reportDuplicateIdentity(signed.entry.version, signed.entry.addresses)];
       case "noted":
         return [spread];
       case "new": {
@@ -204,13 +204,13 @@ export class Gossip {
       return [{ type: "refused", id, reason }];
     }
     this.#counters.entriesKnown += 1;
-    if (reason === "known") return this.#hearAgain(from, id, news.ageMs, now);
+    if (reason === "known") return this.#refreshAge(from, id, news.ageMs, now);
     // The sender has an older record, so it gets ours. A peer that restarted with a clock that is behind learns in this way that it must catch up.
     return this.newsOf(id, now) === undefined ? [] : [{ type: "tell", to: from, id }];
   }
 
-  #hearAgain(from: PeerId, id: PeerId, ageMs: number, now: Now): GossipEffect[] {
-    this.#catalog.noteAge(id, ageMs, now);
+  #refreshAge(from: PeerId, id: PeerId, ageMs: number, now: Now): GossipEffect[] {
+    this.#catalog.recordAge(id, ageMs, now);
     const record = this.#catalog.record(id);
     // The sender still gets our record in three cases. Each neighbour gets our own entry from us. A neighbour gets its
     // own entry back, since another node may use its key. A neighbour that overestimates the age gets a correction.
@@ -218,13 +218,13 @@ export class Gossip {
     return [{ type: "spare", to: from, id }];
   }
 
-  #rival(above: EntryVersion, addresses: readonly string[] | undefined): GossipEffect {
+  #reportDuplicateIdentity(above: EntryVersion, addresses: readonly string[] | undefined): GossipEffect {
     this.#counters.identityConflicts += 1;
     return { type: "rival", above, addresses };
   }
 
   /** Records which run of the neighbour is at the other end. This counts even if the entry is rejected, because the previous run is over in any case. */
-  #noteLife(from: PeerId, bytes: Uint8Array): void {
+  #recordPeerRun(from: PeerId, bytes: Uint8Array): void {
     const { id, version } = peekEntry(bytes);
     if (id === from && this.#init.isNeighbour(id)) this.#linkedLives.set(id, version.startMs);
   }
@@ -238,12 +238,12 @@ export class Gossip {
 
   /** Changes our own entry in one signed update. @throws `too-large` */
   change(content: Partial<LocalContent>, now: Now): GossipEffect[] {
-    return this.#spreadSelf(this.#local.change(now.wallMs, content));
+    return this.#broadcastOwnEntry(this.#local.change(now.wallMs, content));
   }
 
   /** Signs a greater version than `other`, which another node has signed with our key. */
   raiseAbove(other: EntryVersion, now: Now): GossipEffect[] {
-    return this.#spreadSelf(this.#local.raiseAbove(other, now.wallMs));
+    return this.#broadcastOwnEntry(this.#local.raiseAbove(other, now.wallMs));
   }
 
   /** Records that neighbours are alive, removes expired peers, and corrects our own entry after our clock was set back. Called about once a second. */
@@ -251,7 +251,7 @@ export class Gossip {
     const aheadMs = this.#local.aheadMs(now.wallMs);
     const effects: GossipEffect[] = [];
     if (aheadMs > 0) {
-      effects.push({ type: "begun-anew", aheadMs }, ...this.#spreadSelf(this.#local.beginAnew(now.wallMs)));
+      effects.push({ type: "begun-anew", aheadMs }, ...this.#broadcastOwnEntry(this.#local.restart(now.wallMs)));
     }
     for (const id of this.#linkedLives.keys()) if (!this.#init.isNeighbour(id)) this.#linkedLives.delete(id);
     for (const id of neighbours) {
@@ -262,7 +262,7 @@ export class Gossip {
     return effects;
   }
 
-  #spreadSelf(signed: SignedEntry): GossipEffect[] {
+  #broadcastOwnEntry(signed: SignedEntry): GossipEffect[] {
     const before = this.#catalog.self;
     this.#catalog.setSelf(signed);
     const isAnnouncement = before !== undefined && differOnlyInUpdate(before, signed);

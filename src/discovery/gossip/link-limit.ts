@@ -37,15 +37,15 @@ export class LinkLimit {
 
   /** Asks surplus neighbours to leave, and leaves those that have asked this node. Called about once a second. */
   sweep(): void {
-    this.#askSome();
-    this.#leave();
+    this.#askSurplusToLeave();
+    this.#closeRequestedLinks();
   }
 
   /** Called when a neighbour asks this node to leave. */
   onAsked(id: PeerId): void {
     const neighbour = this.#init.links.get(id);
     if (neighbour !== undefined) neighbour.hasAskedUsToLeave = true;
-    this.#leave();
+    this.#closeRequestedLinks();
   }
 
   /** Closes a random older link if the new one brings their number above `neighboursMax`. */
@@ -62,7 +62,7 @@ export class LinkLimit {
    * Asks some neighbours to leave if there are more than `linksMax`. Only a few are asked at a time, so that they find other neighbours.
    * They leave once they have enough, so no peer is cut off. Version 0.1.0 peers do not support the request, so their links are closed.
    */
-  #askSome(): void {
+  #askSurplusToLeave(): void {
     const { links, random, nowMs, linksMax } = this.#init;
     if (links.size <= linksMax) return;
     const atMs = nowMs();
@@ -80,7 +80,7 @@ export class LinkLimit {
   }
 
   /** Leaves the neighbours that asked for it, if there are enough other ones. */
-  #leave(): void {
+  #closeRequestedLinks(): void {
     const open = this.#init.links.all().filter(({ link }) => link.isOpen);
     const asking = open.filter(({ hasAskedUsToLeave: isAsking }) => isAsking);
     if (open.length - asking.length < OTHERS_MIN) return;

@@ -74,7 +74,7 @@ export class LinkTable {
   /** Surplus links that are read for `RETIRED_MS`. */
   readonly #retired = new Set<Neighbour>();
   /** Neighbours that get their pending news at the end of this tick. */
-  readonly #hurried = new Set<Neighbour>();
+  readonly #urgent = new Set<Neighbour>();
   #spreading: { readonly timer: Timer; readonly atMs: number; readonly isNews: boolean } | undefined;
   /** How many spreads may be sent immediately, as of `#creditMs`. */
   #credit = SPREADS_AT_ONCE;
@@ -105,7 +105,7 @@ export class LinkTable {
   adopt(link: Link, start = (handlers: LinkHandlers): void => link.start(handlers)): void {
     const neighbour = new Neighbour(link, this.#nowMs());
     const existing = this.#neighbours.get(link.remoteId);
-    const isKept = existing === undefined || !existing.link.isOpen || this.#prefers(link, existing);
+    const isKept = existing === undefined || !existing.link.isOpen || this.#prefersNewLink(link, existing);
     if (isKept) this.#set(neighbour);
     start(this.#handlersOf(neighbour));
     if (!isKept) this.#retire(neighbour);
@@ -121,12 +121,12 @@ export class LinkTable {
   }
 
   /** Sends the newest record of peer `id` to neighbour `to` at the end of the tick. Both may be the same peer. */
-  tell(to: PeerId, id: PeerId): void {
+  enqueue(to: PeerId, id: PeerId): void {
     const neighbour = this.#neighbours.get(to);
     if (neighbour === undefined) return;
     neighbour.pending.add(id);
-    if (this.#hurried.size === 0) this.#scope.after(0, () => this.#flushHurried());
-    this.#hurried.add(neighbour);
+    if (this.#urgent.size === 0) this.#scope.after(0, () => this.#flushUrgent());
+    this.#urgent.add(neighbour);
   }
 
   /** Writes what is pending for a neighbour now, and not at the end of the tick. */
@@ -171,7 +171,7 @@ export class LinkTable {
    * A direct link beats a relayed one. Otherwise the link that the lower id has dialled stays. Of two links from the same side the key material decides,
    * because both ends share it. But an existing link that is older than `SETTLED_MS` is replaced, because the side that dialled again has probably lost it.
    */
-  #prefers(link: Link, existing: Neighbour): boolean {
+  #prefersNewLink(link: Link, existing: Neighbour): boolean {
     if ((link.relay === undefined) !== (existing.link.relay === undefined)) return link.relay === undefined;
     if (link.isInitiator !== existing.link.isInitiator) return link.isInitiator === this.#selfId < link.remoteId;
     if (this.#nowMs() - existing.upMs > SETTLED_MS) return true;
@@ -198,7 +198,8 @@ export class LinkTable {
         if (this.#neighbours.get(link.remoteId) !== neighbour) return;
         this.#neighbours.delete(link.remoteId);
         this.#sorted = undefined;
-        if (!this.#bringBack(link.remoteId)) this.#owner.onDown(link.remoteId, close, this.#nowMs() - neighbour.upMs);
+        if (!this.#restoreRetired(link.remoteId))
+          this.#owner.onDown(link.remoteId, close, this.#nowMs() - neighbour.upMs);
       },
     };
   }
@@ -216,7 +217,7 @@ export class LinkTable {
    * Reuses a surplus link after the preferred one has closed. This happens if the peer had dialled two of our addresses
    * concurrently, and abandoned the link that we preferred.
    */
-  #bringBack(id: PeerId): boolean {
+  #restoreRetired(id: PeerId): boolean {
     const other = [...this.#retired].find((retired) => retired.id === id && retired.link.isOpen);
     if (other === undefined) return false;
     this.#retired.delete(other);
@@ -225,9 +226,9 @@ export class LinkTable {
     return true;
   }
 
-  #flushHurried(): void {
-    const hurried = [...this.#hurried];
-    this.#hurried.clear();
+  #flushUrgent(): void {
+    const hurried = [...this.#urgent];
+    this.#urgent.clear();
     for (const neighbour of hurried) this.#flushOne(neighbour);
   }
 

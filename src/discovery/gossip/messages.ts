@@ -199,16 +199,16 @@ export function decodeTickets(payload: Uint8Array): readonly Ticket[] {
 }
 
 /** The flag of a hello whose sender sends nothing until it has checked the dialler. */
-const IS_JUDGING = 1;
+const IS_EVALUATING = 1;
 
 /** The payload of a hello: our wall clock, and flags if one is set. Receivers ignore further bytes, so later versions can add fields. */
-export function encodeDiscoveryHello(wallMs: number, isJudging = false): Uint8Array {
+export function encodeDiscoveryHello(wallMs: number, isEvaluating = false): Uint8Array {
   const writer = new ByteWriter(16).varint(wallMs);
-  return (isJudging ? writer.u8(IS_JUDGING) : writer).finish();
+  return (isEvaluating ? writer.u8(IS_EVALUATING) : writer).finish();
 }
 
 /** @throws DecodeError */
-export function decodeDiscoveryHello(payload: Uint8Array): { readonly wallMs: number; readonly isJudging: boolean } {
+export function decodeDiscoveryHello(payload: Uint8Array): { readonly wallMs: number; readonly isEvaluating: boolean } {
   const reader = new ByteReader(payload);
-  return { wallMs: reader.varint(), isJudging: reader.remaining > 0 && (reader.u8() & IS_JUDGING) !== 0 };
+  return { wallMs: reader.varint(), isEvaluating: reader.remaining > 0 && (reader.u8() & IS_EVALUATING) !== 0 };
 }

@@ -44,7 +44,7 @@ class Bench {
     this.#world = world;
     this.intake = new NewsQueue({
       scope: new Scope(world.env("n1"), (cause) => world.fail(cause)),
-      judge: (news): NewsVerdict => (this.known.has(news.ageMs) ? "known" : "news"),
+      classify: (news): NewsVerdict => (this.known.has(news.ageMs) ? "known" : "news"),
       take: (from, news) => {
         if (this.bad.has(news.ageMs)) throw new DecodeError("no sense");
         this.taken.push(`${this.#names.get(from)}${news.ageMs}`);

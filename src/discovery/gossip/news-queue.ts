@@ -5,17 +5,17 @@ import type { NewsVerdict } from "./gossip.ts";
 import type { UnverifiedNews } from "./messages.ts";
 
 /** The costs of other work, where verifying one signature costs 1: looking at a known entry, answering a frame, comparing one id. */
-const LOOK_COST = 1 / 32;
+const CHECK_COST = 1 / 32;
 const ANSWER_COST = 1 / 4;
 const COMPARE_COST = 1 / 256;
 
 export interface NewsQueueInit {
   readonly scope: Scope;
   /**
-   * As `Gossip.judge`. Called when the item is dequeued, because the same news may have arrived from another neighbour meanwhile.
+   * As `Gossip.classify`. Called when the item is dequeued, because the same news may have arrived from another neighbour meanwhile.
    * @throws DecodeError
    */
-  readonly judge: (news: UnverifiedNews) => NewsVerdict;
+  readonly classify: (news: UnverifiedNews) => NewsVerdict;
   /** As `Gossip.take`. @throws DecodeError */
   readonly take: (from: PeerId, news: UnverifiedNews, verdict: NewsVerdict) => void;
   /** Called if queued news cannot be decoded. */
@@ -62,40 +62,40 @@ export class NewsQueue {
   /** Processes as much news as this tick allows. The rest waits, and the link is paused. @throws DecodeError */
   push(link: Link, list: readonly UnverifiedNews[]): void {
     const news: Waiting = { list, next: 0 };
-    while (news.next < list.length && this.#takeNext(link, news));
-    if (news.next < list.length || this.#left <= 0) this.#wait(link, news);
+    while (news.next < list.length && this.#processNext(link, news));
+    if (news.next < list.length || this.#left <= 0) this.#pauseLink(link, news);
   }
 
   /** Charges a link for an answer. @param ids - the number of ids that were compared for it */
   answered(link: Link, ids: number): void {
-    this.#spend(ANSWER_COST + ids * COMPARE_COST);
-    if (this.#left <= 0) this.#wait(link, { list: [], next: 0 });
+    this.#spendBudget(ANSWER_COST + ids * COMPARE_COST);
+    if (this.#left <= 0) this.#pauseLink(link, { list: [], next: 0 });
   }
 
   /** Returns false if nothing is left to process, or this tick's budget is spent. */
-  #takeNext(link: Link, news: Waiting): boolean {
+  #processNext(link: Link, news: Waiting): boolean {
     const item = news.list[news.next];
     if (item === undefined || this.#left <= 0) return false;
-    const verdict = this.#init.judge(item);
-    this.#spend(verdict === "news" || verdict === "self" ? 1 : LOOK_COST);
+    const verdict = this.#init.classify(item);
+    this.#spendBudget(verdict === "news" || verdict === "self" ? 1 : CHECK_COST);
     news.next += 1;
     this.#init.take(link.remoteId, item, verdict);
     return true;
   }
 
-  #spend(cost: number): void {
+  #spendBudget(cost: number): void {
     this.#left -= cost;
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
-    this.#init.scope.after(LIMITS.verificationTurnMs, () => this.#onTurn());
+    this.#init.scope.after(LIMITS.verificationTurnMs, () => this.#onNextTick());
   }
 
-  #wait(link: Link, news: Waiting): void {
+  #pauseLink(link: Link, news: Waiting): void {
     link.pause();
     this.#waiting.set(link, news);
   }
 
-  #onTurn(): void {
+  #onNextTick(): void {
     this.#isTurnDue = false;
     this.#left = LIMITS.verificationsPerTurnMax;
     if (this.#waiting.size === 0) return;
@@ -111,7 +111,7 @@ export class NewsQueue {
   #serve(link: Link, news: Waiting): void {
     const floor = this.#left - 1;
     try {
-      while (this.#left > floor && this.#takeNext(link, news));
+      while (this.#left > floor && this.#processNext(link, news));
     } catch (cause) {
       if (!(cause instanceof DecodeError)) throw cause;
       this.#init.onViolation(link, cause);

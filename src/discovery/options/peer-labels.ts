@@ -14,12 +14,12 @@ export function labelPeers(peers: Iterable<NamedPeer>): ReadonlyMap<string, stri
   const byName = new Map<string, NamedPeer[]>();
   for (const peer of peers) byName.set(peer.name, [...(byName.get(peer.name) ?? []), peer]);
   const labels = new Map<string, string>();
-  for (const [name, namesakes] of byName) {
-    const withPorts = new Set(namesakes.flatMap((peer) => withPort(peer) ?? []).filter((label) => !byName.has(label)));
-    for (const peer of namesakes) {
+  for (const [name, sameNamed] of byName) {
+    const withPorts = new Set(sameNamed.flatMap((peer) => withPort(peer) ?? []).filter((label) => !byName.has(label)));
+    for (const peer of sameNamed) {
       const shortId = UniqueId.short(peer.id as UniqueId);
-      if (name === "" || namesakes.length === 1) labels.set(peer.id, name || shortId);
-      else labels.set(peer.id, (withPorts.size === namesakes.length && withPort(peer)) || `${name}#${shortId}`);
+      if (name === "" || sameNamed.length === 1) labels.set(peer.id, name || shortId);
+      else labels.set(peer.id, (withPorts.size === sameNamed.length && withPort(peer)) || `${name}#${shortId}`);
     }
   }
   return labels;

@@ -11,9 +11,9 @@ const ADDRESSES_MAX = 8;
 /** The same while others wait. So a requester delays them for 2 s at most. */
 const ADDRESSES_IN_TURN = 2;
 /** The result for each address is decided after this time, which is longer than a dial may take, so timing does not reveal what is at the address. */
-const JUDGED_MS = 3_500;
+const EVALUATED_MS = 3_500;
 /** The number of dials that may be in flight. */
-const UNDER_WAY_MAX = 8;
+const IN_FLIGHT_MAX = 8;
 /** The number of neighbours that are queued or cooling down. Requests from any others get no answer. */
 const PEERS_MAX = 64;
 /** The cooldown after a neighbour is served. Its requests are ignored during that time. */
@@ -30,7 +30,7 @@ export interface DialBackServerInit {
 }
 
 /** The state of one request. */
-interface Turn {
+interface DialBackRequest {
   readonly link: Link;
   readonly result: Map<string, boolean>;
   /** The number of addresses that have no result yet, plus one until all are being dialled. The answer is sent at 0. */
@@ -49,7 +49,7 @@ export class DialBackServer {
   readonly #waiting: { readonly link: Link; readonly addresses: readonly string[] }[] = [];
   /** By peer and address: how many times in a row a connection was accepted and reset. */
   readonly #brokenOff = new Map<string, number>();
-  #underWay = 0;
+  #inFlight = 0;
   #isServing = false;
 
   constructor(init: DialBackServerInit) {
@@ -70,13 +70,13 @@ export class DialBackServer {
     const { scope, addressesOf } = this.#init;
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       const { link } = next;
-      const told = addressesOf(link.remoteId);
-      const addresses = [...new Set(next.addresses.filter((each) => told.includes(each)))].slice(0, ADDRESSES_MAX);
-      const turn: Turn = { link, result: new Map(), left: 1 };
+      const reported = addressesOf(link.remoteId);
+      const addresses = [...new Set(next.addresses.filter((each) => reported.includes(each)))].slice(0, ADDRESSES_MAX);
+      const turn: DialBackRequest = { link, result: new Map(), left: 1 };
       for (const [i, address] of addresses.entries()) {
         if (i >= ADDRESSES_IN_TURN && this.#waiting.length > 0) break;
         turn.left += 1;
-        scope.spawn(() => this.#judge(turn, address));
+        scope.spawn(() => this.#dialIfAllowed(turn, address));
         await scope.sleep(EACH_MS);
       }
       this.#end(turn);
@@ -85,18 +85,18 @@ export class DialBackServer {
     this.#isServing = false;
   }
 
-  async #judge(turn: Turn, address: string): Promise<void> {
+  async #dialIfAllowed(turn: DialBackRequest, address: string): Promise<void> {
     const { link, result } = turn;
-    if (this.#underWay < UNDER_WAY_MAX) {
-      this.#underWay += 1;
-      const [isReached] = await Promise.all([this.#dial(link, address), this.#init.scope.sleep(JUDGED_MS)]);
-      this.#underWay -= 1;
+    if (this.#inFlight < IN_FLIGHT_MAX) {
+      this.#inFlight += 1;
+      const [isReached] = await Promise.all([this.#dial(link, address), this.#init.scope.sleep(EVALUATED_MS)]);
+      this.#inFlight -= 1;
       if (isReached !== undefined) result.set(address, isReached);
     }
     this.#end(turn);
   }
 
-  #end(turn: Turn): void {
+  #end(turn: DialBackRequest): void {
     const { link, result } = turn;
     turn.left -= 1;
     if (turn.left === 0 && result.size > 0 && link.isOpen) {

@@ -72,11 +72,11 @@ inWorld(
 );
 
 inWorld("hundreds of neighbours that ask at once share one budget, and some get no answer", async (_, scope) => {
-  let [underWay, most, served] = [0, 0, 0];
+  let [inFlight, most, served] = [0, 0, 0];
   const provesIdAt = async (): Promise<boolean> => {
-    most = Math.max(most, ++underWay);
+    most = Math.max(most, ++inFlight);
     await scope.sleep(3_000);
-    underWay--;
+    inFlight--;
     served++;
     return true;
   };

@@ -63,7 +63,7 @@ type Answers = Map<PeerId, Answer>;
 export class Reachability {
   readonly #init: ReachabilityInit;
   /** The answers by address. The address that was checked longest ago comes first, and is asked about first. */
-  readonly #judgements = new Map<string, Answers>();
+  readonly #verdicts = new Map<string, Answers>();
   /** Links over which this node has asked, and has no answer yet. Other answers are ignored. */
   readonly #asked = new WeakSet<Link>();
   /** Questions since all neighbours last reached this node. */
@@ -78,30 +78,30 @@ export class Reachability {
 
   /** Sorts the addresses of this node for its entry: those that neighbours reach come first. New addresses are asked about soon. */
   order(addresses: readonly string[]): readonly string[] {
-    const isNew = addresses.some((address) => !this.#judgements.has(address));
-    if (isNew || addresses.length !== this.#judgements.size) this.#onChange(addresses);
-    const reached = this.#reached();
+    const isNew = addresses.some((address) => !this.#verdicts.has(address));
+    if (isNew || addresses.length !== this.#verdicts.size) this.#onChange(addresses);
+    const reached = this.#confirmedAddresses();
     return [...addresses.filter((each) => reached.has(each)), ...addresses.filter((each) => !reached.has(each))];
   }
 
   /** Records the answer of a neighbour. */
   onResult(link: Link, result: DialBackResult): void {
     if (!this.#asked.delete(link)) return;
-    const before = this.#reached();
+    const before = this.#confirmedAddresses();
     const atUs = this.#init.env.clock.monotonicUs();
     for (const [address, isReached] of result) {
-      const answers = this.#judgements.get(address);
+      const answers = this.#verdicts.get(address);
       if (answers === undefined) continue;
       const failures = isReached ? -FORGIVEN_AFTER_SUCCESS : (answers.get(link.remoteId)?.failures ?? 0) + 1;
       answers.delete(link.remoteId);
       answers.set(link.remoteId, { failures, atUs });
       if (answers.size > ANSWERS_MAX) answers.delete(answers.keys().next().value as PeerId);
-      this.#judgements.delete(address);
-      this.#judgements.set(address, answers);
+      this.#verdicts.delete(address);
+      this.#verdicts.set(address, answers);
     }
     this.report();
     this.#settle();
-    const after = this.#reached();
+    const after = this.#confirmedAddresses();
     if (after.size !== before.size || [...after].some((address) => !before.has(address))) this.#init.onReached();
   }
 
@@ -109,7 +109,7 @@ export class Reachability {
   #settle(): void {
     const { random } = this.#init.env;
     const reaching = new Map<PeerId, boolean>();
-    for (const answers of this.#judgements.values()) {
+    for (const answers of this.#verdicts.values()) {
       for (const [id, { failures }] of answers) {
         reaching.set(id, reaching.get(id) === true || failures === -FORGIVEN_AFTER_SUCCESS);
       }
@@ -117,16 +117,16 @@ export class Reachability {
     const areAll = reaching.size > 0 && [...reaching.values()].every((isReaching) => isReaching);
     if (areAll) {
       this.#rounds = 0;
-      this.#askIn(jitterMs(random, REACHED_MS));
-    } else if (this.#isSettled) this.#askIn(jitterMs(random, AGAIN.firstMs));
+      this.#scheduleRequest(jitterMs(random, REACHED_MS));
+    } else if (this.#isSettled) this.#scheduleRequest(jitterMs(random, AGAIN.firstMs));
     this.#isSettled = areAll;
   }
 
   /** The addresses that enough neighbours reach. */
-  #reached(): ReadonlySet<string> {
+  #confirmedAddresses(): ReadonlySet<string> {
     const sinceUs = this.#init.env.clock.monotonicUs() - ANSWER_LASTS_US;
     const reached = new Set<string>();
-    for (const [address, answers] of this.#judgements) {
+    for (const [address, answers] of this.#verdicts) {
       for (const [id, { atUs }] of answers) if (atUs < sinceUs) answers.delete(id);
       const successes = [...answers.values()].filter(({ failures }) => failures <= 0).length;
       if (successes > 0 && answers.size - successes < successes * OUTVOTED_BY) reached.add(address);
@@ -135,13 +135,13 @@ export class Reachability {
   }
 
   #onChange(addresses: readonly string[]): void {
-    const before = new Map(this.#judgements);
-    this.#judgements.clear();
-    for (const address of addresses) this.#judgements.set(address, before.get(address) ?? new Map());
+    const before = new Map(this.#verdicts);
+    this.#verdicts.clear();
+    for (const address of addresses) this.#verdicts.set(address, before.get(address) ?? new Map());
     this.report();
     this.#rounds = 0;
     this.#isSettled = false;
-    this.#askOnceFormed(0);
+    this.#requestWhenStable(0);
   }
 
   /**
@@ -149,30 +149,30 @@ export class Reachability {
    *
    * @param before - the number of peers at the last check
    */
-  #askOnceFormed(before: number): void {
+  #requestWhenStable(before: number): void {
     const { env, peerCount } = this.#init;
-    this.#wait(jitterMs(env.random, FIRST_MS), () => {
+    this.#setTimer(jitterMs(env.random, FIRST_MS), () => {
       const peers = peerCount();
-      if (peers > Math.max(before, GROWTH_MIN)) this.#askOnceFormed(peers);
-      else if (peers <= PEERS_MAX) this.#ask();
-      else this.#askIn(jitterMs(env.random, FIRST_MS * Math.ceil(peers / PEERS_PER_WAIT)));
+      if (peers > Math.max(before, GROWTH_MIN)) this.#requestWhenStable(peers);
+      else if (peers <= PEERS_MAX) this.#requestDialBacks();
+      else this.#scheduleRequest(jitterMs(env.random, FIRST_MS * Math.ceil(peers / PEERS_PER_WAIT)));
     });
   }
 
-  #askIn(waitMs: number): void {
-    this.#wait(waitMs, () => this.#ask());
+  #scheduleRequest(waitMs: number): void {
+    this.#setTimer(waitMs, () => this.#requestDialBacks());
   }
 
-  #wait(waitMs: number, then: () => void): void {
+  #setTimer(waitMs: number, then: () => void): void {
     this.#timer?.cancel();
     this.#timer = this.#init.scope.after(waitMs, then);
   }
 
-  #ask(): void {
+  #requestDialBacks(): void {
     const { env, links, peerCount } = this.#init;
     // 0.1.0 peers do not support the request.
     const able = links.all().filter(({ link }) => link.isOpen && (link.features & FEATURE.dialBack) !== 0);
-    const payload = GOSSIP_FRAMES.dialBack.encode([...this.#judgements.keys()].slice(0, ADDRESSES_MAX));
+    const payload = GOSSIP_FRAMES.dialBack.encode([...this.#verdicts.keys()].slice(0, ADDRESSES_MAX));
     if (able.length > 0) this.#rounds += 1;
     for (let left = peerCount() > PEERS_MAX ? 1 : NEIGHBOURS; left > 0 && able.length > 0; left--) {
       const [chosen] = able.splice(env.random.below(able.length), 1);
@@ -180,18 +180,18 @@ export class Reachability {
       this.#asked.add(chosen.link);
       chosen.link.send(FRAME.dialBack, payload);
     }
-    this.#askIn(backoffMs(Math.max(1, this.#rounds), AGAIN, env.random));
+    this.#scheduleRequest(backoffMs(Math.max(1, this.#rounds), AGAIN, env.random));
   }
 
   /** Starts or ends the problem. */
   report(): void {
     const { problems } = this.#init;
-    const all = [...this.#judgements];
+    const all = [...this.#verdicts];
     const answers = all.map(([, each]) => [...each.values()].map(({ failures }) => failures));
     const areFew = answers.some(
       (each) => each.reduce((sum, failures) => sum + Math.max(0, failures), 0) < FAILURES_MIN,
     );
-    if (all.length === 0 || areFew || this.#reached().size > 0 || this.#init.isRelayed()) {
+    if (all.length === 0 || areFew || this.#confirmedAddresses().size > 0 || this.#init.isRelayed()) {
       problems.end("unreachable", "");
       return;
     }

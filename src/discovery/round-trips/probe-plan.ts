@@ -22,10 +22,10 @@ interface Planned {
 }
 
 /** Whether users are notified of a measurement: the first one, and each that differs from the last reported one by more than a fifth and a millisecond. */
-export function isNewRoundTrip(toldMs: number | undefined, measuredMs: number): boolean {
-  if (toldMs === undefined) return true;
-  const differenceMs = Math.abs(measuredMs - toldMs);
-  return differenceMs > 1 && differenceMs > toldMs / 5;
+export function isNewRoundTrip(reportedMs: number | undefined, measuredMs: number): boolean {
+  if (reportedMs === undefined) return true;
+  const differenceMs = Math.abs(measuredMs - reportedMs);
+  return differenceMs > 1 && differenceMs > reportedMs / 5;
 }
 
 /**
@@ -39,7 +39,7 @@ export class ProbePlan {
   /** Sorted by time. The next probe comes last, so that taking it is cheap. */
   readonly #queue: Due[] = [];
   /** The peers that are being probed, including those that were dropped meanwhile. */
-  readonly #underWay = new Set<PeerId>();
+  readonly #inFlight = new Set<PeerId>();
 
   constructor(random: Random) {
     this.#random = random;
@@ -51,14 +51,14 @@ export class ProbePlan {
   }
 
   get underWay(): number {
-    return this.#underWay.size;
+    return this.#inFlight.size;
   }
 
   /** Measures a peer from now on. */
   want(id: PeerId, nowMs: number): void {
     if (this.#planned.has(id)) return;
     this.#planned.set(id, { failures: 0, due: undefined });
-    if (!this.#underWay.has(id)) this.#schedule(id, nowMs + this.#random.below(SPREAD_MS));
+    if (!this.#inFlight.has(id)) this.#schedule(id, nowMs + this.#random.below(SPREAD_MS));
   }
 
   /** Stops measuring a peer. A probe in flight continues. */
@@ -70,34 +70,34 @@ export class ProbePlan {
   /** Returns a peer to probe now, if one is due. The caller must end its probe with `succeeded` or `failed`. */
   take(nowMs: number): PeerId | undefined {
     const next = this.#queue.at(-1);
-    if (next === undefined || next.dueMs > nowMs || this.#underWay.size >= LIMITS.probesMax) return undefined;
+    if (next === undefined || next.dueMs > nowMs || this.#inFlight.size >= LIMITS.probesMax) return undefined;
     this.#unschedule(next.id);
-    this.#underWay.add(next.id);
+    this.#inFlight.add(next.id);
     return next.id;
   }
 
   /** The time until `take` may return a peer. Undefined if it cannot before a probe ends or `want` is called. */
   waitMs(nowMs: number): number | undefined {
     const next = this.#queue.at(-1);
-    if (next === undefined || this.#underWay.size >= LIMITS.probesMax) return undefined;
+    if (next === undefined || this.#inFlight.size >= LIMITS.probesMax) return undefined;
     return Math.max(0, next.dueMs - nowMs);
   }
 
   /** @param againMs - the time to the next probe, if the result needs to be confirmed */
   succeeded(id: PeerId, nowMs: number, againMs?: number): void {
     const refreshMs = Math.max(REFRESH_MS, this.#planned.size * REFRESH_MS_PER_PEER);
-    this.#ended(id, () => ({ failures: 0, dueMs: nowMs + (againMs ?? jitterMs(this.#random, refreshMs)) }));
+    this.#onProbeEnded(id, () => ({ failures: 0, dueMs: nowMs + (againMs ?? jitterMs(this.#random, refreshMs)) }));
   }
 
   failed(id: PeerId, nowMs: number): void {
-    this.#ended(id, ({ failures }) => ({
+    this.#onProbeEnded(id, ({ failures }) => ({
       failures: failures + 1,
       dueMs: nowMs + backoffMs(failures + 1, RETRY_MS, this.#random),
     }));
   }
 
-  #ended(id: PeerId, next: (planned: Planned) => { readonly failures: number; readonly dueMs: number }): void {
-    assert(this.#underWay.delete(id), "a finished probe must have been in flight");
+  #onProbeEnded(id: PeerId, next: (planned: Planned) => { readonly failures: number; readonly dueMs: number }): void {
+    assert(this.#inFlight.delete(id), "a finished probe must have been in flight");
     const planned = this.#planned.get(id);
     if (planned === undefined) return;
     const { failures, dueMs } = next(planned);

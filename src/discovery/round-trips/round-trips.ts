@@ -56,7 +56,7 @@ export class RoundTrips {
   readonly #plan: ProbePlan;
   readonly #needs = new Set<Need>();
   /** The round trips that were reported to users. Each is kept until the peer leaves. */
-  readonly #toldMs = new Map<PeerId, number>();
+  readonly #reportedMs = new Map<PeerId, number>();
   /** The `maxRttMs` of the whole node. */
   #limitMs = Number.POSITIVE_INFINITY;
   /** For each peer, how many of its latest measurements were above that limit, and the last of them. */
@@ -75,7 +75,7 @@ export class RoundTrips {
 
   /** The round trip to a peer, in ms. Undefined if it was not measured. */
   of(id: PeerId): number | undefined {
-    return this.#toldMs.get(id);
+    return this.#reportedMs.get(id);
   }
 
   /** Whether the peer's round trip has stayed above the node's limit. An unmeasured peer is not too far. */
@@ -96,16 +96,16 @@ export class RoundTrips {
     }
     // Dropping a peer discards its schedule, so the review probes it immediately.
     for (const { id } of this.#init.entries()) this.#plan.drop(id);
-    this.#review();
+    this.#updateWantedPeers();
     for (const entry of far) if (!this.isTooFar(entry.id)) this.#init.onMeasured(entry);
   }
 
   measure(wants: (entry: PeerEntry) => boolean): () => void {
     const need: Need = { wants };
     this.#needs.add(need);
-    this.#review();
+    this.#updateWantedPeers();
     return () => {
-      if (this.#needs.delete(need)) this.#review();
+      if (this.#needs.delete(need)) this.#updateWantedPeers();
     };
   }
 
@@ -113,12 +113,12 @@ export class RoundTrips {
   onChange({ type, entry }: DirectoryChange): void {
     const { id } = entry;
     if (type !== "left") {
-      this.#judge(entry);
-      this.#goOn();
+      this.#planProbeIfNeeded(entry);
+      this.#startDueProbes();
       return;
     }
     this.#plan.drop(id);
-    this.#toldMs.delete(id);
+    this.#reportedMs.delete(id);
     this.#slowProbes.delete(id);
   }
 
@@ -146,25 +146,25 @@ export class RoundTrips {
   }
 
   /** Recomputes which peers need their round trip measured. */
-  #review(): void {
-    for (const entry of this.#init.entries()) this.#judge(entry);
-    this.#goOn();
+  #updateWantedPeers(): void {
+    for (const entry of this.#init.entries()) this.#planProbeIfNeeded(entry);
+    this.#startDueProbes();
   }
 
-  #judge(entry: PeerEntry): void {
+  #planProbeIfNeeded(entry: PeerEntry): void {
     if (Number.isFinite(this.#limitMs)) return this.#plan.want(entry.id, this.#nowMs);
     for (const { wants } of this.#needs) if (wants(entry)) return this.#plan.want(entry.id, this.#nowMs);
     this.#plan.drop(entry.id);
   }
 
   /** Starts the probes that are due, and sets the timer for the next ones. */
-  #goOn(): void {
+  #startDueProbes(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#scope.isClosed) return;
     for (let id = this.#plan.take(this.#nowMs); id !== undefined; id = this.#plan.take(this.#nowMs)) this.#probe(id);
     const waitMs = this.#plan.waitMs(this.#nowMs);
-    if (waitMs !== undefined) this.#timer = this.#scope.after(waitMs, () => this.#goOn());
+    if (waitMs !== undefined) this.#timer = this.#scope.after(waitMs, () => this.#startDueProbes());
   }
 
   #probe(id: PeerId): void {
@@ -172,8 +172,8 @@ export class RoundTrips {
     this.#scope.spawn(async (closing) => {
       const measuredMs = await this.#roundTripMs(id, closing);
       if (measuredMs === undefined) this.#plan.failed(id, this.#nowMs);
-      else this.#note(id, measuredMs);
-      this.#goOn();
+      else this.#recordRoundTrip(id, measuredMs);
+      this.#startDueProbes();
     });
   }
 
@@ -194,7 +194,7 @@ export class RoundTrips {
     }
   }
 
-  #note(id: PeerId, measuredMs: number): void {
+  #recordRoundTrip(id: PeerId, measuredMs: number): void {
     const entry = this.#init.entryOf(id);
     const wasTooFar = this.isTooFar(id);
     const isSlow = entry !== undefined && measuredMs > this.#limitMs;
@@ -204,8 +204,8 @@ export class RoundTrips {
     this.#plan.succeeded(id, this.#nowMs, isSlow && !isTooFar ? CONFIRM_MS : undefined);
     if (entry === undefined) return;
     if (isTooFar !== wasTooFar) this.#logVerdict(entry, measuredMs);
-    else if (!isNewRoundTrip(this.#toldMs.get(id), measuredMs)) return;
-    this.#toldMs.set(id, measuredMs);
+    else if (!isNewRoundTrip(this.#reportedMs.get(id), measuredMs)) return;
+    this.#reportedMs.set(id, measuredMs);
     this.#init.onMeasured(entry);
   }
 

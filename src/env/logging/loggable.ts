@@ -5,7 +5,7 @@ const TEXT_LENGTH_MAX = 8_192;
 const ITEMS_MAX = 32;
 const LEVELS_MAX = 4;
 const CAUSES_MAX = 8;
-const TOLD_FIELDS_MAX = 8;
+const REPORTED_FIELDS_MAX = 8;
 /** Fields of Node's errors that are logged with the message. Other fields are omitted because they may contain application data. */
 const FACTS = ["code", "errno", "syscall", "path", "dest", "hostname", "address", "port"];
 /** Fields of a `MosaikError` that are logged. Payloads in `details` are not enumerable, so they are left out. */
@@ -72,7 +72,8 @@ function thrown(value: unknown, level: number): unknown {
  * data.
  */
 function describe(value: object): Error {
-  const fields = Array.isArray(value) || ArrayBuffer.isView(value) ? [] : Object.keys(value).slice(0, TOLD_FIELDS_MAX);
+  const fields =
+    Array.isArray(value) || ArrayBuffer.isView(value) ? [] : Object.keys(value).slice(0, REPORTED_FIELDS_MAX);
   const what =
     fields.length === 0 ? "an object" : `an object with ${fields.map((name) => `\`${name.slice(0, 64)}\``).join(", ")}`;
   const said = textOf(value, "message");
@@ -99,7 +100,7 @@ function copyOf(error: Error, level: number): Error {
   add("cause", thrown(read(error, "cause"), level + 1));
   // Node's AggregateError holds one error for each address that refused a connection, and its own message is empty.
   const errors = read(error, "errors");
-  const some = Array.isArray(errors) ? errors.slice(0, TOLD_FIELDS_MAX) : undefined;
+  const some = Array.isArray(errors) ? errors.slice(0, REPORTED_FIELDS_MAX) : undefined;
   // Each error may contain just as many others, so each step uses half of the allowed depth.
   add(
     "errors",

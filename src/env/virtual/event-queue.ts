@@ -35,11 +35,11 @@ export class EventQueue<E extends TimedEvent> {
     const heap = this.#heap;
     const first = heap[0];
     const last = heap.pop();
-    if (last !== undefined && heap.length > 0) this.#sink(last);
+    if (last !== undefined && heap.length > 0) this.#siftDown(last);
     return first;
   }
 
-  #sink(event: E): void {
+  #siftDown(event: E): void {
     const heap = this.#heap;
     let at = 0;
     for (;;) {

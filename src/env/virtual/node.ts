@@ -169,10 +169,10 @@ export class VirtualNode {
   }
 
   #localUs(): number {
-    return this.#localAtRateUs + this.#scale(this.#host.nowUs - this.#rateSinceUs);
+    return this.#localAtRateUs + this.#applyDrift(this.#host.nowUs - this.#rateSinceUs);
   }
 
-  #scale(worldUs: number): number {
+  #applyDrift(worldUs: number): number {
     return worldUs + Math.floor((worldUs * this.#driftPpm) / MILLION);
   }
 

@@ -176,13 +176,13 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     this.#isBatchOver = false;
     setImmediate(() => {
       enterWindow(this);
-      this.#turn();
+      this.#runNextEvent();
     });
-    for (let i = 1; i < TURNS_PER_BATCH; i++) setImmediate(() => this.#turn());
+    for (let i = 1; i < TURNS_PER_BATCH; i++) setImmediate(() => this.#runNextEvent());
     setImmediate(() => this.#endBatch());
   }
 
-  #turn(): void {
+  #runNextEvent(): void {
     this.#finishEvent();
     if (this.#isBatchOver) return;
     if (this.#end !== undefined || this.#jobs.length > 0) {

@@ -42,7 +42,7 @@ export class Scope {
     if (this.isClosed) return { cancel: () => {} };
     const inner = timers.after(delayMs, () => {
       this.#timers.delete(timer);
-      this.#guard(callback);
+      this.#runGuarded(callback);
     });
     const timer: Timer = {
       cancel: () => {
@@ -144,7 +144,7 @@ export class Scope {
     await Promise.all([...this.#tasks]);
   }
 
-  #guard(callback: () => void): void {
+  #runGuarded(callback: () => void): void {
     try {
       callback();
     } catch (cause) {

@@ -20,17 +20,17 @@ export class SharedTimers implements Pick<Env, "after"> {
   /** Like `Env.after`. The callback must not throw, because later ones would not run. */
   after(delayMs: number, callback: () => void): Timer {
     const atMs = Math.floor(this.#env.clock.monotonicMs() + delayMs);
-    const due = this.#due.get(atMs) ?? this.#begin(atMs, delayMs);
+    const due = this.#due.get(atMs) ?? this.#startTimer(atMs, delayMs);
     const own = (): void => callback();
     due.callbacks.add(own);
     return {
       cancel: () => {
-        if (due.callbacks.delete(own) && due.callbacks.size === 0) this.#end(atMs, due);
+        if (due.callbacks.delete(own) && due.callbacks.size === 0) this.#cancelTimer(atMs, due);
       },
     };
   }
 
-  #begin(atMs: number, delayMs: number): Due {
+  #startTimer(atMs: number, delayMs: number): Due {
     const callbacks = new Set<() => void>();
     const timer = this.#env.after(delayMs, () => {
       this.#due.delete(atMs);
@@ -41,7 +41,7 @@ export class SharedTimers implements Pick<Env, "after"> {
     return due;
   }
 
-  #end(atMs: number, due: Due): void {
+  #cancelTimer(atMs: number, due: Due): void {
     due.timer.cancel();
     if (this.#due.get(atMs) === due) this.#due.delete(atMs);
   }

@@ -22,13 +22,13 @@ export const WAIT = ["signal"];
 export const CALL = [...WAIT, "timeoutMs"];
 const QUERY = [...CALL, "consistency"];
 /** Property names that other libraries probe for. An object with `then`, for example, would be mistaken for a promise. */
-const TELLING = ["then", "toJSON", "toString", "valueOf", "inspect", "nodeType", "asymmetricMatch"];
+const REPORT = ["then", "toJSON", "toString", "valueOf", "inspect", "nodeType", "asymmetricMatch"];
 
 /** Adds methods that suggest the correct call for `group.add(1)`, a style that other client libraries use. */
 export function addHints(group: object, method: "execute" | "query", handlers: object): void {
   const what = method === "execute" ? "command" : "query";
   for (const name of Object.keys(handlers)) {
-    if (name in group || TELLING.includes(name)) continue;
+    if (name in group || REPORT.includes(name)) continue;
     const value = (): never => {
       throw wrongCall(name, `\`${name}\` is a ${what}: write \`group.${method}({ ${name}: ... })\``);
     };

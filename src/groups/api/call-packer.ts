@@ -57,7 +57,7 @@ export class CallPacker {
       return false;
     }
     if (pack === undefined) {
-      const timing = { beginUs: clock.monotonicUs(), timeoutMs, figures: member.figures };
+      const timing = { beginUs: clock.monotonicUs(), timeoutMs, stats: member.stats };
       pack = new CallPack(callers, { bytes: writer.buffer, start }, timing);
       member.sendSoon();
     }

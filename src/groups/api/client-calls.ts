@@ -98,22 +98,22 @@ export class ClientCalls {
       if (values.length === 0) return Promise.resolve({ position, result: toResult(NO_BATCH, values) });
       // Checked before encoding, so that rejected calls are cheap during an overload.
       if (!proposer.hasRoomFor(values, 0)) throw overloaded(values);
-      const permission = this.#member.roles.bits === 0 ? undefined : this.#permissionOf(values);
+      const permission = this.#member.roles.bits === 0 ? undefined : this.#deferredPermissionCheck(values);
       const batch = this.#encode(values);
       if (span !== undefined) span.message.bytes = bytesOf(batch);
       // Form 2 has values that older members cannot read. `support` reports whether all members can apply the commands.
-      const agreement = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
+      const agreement = batch.form === 1 ? this.#deferredSupportCheck(values) : this.#deferredForm2Check(values);
       const support = permission === undefined ? agreement : both(permission, agreement);
       const beginUs = this.#env.clock.monotonicUs();
       const deadlineUs = beginUs + this.#timeoutOf(options.timeoutMs) * 1_000;
-      const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures, span };
+      const parts = { batch, values, beginUs, deadlineUs, support, stats: this.#member.stats, span };
       const call = new PendingCall(parts, toResult, this.#mayStayUnhandled, signal);
       const operation = proposer.enqueue(call);
       if (signal !== undefined) call.listen((cause) => proposer.abandon(operation, cause));
       this.#member.sendSoon();
       return call.promise;
     } catch (cause) {
-      this.#member.figures.onFailed(cause);
+      this.#member.stats.onFailed(cause);
       span?.fail(cause);
       return allowUnhandled(Promise.reject(cause), signal, this.#mayStayUnhandled);
     }
@@ -126,10 +126,10 @@ export class ClientCalls {
       const endUs = this.#deadlineUs(options);
       this.#assertAlive();
       this.#runtime.checkQuery?.(query);
-      if (consistency === "strong") return this.#confirmed(query, endUs, signal);
-      const isThere = consistency === "weak" ? undefined : this.#reached(consistency.atLeast, options);
+      if (consistency === "strong") return this.#readLinearizable(query, endUs, signal);
+      const isThere = consistency === "weak" ? undefined : this.#readAtPosition(consistency.atLeast, options);
       return allowUnhandled(
-        this.#answer(query, consistency === "weak", endUs, signal, isThere),
+        this.#answerQuery(query, consistency === "weak", endUs, signal, isThere),
         signal,
         this.#mayStayUnhandled,
       );
@@ -139,7 +139,7 @@ export class ClientCalls {
   }
 
   /** Answers a query from the state. @param isThere - awaited first */
-  async #answer(
+  async #answerQuery(
     query: unknown,
     isWeak: boolean,
     endUs: number,
@@ -148,18 +148,20 @@ export class ClientCalls {
   ): Promise<Positioned<unknown>> {
     if (isThere !== undefined) await isThere;
     for (;;) {
-      while (this.#member.raftNode?.isSound === false) await this.#sound(this.#left(endUs, signal));
+      while (this.#member.raftNode?.isSound === false)
+        await this.#untilQueryable(this.#remainingDeadline(endUs, signal));
       const raftNode = this.#raftNodeToAsk();
       const answer = answerOf(raftNode, query);
       if (raftNode.isFinal(answer.position, isWeak)) return answer;
-      if (await this.#becameFinal(raftNode, isWeak, this.#left(endUs, signal))) return answer;
+      if (await this.#untilFinal(raftNode, isWeak, this.#remainingDeadline(endUs, signal))) return answer;
     }
   }
 
   #raftNodeToAsk(): RaftNode {
     this.#assertAlive();
     const { raftNode } = this.#member;
-    if (raftNode === undefined) throw this.#offline(`this member has no state yet: ${this.#member.offline.reason}`);
+    if (raftNode === undefined)
+      throw this.#offlineError(`this member has no state yet: ${this.#member.offline.reason}`);
     return raftNode;
   }
 
@@ -169,7 +171,7 @@ export class ClientCalls {
     options.signal?.throwIfAborted();
     this.#assertAlive();
     const fate = await this.#until(
-      () => this.#fateOf(receipt, parts),
+      () => this.#finalOutcomeOf(receipt, parts),
       options,
       () => outcomeUnknown(receipt, []),
     );
@@ -186,7 +188,7 @@ export class ClientCalls {
   }
 
   /** The outcome of a command. Undefined while it is not final. */
-  #fateOf(receipt: Receipt, { key, session, number }: ReceiptParts): AppliedBatch | Final | undefined {
+  #finalOutcomeOf(receipt: Receipt, { key, session, number }: ReceiptParts): AppliedBatch | Final | undefined {
     const { proposer, raftNode } = this.#member;
     const own = proposer.outcomeOf(receipt);
     if (own !== undefined || raftNode === undefined || raftNode.replica.index < session) return own;
@@ -204,23 +206,23 @@ export class ClientCalls {
    *
    * @throws `not-allowed`
    */
-  #permissionOf(values: readonly unknown[]): Submission["support"] {
+  #deferredPermissionCheck(values: readonly unknown[]): Submission["support"] {
     const { roles, raftNode } = this.#member;
-    const now = roles.standingOf("write", this.#selfId);
+    const now = roles.verdictOf("write", this.#selfId);
     if (now.type === "admitted") return undefined;
     if (raftNode?.role === "voter" && roles.isUpkeep !== undefined && values.every(roles.isUpkeep)) return undefined;
     if (now.type === "refused") throw writeRefused(values, now.reason);
     return (isLate) => {
-      const standing = roles.standingOf("write", this.#selfId);
-      if (standing.type === "admitted") return "agreed";
-      if (standing.type === "refused") return writeRefused(values, standing.reason);
-      const text = `the command was not sent, because \`require\` did not finish checking this node before the deadline: ${standing.reason}`;
-      return isLate ? this.#offline(text, values) : "waiting";
+      const verdict = roles.verdictOf("write", this.#selfId);
+      if (verdict.type === "admitted") return "agreed";
+      if (verdict.type === "refused") return writeRefused(values, verdict.reason);
+      const text = `the command was not sent, because \`require\` did not finish checking this node before the deadline: ${verdict.reason}`;
+      return isLate ? this.#offlineError(text, values) : "waiting";
     };
   }
 
   /** Returns a deferred check of whether these commands may be sent. Undefined in the usual case that the group has agreed on all of them. */
-  #supportOf(values: readonly unknown[]): Submission["support"] {
+  #deferredSupportCheck(values: readonly unknown[]): Submission["support"] {
     const { compatibility } = this.#member;
     if (compatibility.isComplete || compatibility.own.commands.length === 0) return undefined;
     const { agreedNames } = compatibility;
@@ -229,10 +231,10 @@ export class ClientCalls {
     return (isLate) => compatibility.supportOf(names, isLate);
   }
 
-  /** As `#supportOf`, for values that 0.1.0 members cannot read. They need a newer log format, on which the group has to agree. */
-  #supportOfForm2(values: readonly unknown[]): Submission["support"] {
+  /** As `#deferredSupportCheck`, for values that 0.1.0 members cannot read. They need a newer log format, on which the group has to agree. */
+  #deferredForm2Check(values: readonly unknown[]): Submission["support"] {
     const { compatibility } = this.#member;
-    const support = this.#supportOf(values);
+    const support = this.#deferredSupportCheck(values);
     return (isLate) => {
       const form = compatibility.agreedForm;
       if (form === undefined) return "waiting";
@@ -265,14 +267,14 @@ export class ClientCalls {
     return batch;
   }
 
-  #confirmed(query: unknown, endUs: number, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
+  #readLinearizable(query: unknown, endUs: number, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
     const answer = (): Positioned<unknown> | Promise<Positioned<unknown>> => {
       const raftNode = this.#raftNodeToAsk();
       if (raftNode.isSound) {
         const now = answerOf(raftNode, query);
         if (raftNode.isFinal(now.position)) return now;
       }
-      return this.#answer(query, false, endUs, signal);
+      return this.#answerQuery(query, false, endUs, signal);
     };
     const { reads } = this.#member;
     const read = new StrongRead(answer, endUs, this.#mayStayUnhandled, signal);
@@ -286,19 +288,19 @@ export class ClientCalls {
     return read.promise;
   }
 
-  async #reached(position: number, options: Deadline): Promise<void> {
+  async #readAtPosition(position: number, options: Deadline): Promise<void> {
     if (!Number.isSafeInteger(position) || position < 0)
       throw badOption("consistency", `requires a position that is a non-negative integer, got ${position}`);
     if (this.#member.position >= position) return;
     const isThere = (): true | undefined => (this.#member.position >= position ? true : undefined);
     await this.#until(isThere, options, () =>
-      this.#offline(`position ${position} was not reached before the deadline`),
+      this.#offlineError(`position ${position} was not reached before the deadline`),
     );
   }
 
   /** Waits until the state can answer queries, as after a rebuild. */
-  #sound(options: Deadline): Promise<true> {
-    return this.#agreed(() => this.#member.raftNode?.isSound !== false, options);
+  #untilQueryable(options: Deadline): Promise<true> {
+    return this.#untilAgreed(() => this.#member.raftNode?.isSound !== false, options);
   }
 
   /**
@@ -306,19 +308,19 @@ export class ClientCalls {
    *
    * @returns false if the state was replaced, which invalidates the answer
    */
-  async #becameFinal(raftNode: RaftNode, isWeak: boolean, options: Deadline): Promise<boolean> {
+  async #untilFinal(raftNode: RaftNode, isWeak: boolean, options: Deadline): Promise<boolean> {
     const { replica } = raftNode;
     const { position, restoredIndex } = replica;
     const isSame = (): boolean => this.#member.raftNode === raftNode && replica.restoredIndex === restoredIndex;
-    await this.#agreed(() => !isSame() || raftNode.isFinal(position, isWeak), options);
+    await this.#untilAgreed(() => !isSame() || raftNode.isFinal(position, isWeak), options);
     return isSame();
   }
 
-  #agreed(isAgreed: () => boolean, options: Deadline): Promise<true> {
+  #untilAgreed(isAgreed: () => boolean, options: Deadline): Promise<true> {
     return this.#until(
       () => isAgreed() || undefined,
       options,
-      () => this.#offline("this member was still resynchronizing its state with the group at the deadline"),
+      () => this.#offlineError("this member was still resynchronizing its state with the group at the deadline"),
     );
   }
 
@@ -331,7 +333,7 @@ export class ClientCalls {
     return this.#env.clock.monotonicUs() + this.#timeoutOf(timeoutMs) * 1_000;
   }
 
-  #left(endUs: number, signal: AbortSignal | undefined): Deadline {
+  #remainingDeadline(endUs: number, signal: AbortSignal | undefined): Deadline {
     return { signal, timeoutMs: Math.max(1, endUs - this.#env.clock.monotonicUs()) / 1_000 };
   }
 
@@ -345,7 +347,7 @@ export class ClientCalls {
     if (this.#member.isClosed) throw mosaikError("closed", "the group is closed", { outcome: "not-applied" });
   }
 
-  #offline(message: string, rejected: readonly unknown[] = []): MosaikError {
+  #offlineError(message: string, rejected: readonly unknown[] = []): MosaikError {
     return mosaikError("group-offline", message, {
       outcome: "not-applied",
       details: { state: this.#member.state },

@@ -263,7 +263,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
           "acceptDataLoss",
           "must be true, because recovery discards any write that only the lost members had",
         );
-      const { recovery } = this.#member.founder;
+      const { recovery } = this.#member.formation;
       const force = options.force === true ? "all" : "none";
       return this.#whileOpen(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
     });
@@ -327,7 +327,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     for (;;) {
       const term = await this.#until(() => this.#leasedTerm(), options.signal).catch(endOfGroup);
       if (term === undefined) return;
-      const isCutShort = await this.#lead(term, work, options.signal);
+      const isCutShort = await this.#runAsLeader(term, work, options.signal);
       // A lease that was lost may come back in the same term.
       if (isCutShort) continue;
       const isOver = await this.#until(() => (this.#leadingTerm() === term ? undefined : true), options.signal).catch(
@@ -354,7 +354,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   /** Runs the leader's work. @returns true if it was aborted before it finished */
-  async #lead(term: number, work: Work, signal: AbortSignal | undefined): Promise<boolean> {
+  async #runAsLeader(term: number, work: Work, signal: AbortSignal | undefined): Promise<boolean> {
     const lost = new AbortController();
     const ended = new AbortController();
     const watch = this.#until(() => (this.#leasedTerm() === term ? undefined : true), ended.signal).then(

@@ -1,4 +1,4 @@
-import type { Credentials, Standing } from "../../discovery/index.ts";
+import type { Credentials, PeerVerdict } from "../../discovery/index.ts";
 import {
   badOption,
   checkTimeout,
@@ -84,8 +84,8 @@ export interface JoinedMember {
   readonly secrets: readonly Secret[];
   /** The group has a secret or a `require` rule for membership, so only members may see its name and content. */
   readonly isHidden: boolean;
-  /** Checks an inspection client against `require`, like a joining peer. Admits everyone if there is no rule. Resolves within `LIMITS.judgeMsMax`. */
-  decide(shown: Credentials): Standing | Promise<Standing>;
+  /** Checks an inspection client against `require`, like a joining peer. Admits everyone if there is no rule. Resolves within `LIMITS.evaluateMsMax`. */
+  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict>;
   readonly member: GroupMember;
 }
 
@@ -148,7 +148,7 @@ export class GroupRegistry implements Groups {
       mayHibernate: (this.#code.features & GROUP_FEATURE.hibernation) !== 0,
     });
     this.#memory = context.storage.isDurable ? memoryStorageFactory(context.env) : context.storage;
-    context.endpoint.handle(GROUP_PROTOCOL, this.#protocol());
+    context.endpoint.handle(GROUP_PROTOCOL, this.#protocolHandler());
   }
 
   join<M extends AnyMachine = NoMachine>(
@@ -180,7 +180,7 @@ export class GroupRegistry implements Groups {
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
-      return this.#handle(known, timeoutMs, logger, options.machine);
+      return this.#createHandle(known, timeoutMs, logger, options.machine);
     }
     if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
       throw mosaikError("overloaded", `a node can join at most ${LIMITS.groupsPerNetworkMax} groups`, {
@@ -206,7 +206,7 @@ export class GroupRegistry implements Groups {
     joined.onGone = this.#context.onJoined?.(describe(joined));
     void joined.member.shutdown.released.then(() => this.#forget(joined));
     void joined.member.shutdown.closed.then(() => joined.onGone?.());
-    return this.#handle(joined, timeoutMs, logger, options.machine);
+    return this.#createHandle(joined, timeoutMs, logger, options.machine);
   }
 
   /** Announces that all handles of a group will close shortly, after some last commands. A `join` no longer shares their member. */
@@ -258,7 +258,7 @@ export class GroupRegistry implements Groups {
     return Promise.all([...this.#joined.values()].map(({ member }) => member.shutdown.released));
   }
 
-  #handle<M extends AnyMachine>(
+  #createHandle<M extends AnyMachine>(
     joined: Joined,
     timeoutMs: number,
     logger: Logger,
@@ -346,7 +346,7 @@ export class GroupRegistry implements Groups {
     return storage;
   }
 
-  #protocol(): ProtocolHandler {
+  #protocolHandler(): ProtocolHandler {
     const memberFor = (payload: Uint8Array): GroupMember | undefined => {
       let joined = this.#joined.get(decodeHello(payload).group);
       while (joined?.previous !== undefined) joined = joined.previous;

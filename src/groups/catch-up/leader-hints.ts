@@ -12,7 +12,7 @@ export interface LeaderHintsOptions {
   readonly distance: () => number;
 }
 
-interface Word {
+interface LeaderHint {
   readonly leader: PeerId;
   readonly term: Term;
 }
@@ -26,7 +26,7 @@ export class LeaderHints {
   }
 
   /** The leader, according to its own status. An observer trusts the members that it follows instead. */
-  get hearsay(): Word | undefined {
+  get reportedLeader(): LeaderHint | undefined {
     return this.#o.isObserver ? this.#fromNearer() : this.#fromLeader();
   }
 
@@ -35,19 +35,19 @@ export class LeaderHints {
     return this.#o.isObserver || this.#fromLeader() !== undefined;
   }
 
-  #fromLeader(): Word | undefined {
+  #fromLeader(): LeaderHint | undefined {
     return this.#latest((bond) => bond.status.leader === bond.peer);
   }
 
   /** Only members closer to the voters count, because the others may have learned the leader from this member. */
-  #fromNearer(): Word | undefined {
+  #fromNearer(): LeaderHint | undefined {
     const own = this.#o.distance();
     return this.#latest(({ status }) => status.distance < own);
   }
 
   /** The report with the highest term. */
-  #latest(counts: (bond: Bond) => boolean): Word | undefined {
-    let best: Word | undefined;
+  #latest(counts: (bond: Bond) => boolean): LeaderHint | undefined {
+    let best: LeaderHint | undefined;
     for (const bond of this.#o.bonds()) {
       const { incarnation, leader, term } = bond.status;
       if (incarnation !== this.#o.incarnation || leader === undefined || !counts(bond)) continue;

@@ -90,7 +90,7 @@ class Bench {
     committed: () => this.#end,
     termAt: (index) => (index <= this.commit ? 1 : undefined),
     onSnapshotNeeded: () => {},
-    onLearnt: (_prev, entries, commit) => {
+    onLearned: (_prev, entries, commit) => {
       this.commit = Math.max(this.commit, entries[entries.length - 1]?.index ?? commit);
     },
   });

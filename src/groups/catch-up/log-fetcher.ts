@@ -15,7 +15,7 @@ const SLOW_US = 3_000_000;
 /** A source that was dropped or rejected the request is avoided for this long, if there is another. */
 const AVOIDED_US = 5_000_000;
 /** Maximum remembered peers that sent invalid entries. The list is cleared when it is full. */
-const LIARS_MAX = 64;
+const FAULTY_SOURCES_MAX = 64;
 
 /** Lower ranks are asked first. */
 const RANK = { voter: 0, reader: 1, leader: 2 } as const;
@@ -34,7 +34,7 @@ export interface LogFetcherOptions {
   readonly termAt: (index: Index) => number | undefined;
   /** The source no longer has the next entry, but a snapshot up to `index`. */
   readonly onSnapshotNeeded: (index: Index) => void;
-  readonly onLearnt: (prev: LogPosition, entries: readonly Entry[], commit: Index) => void;
+  readonly onLearned: (prev: LogPosition, entries: readonly Entry[], commit: Index) => void;
 }
 
 /**
@@ -47,9 +47,9 @@ export interface LogFetcherOptions {
 export class LogFetcher {
   readonly #o: LogFetcherOptions;
   readonly #avoided = new Map<Bond, number>();
-  readonly #liars = new Set<PeerId>();
+  readonly #faultySources = new Set<PeerId>();
   /** Shown by `inspect()`. */
-  readonly counts = { refused: 0, left: 0, liars: 0 };
+  readonly counts = { refused: 0, left: 0, faultySources: 0 };
   #isActive = false;
   #source: Bond | undefined;
   /** The pending request: entries after `after`, once more than `commit` is committed. */
@@ -81,16 +81,16 @@ export class LogFetcher {
   /** True once this member has everything that its source is known to have committed. A source with nothing new does not answer. */
   get isCaughtUp(): boolean {
     if (this.#source === undefined) return false;
-    const told = Math.max(this.#remoteCommit, this.#source.status.index);
-    return told > 0 && this.#o.committed().index >= told;
+    const reported = Math.max(this.#remoteCommit, this.#source.status.index);
+    return reported > 0 && this.#o.committed().index >= reported;
   }
 
   /** Called after each commit, each change of a connection, and each tick. */
   update(isWanted: boolean): void {
     if (!isWanted) return this.stop();
     this.#isActive = true;
-    if (this.#source === undefined || this.#rankOf(this.#source) === undefined) this.#askAnother();
-    else if (this.#hasNews || this.#hasSnapshot) this.#askOn(this.#source);
+    if (this.#source === undefined || this.#rankOf(this.#source) === undefined) this.#switchSource();
+    else if (this.#hasNews || this.#hasSnapshot) this.#requestMore(this.#source);
   }
 
   /** @throws DecodeError if the answer contains uncommitted entries or does not match the request */
@@ -99,14 +99,14 @@ export class LogFetcher {
     const asked = this.#asked;
     if (frame.prev.index !== asked?.after.index || frame.prev.term !== asked.after.term) return;
     this.#asked = undefined;
-    if (frame.commit <= asked.commit || !this.#isCredible(frame)) {
-      this.#note(bond.peer);
+    if (frame.commit <= asked.commit || !this.#isValidAnswer(frame)) {
+      this.#recordFaultySource(bond.peer);
       throw new DecodeError("fetched entries are inconsistent with the committed log");
     }
     this.#hasNews = true;
     this.#fromCommit = false;
     this.#remoteCommit = frame.commit;
-    this.#o.onLearnt(frame.prev, frame.entries, frame.commit);
+    this.#o.onLearned(frame.prev, frame.entries, frame.commit);
   }
 
   /** The source no longer has these entries. Another one may, and is tried later. */
@@ -121,8 +121,8 @@ export class LogFetcher {
   onRefused(bond: Bond, { incarnation }: BondFrame & { type: "fetch-refused" }): void {
     if (!this.#isActive || bond !== this.#source || incarnation !== this.#o.incarnation) return;
     this.counts.refused++;
-    this.#avoid(bond);
-    this.#askAnother();
+    this.#avoidSource(bond);
+    this.#switchSource();
   }
 
   onBondDown(bond: Bond): void {
@@ -147,23 +147,23 @@ export class LogFetcher {
    * True if the answer ends at or before its own commit index, and matches the entries known to be committed here. An empty answer indicates how much of the
    * local log is committed, for example after all members restart.
    */
-  #isCredible({ prev, entries, commit }: BondFrame & { type: "entries" }): boolean {
+  #isValidAnswer({ prev, entries, commit }: BondFrame & { type: "entries" }): boolean {
     const known = this.#o.committed().index;
     const last = entries[entries.length - 1]?.index;
     if (last === undefined ? commit > prev.index : last > commit) return false;
     return entries.every(({ index, term }) => index > known || (this.#o.termAt(index) ?? term) === term);
   }
 
-  #note(liar: PeerId): void {
-    this.counts.liars++;
-    if (this.#liars.size >= LIARS_MAX) this.#liars.clear();
-    this.#liars.add(liar);
+  #recordFaultySource(faultySource: PeerId): void {
+    this.counts.faultySources++;
+    if (this.#faultySources.size >= FAULTY_SOURCES_MAX) this.#faultySources.clear();
+    this.#faultySources.add(faultySource);
     this.#source = undefined;
   }
 
   /** Undefined if this member must not be asked. Members that fetch from this one, directly or not, are farther from the voters than it is. */
   #rankOf({ isOpen, peer, status }: Bond): Rank | undefined {
-    if (!isOpen || status.incarnation !== this.#o.incarnation || !status.isOpen || this.#liars.has(peer))
+    if (!isOpen || status.incarnation !== this.#o.incarnation || !status.isOpen || this.#faultySources.has(peer))
       return undefined;
     if (peer === this.#o.leader()) return RANK.leader;
     if (status.role === "voter") return RANK.voter;
@@ -171,7 +171,7 @@ export class LogFetcher {
   }
 
   /** Chooses one of the best sources. @param all - include avoided sources, longest avoided first */
-  #choose(all: boolean): Bond | undefined {
+  #chooseSource(all: boolean): Bond | undefined {
     const nowUs = this.#nowUs();
     let best: Bond[] = [];
     let least: readonly [number, number] = [Number.POSITIVE_INFINITY, 0];
@@ -189,57 +189,57 @@ export class LogFetcher {
     return best.length > 0 ? best[this.#o.env.random.below(best.length)] : undefined;
   }
 
-  #askAnother(all = false): void {
-    const source = this.#choose(all);
+  #switchSource(all = false): void {
+    const source = this.#chooseSource(all);
     // A repeated call must not restart the wait.
     if (source === undefined && this.#isWaiting) return;
     this.#timer?.cancel();
     this.#goal = undefined;
     this.#source = source;
     this.#isWaiting = source === undefined;
-    if (source !== undefined) return this.#ask(source);
+    if (source !== undefined) return this.#requestEntries(source);
     this.#timer = this.#o.scope.after(SILENT_MS, () => {
       this.#isWaiting = false;
-      if (this.#isActive) this.#askAnother(true);
+      if (this.#isActive) this.#switchSource(true);
     });
   }
 
   /** Asks the same source again, unless it is slow, or has become the leader and another source is available. */
-  #askOn(source: Bond): void {
-    if (this.#isSlow()) return this.#leave(source);
+  #requestMore(source: Bond): void {
+    if (this.#isSlow()) return this.#dropSource(source);
     const isLeader = this.#rankOf(source) === RANK.leader;
-    const other = isLeader ? this.#choose(false) : undefined;
+    const other = isLeader ? this.#chooseSource(false) : undefined;
     this.#source = other !== undefined && this.#rankOf(other) !== RANK.leader ? other : source;
-    this.#ask(this.#source);
+    this.#requestEntries(this.#source);
   }
 
-  #ask(bond: Bond): void {
+  #requestEntries(bond: Bond): void {
     this.#hasNews = false;
     const committed = this.#o.committed();
     if (this.#hasSnapshot) this.#missing = undefined;
     const after = this.#fromCommit ? committed : this.#o.last();
     this.#asked = { after, commit: committed.index };
     this.#timer?.cancel();
-    const onSilence = (): void => this.#onSilence(bond);
+    const onSilence = (): void => this.#onTimeout(bond);
     this.#timer = awaitAnswer(bond, { scope: this.#o.scope, silentMs: SILENT_MS, onSilence });
     bond.send({ type: "fetch", incarnation: this.#o.incarnation, after, commit: committed.index });
   }
 
   /** If no member has more entries, a new request keeps the slot at the source. Otherwise the source is dropped. */
-  #onSilence(source: Bond): void {
+  #onTimeout(source: Bond): void {
     if (!this.#isActive || this.#source !== source) return;
-    if (this.#told() <= this.#o.committed().index) return this.#ask(source);
+    if (this.#highestReportedCommit() <= this.#o.committed().index) return this.#requestEntries(source);
     this.#fromCommit = !this.#fromCommit;
-    this.#leave(source);
+    this.#dropSource(source);
   }
 
-  #leave(source: Bond): void {
+  #dropSource(source: Bond): void {
     this.counts.left++;
-    this.#avoid(source);
-    this.#askAnother(true);
+    this.#avoidSource(source);
+    this.#switchSource(true);
   }
 
-  #avoid(source: Bond): void {
+  #avoidSource(source: Bond): void {
     this.#avoided.set(source, this.#nowUs() + AVOIDED_US);
   }
 
@@ -247,15 +247,15 @@ export class LogFetcher {
     const nowUs = this.#nowUs();
     const goal = this.#goal;
     if (goal !== undefined && this.#o.committed().index < goal.index) return nowUs - goal.sinceUs > SLOW_US;
-    this.#goal = { index: this.#told(), sinceUs: nowUs };
+    this.#goal = { index: this.#highestReportedCommit(), sinceUs: nowUs };
     return false;
   }
 
   /** The highest commit index of all connected members. */
-  #told(): Index {
+  #highestReportedCommit(): Index {
     let most = 0;
     for (const { status, peer } of this.#o.bonds()) {
-      const isOurs = status.incarnation === this.#o.incarnation && !this.#liars.has(peer);
+      const isOurs = status.incarnation === this.#o.incarnation && !this.#faultySources.has(peer);
       if (isOurs && status.index > most) most = status.index;
     }
     return most;

@@ -69,7 +69,7 @@ export class LogServer {
   onFetch(bond: Bond, question: BondFrame & { type: "fetch" }): void {
     const { incarnation } = this.#o;
     if (question.incarnation !== incarnation || bond.status.incarnation !== incarnation) return;
-    if (bond.status.role !== "voter" && !this.#hasPlace(bond)) {
+    if (bond.status.role !== "voter" && !this.#hasSlot(bond)) {
       this.#waiting.delete(bond);
       bond.send({ type: "fetch-refused", incarnation });
       return;
@@ -95,7 +95,7 @@ export class LogServer {
   }
 
   /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
-  #hasPlace(bond: Bond): boolean {
+  #hasSlot(bond: Bond): boolean {
     const nowUs = this.#o.nowUs();
     const max = this.#o.fetchersMax();
     this.#fetchers.delete(bond);

@@ -104,7 +104,7 @@ export class SnapshotFetcher {
    */
   want(index: Index): void {
     this.#wanted = index;
-    if (!this.isBusy && this.#isNeeded) this.#ask();
+    if (!this.isBusy && this.#isNeeded) this.#requestOffers();
   }
 
   onOffer(bond: Bond, { incarnation, snapshot }: SnapshotFrame & { type: "snapshot-offer" }): void {
@@ -112,11 +112,11 @@ export class SnapshotFetcher {
     const transfer = this.#transfer;
     if (transfer !== undefined && snapshotKeyOf(snapshot) === transfer.key) {
       transfer.sources.add(bond);
-      return this.#pump(transfer);
+      return this.#requestChunks(transfer);
     }
     if (this.#timer === undefined || !this.#asked.has(bond)) return;
     this.#offers.set(bond, snapshot);
-    if (this.#takesFirst || this.#offers.size === this.#asked.size) this.#choose();
+    if (this.#takesFirst || this.#offers.size === this.#asked.size) this.#chooseOffer();
   }
 
   onChunk(bond: Bond, frame: SnapshotFrame & { type: "snapshot-chunk" }): void {
@@ -134,7 +134,7 @@ export class SnapshotFetcher {
     this.counts.fetchedBytes += frame.data.length;
     // This view keeps the whole frame in memory, which wastes little because a frame is barely larger than its chunk.
     transfer.arrived.set(frame.chunk, frame.data);
-    this.#advance(transfer);
+    this.#processChunks(transfer);
   }
 
   onBondDown(bond: Bond): void {
@@ -161,7 +161,7 @@ export class SnapshotFetcher {
   }
 
   /** Asks up to `ASKED_MAX` members, voters first. The leader is among them. */
-  #ask(): void {
+  #requestOffers(): void {
     this.#offers = new Map();
     this.#takesFirst = false;
     this.#askedUs = this.#o.env.clock.monotonicUs();
@@ -172,15 +172,15 @@ export class SnapshotFetcher {
     }
     this.#timer?.cancel();
     this.#timer = this.#o.scope.after(OFFERS_WITHIN_MS, () => {
-      if (this.#offers.size > 0) return this.#choose();
+      if (this.#offers.size > 0) return this.#chooseOffer();
       this.#takesFirst = true;
-      this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
+      this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#retryOffers());
     });
   }
 
-  #askAgain(): void {
+  #retryOffers(): void {
     this.#timer = undefined;
-    if (this.#isNeeded) this.#ask();
+    if (this.#isNeeded) this.#requestOffers();
     else this.#drop();
   }
 
@@ -211,7 +211,7 @@ export class SnapshotFetcher {
    * The snapshot that most members offer. Ties go to the leader's snapshot, then to the latest. A provider whose custom sync has just failed does not count,
    * so that another gets its turn.
    */
-  #best(): { key: string; offer: SnapshotOffer; bonds: Bond[] } | undefined {
+  #bestOffer(): { key: string; offer: SnapshotOffer; bonds: Bond[] } | undefined {
     const groups = new Map<
       string,
       { key: string; offer: SnapshotOffer; bonds: Bond[]; votes: number; hasLeader: boolean }
@@ -242,12 +242,12 @@ export class SnapshotFetcher {
     return Math.floor(Math.min(maxMs, minMs + offer.bytes / bytesPerMs) - waitedMs);
   }
 
-  #choose(): void {
+  #chooseOffer(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const best = this.#best();
+    const best = this.#bestOffer();
     if (best === undefined) {
-      this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
+      this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#retryOffers());
       return;
     }
     const { key, offer, bonds } = best;
@@ -255,18 +255,18 @@ export class SnapshotFetcher {
     const waitMs = isNew ? this.#providerWaitMs(offer, bonds) : 0;
     if (waitMs > 0) {
       this.#takesFirst = true;
-      this.#timer = this.#o.scope.after(waitMs, () => this.#choose());
+      this.#timer = this.#o.scope.after(waitMs, () => this.#chooseOffer());
       return;
     }
     if (isNew) {
       this.#drop();
-      this.#begin(key, offer);
+      this.#startDownload(key, offer);
     }
     const transfer = this.#transfer;
     if (transfer === undefined) return;
     for (const bond of bonds) transfer.sources.add(bond);
     if (isNew && this.#o.syncer !== undefined) this.#sync(transfer, this.#o.syncer);
-    else this.#pump(transfer);
+    else this.#requestChunks(transfer);
   }
 
   /** Lets the custom sync produce the chunks, and then downloads any that are still missing. */
@@ -279,7 +279,7 @@ export class SnapshotFetcher {
       signal.throwIfAborted();
       if (!isValidChunk(transfer, missing[0] as number, data)) return false;
       transfer.arrived.set(missing.shift() as number, data);
-      this.#advance(transfer);
+      this.#processChunks(transfer);
       while (!isInWindow(transfer, missing[0] ?? 0) && !signal.aborted) {
         await new Promise<void>((resolve) => {
           sync.onProgress = resolve;
@@ -292,19 +292,19 @@ export class SnapshotFetcher {
       const keepsOffer = await syncer.run({ offer, sources, signal, accept }).finally(stopListening);
       transfer.sync = undefined;
       if (this.#transfer !== transfer || signal.aborted) return;
-      if (keepsOffer) return this.#pump(transfer);
+      if (keepsOffer) return this.#requestChunks(transfer);
       this.#drop();
-      this.#askLater();
+      this.#scheduleRetry();
     });
   }
 
-  #begin(key: string, offer: SnapshotOffer): void {
+  #startDownload(key: string, offer: SnapshotOffer): void {
     let voters: SnapshotMark["voters"];
     try {
       voters = decodeConfiguration(offer.configuration);
     } catch {
       this.#refuse(key);
-      return this.#askLater();
+      return this.#scheduleRetry();
     }
     const { index, term, configuration } = offer;
     const count = chunksOf(offer.bytes);
@@ -332,7 +332,7 @@ export class SnapshotFetcher {
   }
 
   /** Asks for missing chunks, as far as the window and the sources allow. */
-  #pump(transfer: SnapshotTransfer): void {
+  #requestChunks(transfer: SnapshotTransfer): void {
     if (transfer.sync !== undefined) return transfer.sync.onProgress?.();
     while (transfer.missing.length > 0) {
       const chunk = transfer.missing[0] as number;
@@ -349,7 +349,7 @@ export class SnapshotFetcher {
       transfer.asked.set(chunk, { bond, timer });
       bond.send({ type: "snapshot-fetch", incarnation, index: transfer.offer.index, chunk });
     }
-    if (transfer.sources.size === 0 && this.#timer === undefined) this.#ask();
+    if (transfer.sources.size === 0 && this.#timer === undefined) this.#requestOffers();
   }
 
   /** The source with the fewest pending requests. The leader is the last choice, because it has other work. */
@@ -379,12 +379,12 @@ export class SnapshotFetcher {
       transfer.missing.push(asked);
     }
     transfer.missing.sort((a, b) => a - b);
-    this.#pump(transfer);
+    this.#requestChunks(transfer);
   }
 
   /** Decodes and writes the chunks that have arrived in order. It works in slices, yielding to the event loop between them. */
-  #advance(transfer: SnapshotTransfer): void {
-    if (transfer.isPausing) return this.#pump(transfer);
+  #processChunks(transfer: SnapshotTransfer): void {
+    if (transfer.isPausing) return this.#requestChunks(transfer);
     try {
       transfer.isPausing = !transfer.slices.run(() => this.#decodeNext(transfer));
     } catch (cause) {
@@ -395,10 +395,10 @@ export class SnapshotFetcher {
     if (transfer.isPausing) {
       this.#o.scope.after(0, () => {
         transfer.isPausing = false;
-        if (this.#transfer === transfer) this.#advance(transfer);
+        if (this.#transfer === transfer) this.#processChunks(transfer);
       });
     }
-    this.#pump(transfer);
+    this.#requestChunks(transfer);
   }
 
   /** Decodes one part. @returns true if the next chunk is needed, and has not arrived @throws DecodeError */
@@ -422,7 +422,7 @@ export class SnapshotFetcher {
     transfer.written.then(
       () => {
         transfer.writing--;
-        if (this.#transfer === transfer) this.#pump(transfer);
+        if (this.#transfer === transfer) this.#requestChunks(transfer);
       },
       (cause: unknown) => this.#onWriteFailed(transfer, cause),
     );
@@ -432,7 +432,7 @@ export class SnapshotFetcher {
   #onWriteFailed(transfer: SnapshotTransfer, cause: unknown): void {
     if (this.#transfer !== transfer || this.#o.scope.isClosed) return;
     this.#drop();
-    if (MosaikError.is(cause, "storage-full")) this.#askLater();
+    if (MosaikError.is(cause, "storage-full")) this.#scheduleRetry();
     else this.#o.onFailure(cause);
   }
 
@@ -472,7 +472,7 @@ export class SnapshotFetcher {
   #onInvalidSnapshot(transfer: SnapshotTransfer): void {
     this.#refuse(transfer.key);
     this.#drop();
-    this.#askLater();
+    this.#scheduleRetry();
   }
 
   #refuse(key: string): void {
@@ -481,8 +481,8 @@ export class SnapshotFetcher {
     this.counts.refused++;
   }
 
-  #askLater(): void {
-    this.#timer ??= this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
+  #scheduleRetry(): void {
+    this.#timer ??= this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#retryOffers());
   }
 
   #drop(): void {

@@ -73,8 +73,8 @@ export class SnapshotServer {
   onAsk(bond: Bond, { incarnation, index }: SnapshotFrame & { type: "snapshot-ask" }): void {
     const place = this.#o.storage.snapshot?.index ?? 0;
     if (incarnation !== this.#o.incarnation || place < index || place === 0 || this.#isStopped) return;
-    const shelved = this.#openSnapshots.get(place) ?? this.#sharedWith(bond);
-    if (shelved !== undefined) this.#offer(bond, shelved);
+    const cached = this.#openSnapshots.get(place) ?? this.#reusableSnapshot(bond);
+    if (cached !== undefined) this.#sendOffer(bond, cached);
     else if (this.#waiting === undefined) {
       this.#waiting = [bond];
       this.#spawn(() => this.#open());
@@ -85,21 +85,21 @@ export class SnapshotServer {
     const { incarnation, index, chunk } = frame;
     if (incarnation !== this.#o.incarnation) return;
     if (chunk === KEEP_LOG_CHUNK) return void this.#logPins.set(bond.peer, { index, sinceUs: this.#nowUs() });
-    const shelved = this.#openSnapshots.get(index);
-    if (shelved === undefined || chunk >= chunksOf(shelved.reader.head.bytes)) {
+    const cached = this.#openSnapshots.get(index);
+    if (cached === undefined || chunk >= chunksOf(cached.reader.head.bytes)) {
       bond.send({ type: "snapshot-chunk", incarnation, index, chunk, data: new Uint8Array(0) });
       return;
     }
     const reads = this.#reads.get(bond) ?? 0;
     if (reads >= READS_PER_PEER_MAX || bond.isSlow) return;
-    shelved.lastUsedUs = this.#nowUs();
+    cached.lastUsedUs = this.#nowUs();
     this.#reads.set(bond, reads + 1);
     this.#spawn(async () => {
       try {
-        const data = await readChunk(shelved.reader, chunk);
+        const data = await readChunk(cached.reader, chunk);
         if (bond.isOpen) bond.send({ type: "snapshot-chunk", incarnation, index, chunk, data });
       } finally {
-        this.#done(bond);
+        this.#onReadDone(bond);
       }
     });
   }
@@ -107,8 +107,8 @@ export class SnapshotServer {
   /** Called every tick. Closes snapshots that no member fetches any more. */
   tick(): void {
     for (const [peer, { sinceUs }] of this.#logPins) if (this.#nowUs() - sinceUs > IDLE_US) this.#logPins.delete(peer);
-    for (const [index, shelved] of this.#openSnapshots) {
-      if (this.#nowUs() - shelved.lastUsedUs > IDLE_US) this.#closeSnapshot(index, shelved);
+    for (const [index, cached] of this.#openSnapshots) {
+      if (this.#nowUs() - cached.lastUsedUs > IDLE_US) this.#closeSnapshot(index, cached);
     }
   }
 
@@ -119,14 +119,14 @@ export class SnapshotServer {
 
   stop(): void {
     this.#isStopped = true;
-    for (const [index, shelved] of this.#openSnapshots) this.#closeSnapshot(index, shelved);
+    for (const [index, cached] of this.#openSnapshots) this.#closeSnapshot(index, cached);
   }
 
   /**
    * The latest open snapshot, if opening another would close one that is in use. This member still has the log after it. A voter cannot use it,
    * because it needs the leader to have that log.
    */
-  #sharedWith({ status }: Bond): OpenSnapshot | undefined {
+  #reusableSnapshot({ status }: Bond): OpenSnapshot | undefined {
     const inUse = [...this.#openSnapshots.values()].filter(({ lastUsedUs }) => this.#nowUs() - lastUsedUs < IN_USE_US);
     if (inUse.length < OPEN_SNAPSHOTS_MAX || status.role === "voter") return undefined;
     const latest = Math.max(...this.#openSnapshots.keys());
@@ -146,13 +146,13 @@ export class SnapshotServer {
     const asking = this.#waiting ?? [];
     this.#waiting = undefined;
     if (hashes === undefined || this.#isStopped) return reader.close();
-    const shelved: OpenSnapshot = { reader, hashes, lastUsedUs: this.#nowUs() };
+    const cached: OpenSnapshot = { reader, hashes, lastUsedUs: this.#nowUs() };
     const known = this.#openSnapshots.get(reader.head.index);
     if (known !== undefined) this.#closeSnapshot(reader.head.index, known);
     const [leastUsed] = [...this.#openSnapshots].sort(([, a], [, b]) => a.lastUsedUs - b.lastUsedUs);
     if (leastUsed !== undefined && this.#openSnapshots.size >= OPEN_SNAPSHOTS_MAX) this.#closeSnapshot(...leastUsed);
-    this.#openSnapshots.set(reader.head.index, shelved);
-    for (const bond of asking) if (bond.isOpen) this.#offer(bond, shelved);
+    this.#openSnapshots.set(reader.head.index, cached);
+    for (const bond of asking) if (bond.isOpen) this.#sendOffer(bond, cached);
   }
 
   /** Hashes all chunks, in slices. Undefined if the snapshot has too many chunks, or if the server was stopped. */
@@ -170,9 +170,9 @@ export class SnapshotServer {
     return hashes;
   }
 
-  #offer(bond: Bond, shelved: OpenSnapshot): void {
-    shelved.lastUsedUs = this.#nowUs();
-    const { hashes, reader } = shelved;
+  #sendOffer(bond: Bond, cached: OpenSnapshot): void {
+    cached.lastUsedUs = this.#nowUs();
+    const { hashes, reader } = cached;
     bond.send({
       type: "snapshot-offer",
       incarnation: this.#o.incarnation,
@@ -180,7 +180,7 @@ export class SnapshotServer {
     });
   }
 
-  #done(bond: Bond): void {
+  #onReadDone(bond: Bond): void {
     const reads = (this.#reads.get(bond) ?? 1) - 1;
     if (reads === 0) this.#reads.delete(bond);
     else this.#reads.set(bond, reads);

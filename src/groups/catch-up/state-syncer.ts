@@ -82,7 +82,7 @@ export class StateSyncer {
     if (this.counts.synced > synced || end?.kind === "provider" || end?.kind === "session")
       this.#restUntilUs = this.#nowUs() + REST_US;
     else if (end === undefined) {
-      const reason = this.#isResting
+      const reason = this.#isCoolingDown
         ? "the last one ended less than a minute ago"
         : "no member that offers the snapshot can provide it";
       this.#o.logger.info(
@@ -109,7 +109,7 @@ export class StateSyncer {
   canUse(bond: Bond): boolean {
     const hasFeature = (bond.link.features & GROUP_FEATURE.stateSync) !== 0;
     const isAble = bond.isOpen && hasFeature && bond.machine?.version === this.#o.runtime.version;
-    return isAble && !this.hasTried(bond) && !this.#isResting;
+    return isAble && !this.hasTried(bond) && !this.#isCoolingDown;
   }
 
   hasTried(bond: Bond): boolean {
@@ -124,7 +124,7 @@ export class StateSyncer {
     if (this.#channel?.bond === bond) this.#channel.end(new SyncEnd("provider", "the provider disconnected"));
   }
 
-  get #isResting(): boolean {
+  get #isCoolingDown(): boolean {
     return this.#nowUs() < this.#restUntilUs;
   }
 

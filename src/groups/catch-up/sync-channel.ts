@@ -76,7 +76,7 @@ export class SyncChannel {
   /** While the application's session runs, it must keep making requests. */
   set isSessionRunning(isRunning: boolean) {
     this.#isSessionRunning = isRunning;
-    this.#watch();
+    this.#restartTimeout();
   }
 
   /**
@@ -88,10 +88,10 @@ export class SyncChannel {
     const frame: SyncFrame =
       data === undefined ? { type: "sync-head", session } : { type: "sync-request", session, data };
     return new Promise((resolve) => {
-      if (!this.#count(frame)) return;
+      if (!this.#countFrame(frame)) return;
       this.#queue.push({ frame, resolve });
       this.#send();
-      if (this.#inFlight.length === 1) this.#watch();
+      if (this.#inFlight.length === 1) this.#restartTimeout();
     });
   }
 
@@ -99,12 +99,12 @@ export class SyncChannel {
     if (bond !== this.bond || frame.session !== this.#o.session) return;
     if (frame.type === "sync-refused")
       return this.end(new SyncEnd(frame.reason === "unsupported" ? "unsupported" : "provider", REFUSALS[frame.reason]));
-    if (!this.#count(frame)) return;
+    if (!this.#countFrame(frame)) return;
     const call = this.#inFlight.shift();
     if (call === undefined) return this.end(new SyncEnd("provider", "the provider sent a reply without a request"));
     call.resolve(frame.data);
     this.#send();
-    this.#watch();
+    this.#restartTimeout();
   }
 
   /** Only the first call has an effect. */
@@ -119,7 +119,7 @@ export class SyncChannel {
   }
 
   /** @returns false if the session has ended, possibly because of this frame */
-  #count(frame: SyncFrame): boolean {
+  #countFrame(frame: SyncFrame): boolean {
     if (this.signal.aborted) return false;
     this.bytes += bytesOf(frame);
     const max = sessionBytesMax(this.#o.offer.bytes);
@@ -140,7 +140,7 @@ export class SyncChannel {
   }
 
   /** Restarts the timeout of the side that must act next. */
-  #watch(): void {
+  #restartTimeout(): void {
     this.#idleTimer?.cancel();
     const isWaiting = this.#inFlight.length > 0;
     if (this.signal.aborted || !(isWaiting || this.#isSessionRunning)) return;

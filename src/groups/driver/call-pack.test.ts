@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { peer } from "../../../test/support/groups/kit.ts";
 import type { MosaikError } from "../../env/index.ts";
 import { CallPack } from "./call-pack.ts";
-import { MemberFigures } from "./member-figures.ts";
+import { MemberStats } from "./member-figures.ts";
 import { type LeaderConnection, Proposer } from "./proposer.ts";
 
 const SESSION = 5;
@@ -39,7 +39,7 @@ class Bench {
         onFailed: (at, error) => void (this.outcomes[at] = (error as MosaikError).code),
       },
       { bytes, start: 0 },
-      { beginUs: 0, timeoutMs: 1_000, figures: new MemberFigures(() => this.nowUs) },
+      { beginUs: 0, timeoutMs: 1_000, stats: new MemberStats(() => this.nowUs) },
     );
     for (const end of [3, 6, 9, 12]) {
       pack.add(bytes, end);

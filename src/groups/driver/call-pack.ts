@@ -3,7 +3,7 @@ import type { ByteWriter } from "../../wire/index.ts";
 import type { NumberedBatch } from "../log/batches.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch } from "../replica/replica.ts";
-import type { MemberFigures } from "./member-figures.ts";
+import type { MemberStats } from "./member-figures.ts";
 import { resultOf } from "./pending-call.ts";
 import type { Proposed, Submission } from "./proposer.ts";
 
@@ -34,7 +34,7 @@ export class CallPack {
   deadlineUs = Number.POSITIVE_INFINITY;
   readonly #timeoutMs: number;
   readonly #beginUs: number;
-  readonly #figures: MemberFigures;
+  readonly #stats: MemberStats;
   #bytes: Uint8Array;
   /** The offset at which each call's bytes start, and then the end of the last. The first byte of each is its count of commands: see `writeBatches`. */
   readonly #offsets: number[];
@@ -44,14 +44,14 @@ export class CallPack {
   constructor(
     callers: PackedCallers,
     from: { readonly bytes: Uint8Array; readonly start: number },
-    timing: { readonly beginUs: number; readonly timeoutMs: number; readonly figures: MemberFigures },
+    timing: { readonly beginUs: number; readonly timeoutMs: number; readonly stats: MemberStats },
   ) {
     this.callers = callers;
     this.#bytes = from.bytes;
     this.#offsets = [from.start];
     this.#beginUs = timing.beginUs;
     this.#timeoutMs = timing.timeoutMs;
-    this.#figures = timing.figures;
+    this.#stats = timing.stats;
   }
 
   /** The number of calls that are not applied yet. */
@@ -81,7 +81,7 @@ export class CallPack {
   onApplied(position: number, result: unknown): number {
     const at = this.#appliedCount++;
     this.number++;
-    this.#figures.onApplied(this.#beginUs);
+    this.#stats.onApplied(this.#beginUs);
     this.callers.onApplied(at, { position, result });
     return (this.#offsets[at + 1] as number) - (this.#offsets[at] as number) - 1;
   }
@@ -102,7 +102,7 @@ export class CallPack {
   }
 
   #report(at: number, batch: AppliedBatch, values: readonly unknown[]): void {
-    this.#figures.onApplied(this.#beginUs);
+    this.#stats.onApplied(this.#beginUs);
     try {
       this.callers.onApplied(at, { position: batch.position, result: resultOf(batch, values) });
     } catch (error) {
@@ -111,7 +111,7 @@ export class CallPack {
   }
 
   #fail(at: number, error: unknown): void {
-    this.#figures.onFailed(error);
+    this.#stats.onFailed(error);
     this.callers.onFailed(at, error);
   }
 }

@@ -16,7 +16,7 @@ const [ADA, BOB] = [peer("ada"), peer("bob")];
 /** Ada's view of a group of two that has agreed on no command yet. @param before - what Bob said before it went away */
 function backAgain(before: Support | undefined): Compatibility {
   const memberVersions = new MemberVersions(() => 0);
-  if (before !== undefined) memberVersions.note(BOB, before);
+  if (before !== undefined) memberVersions.record(BOB, before);
   const bond = { peer: BOB, status: { isEligible: true, role: "voter" }, machine: undefined } as Bond;
   const bonds = {
     memberVersions,

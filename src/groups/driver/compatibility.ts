@@ -41,11 +41,11 @@ export interface AgreedLog {
 const NONE: ReadonlySet<string> = new Set();
 
 /** A voter or learner, and the commands that it can apply. */
-interface Fellow {
+interface MemberSupport {
   readonly peer: PeerId;
   /** What it last reported. Undefined if it has not reported yet. */
   readonly support: Support | undefined;
-  readonly isInSight: boolean;
+  readonly isReachable: boolean;
 }
 
 /** Tracks which commands all members support: which may be sent, which the group can agree on next, and which members are too old. */
@@ -67,13 +67,13 @@ export class Compatibility {
 
   /** The group agreed on all commands of this build, so no command needs a check. */
   get isComplete(): boolean {
-    this.#look();
+    this.#refresh();
     return this.#isComplete;
   }
 
   /** The names of commands that the log may hold. */
   get agreedNames(): ReadonlySet<string> {
-    this.#look();
+    this.#refresh();
     return this.#agreedNames;
   }
 
@@ -92,7 +92,7 @@ export class Compatibility {
 
   /** The group agreed on all commands that this node sent, and still does. */
   get areOwnAgreed(): boolean {
-    this.#look();
+    this.#refresh();
     return this.#early.size === 0;
   }
 
@@ -107,9 +107,9 @@ export class Compatibility {
     const agreed = this.agreedNames;
     if (names.every((name) => agreed.has(name))) return "agreed";
     if (this.#agreed === undefined) return "waiting";
-    const fellows = this.#fellows();
-    const lacking = fellows.filter(({ support }) => names.some((name) => support?.commands.includes(name) === false));
-    const unknown = fellows.filter((fellow) => this.#isAwaited(fellow));
+    const members = this.#members();
+    const lacking = members.filter(({ support }) => names.some((name) => support?.commands.includes(name) === false));
+    const unknown = members.filter((other) => this.#isAwaited(other));
     if (isLate) lacking.push(...unknown.filter(({ peer }) => !this.#knewAll(peer, names)));
     if (lacking.length > 0) return lacking.map(({ peer }) => peer).slice(0, UNSUPPORTED_MEMBERS_MAX);
     if (unknown.length > 0 || this.#isReleased) return "waiting";
@@ -124,27 +124,27 @@ export class Compatibility {
 
   /** The members, including this one, whose state machine is older than this peer's. */
   behind({ machine }: Bond): readonly PeerId[] {
-    const others = this.#fellows().filter(({ support }) => (support?.version ?? 0) < (machine?.version ?? 0));
+    const others = this.#members().filter(({ support }) => (support?.version ?? 0) < (machine?.version ?? 0));
     const own = others.some(({ peer }) => peer === this.#o.selfId) ? [] : [this.#o.selfId];
     return [...own, ...others.map(({ peer }) => peer)].slice(0, UNSUPPORTED_MEMBERS_MAX);
   }
 
   /** The next agreement, if one is due. @param agreed - the last one in the log */
   next(agreed: Support | undefined): Support | undefined {
-    const commands = new Set([...this.#wanted, ...this.#silentWishes()]);
+    const commands = new Set([...this.#wanted, ...this.#commandsOfLegacyMembers()]);
     this.#wanted.clear();
-    const fellows = this.#fellows();
-    if (fellows.some((fellow) => this.#isAwaited(fellow))) return undefined;
-    const known = fellows.map(({ support }) => support).filter((support) => support !== undefined);
-    const areAllInSight = fellows.every(({ isInSight }) => isInSight);
+    const members = this.#members();
+    if (members.some((other) => this.#isAwaited(other))) return undefined;
+    const known = members.map(({ support }) => support).filter((support) => support !== undefined);
+    const areAllReachable = members.every(({ isReachable }) => isReachable);
     const isSettled = (what: "format" | "version", value: number): boolean =>
-      areAllInSight && (this.#isReleased || this.#o.bonds().memberVersions.settlesInMs(what, value) === 0);
+      areAllReachable && (this.#isReleased || this.#o.bonds().memberVersions.settlesInMs(what, value) === 0);
     return decideVersion(agreed, known, { commands, isSettled });
   }
 
   /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
   canApplyLog(bond: Bond | undefined): boolean | undefined {
-    const agreed = this.#required;
+    const agreed = this.#requiredSupport;
     if (agreed === undefined) return true;
     // A backup has no signature, so any will do until the restored group agrees on one.
     const isAgreed = this.#o.raftNode()?.replica.agreed !== undefined;
@@ -154,20 +154,20 @@ export class Compatibility {
   /** The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though its state machine is halted. */
   refusalOf(peer: PeerId, version: number): string | undefined {
     const raftNode = this.#o.raftNode();
-    const agreed = this.#required;
+    const agreed = this.#requiredSupport;
     if (agreed === undefined || version >= agreed.version) return undefined;
     if (raftNode?.voters.some((voter) => peerOf(voter) === peer) === true) return undefined;
     return `the group runs version ${agreed.version} of its state machine; version ${version} is too old`;
   }
 
   /** What a member must support: the agreement, or until a restored group has one, the version of its state. */
-  get #required(): Support | undefined {
+  get #requiredSupport(): Support | undefined {
     const replica = this.#o.raftNode()?.replica;
     const version = replica?.restoredVersion;
     return replica?.agreed ?? (version === undefined ? undefined : { format: RELEASED_FORMAT, version, commands: [] });
   }
 
-  #look(): void {
+  #refresh(): void {
     const agreed = this.#o.raftNode()?.duties.agreed;
     if (agreed === this.#agreed) return;
     const names = agreed === undefined ? NONE : new Set(agreed.commands);
@@ -185,7 +185,7 @@ export class Compatibility {
   }
 
   /** The commands of 0.1.0 members. They send nothing before the agreement, so it cannot wait for them. */
-  #silentWishes(): readonly string[] {
+  #commandsOfLegacyMembers(): readonly string[] {
     const supports = this.#o.bonds().all.map(({ machine }) => machine);
     return [this.own, ...supports].flatMap((support) => (support?.format === RELEASED_FORMAT ? support.commands : []));
   }
@@ -197,28 +197,28 @@ export class Compatibility {
   }
 
   /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
-  #isAwaited({ support, isInSight }: Fellow): boolean {
-    return support === undefined && (isInSight || !this.#o.bonds().memberVersions.hasLooked);
+  #isAwaited({ support, isReachable }: MemberSupport): boolean {
+    return support === undefined && (isReachable || !this.#o.bonds().memberVersions.hasChecked);
   }
 
   /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */
-  #fellows(): Fellow[] {
+  #members(): MemberSupport[] {
     const raftNode = this.#o.raftNode();
     if (raftNode === undefined) return [];
     const bonds = this.#o.bonds();
     const voters = new Set(raftNode.voters.map(peerOf));
-    const fellows = [...voters].map((peer): Fellow => {
-      if (peer === this.#o.selfId) return { peer, support: this.own, isInSight: true };
+    const members = [...voters].map((peer): MemberSupport => {
+      if (peer === this.#o.selfId) return { peer, support: this.own, isReachable: true };
       const bond = bonds.get(peer);
-      if (bond === undefined) return { peer, support: bonds.memberVersions.lastOf(peer), isInSight: false };
-      return { peer, support: bond.machine, isInSight: true };
+      if (bond === undefined) return { peer, support: bonds.memberVersions.lastOf(peer), isReachable: false };
+      return { peer, support: bond.machine, isReachable: true };
     });
     for (const bond of bonds.all) {
       const { peer, status, machine } = bond;
       const isSpare = status.isEligible && status.role === "reader" && status.incarnation === raftNode.incarnation;
       if (isSpare && !voters.has(peer) && this.canApplyLog(bond))
-        fellows.push({ peer, support: machine, isInSight: true });
+        members.push({ peer, support: machine, isReachable: true });
     }
-    return fellows;
+    return members;
   }
 }

@@ -13,7 +13,7 @@ import type { Compatibility } from "./compatibility.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import type { GroupMonitor } from "./group-monitor.ts";
 import type { KnownVoters } from "./known-voters.ts";
-import type { MemberFigures } from "./member-figures.ts";
+import type { MemberStats } from "./member-figures.ts";
 import type { PendingRestores } from "./pending-restores.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Timing } from "./raft-driver.ts";
@@ -79,7 +79,7 @@ export interface MemberContext {
   /** The replica's events that do not go to the proposer. */
   readonly replicaEvents: Omit<ReplicaEvents, keyof Proposer>;
   readonly compatibility: Compatibility;
-  readonly figures: MemberFigures;
+  readonly stats: MemberStats;
   readonly diskSpace: DiskSpace;
   readonly ticker: Activity;
   /** A part changed something that other parts, other members or the application may depend on. */

@@ -4,7 +4,7 @@ import { ROOM_RETRY_MS } from "./store-writer.ts";
 
 export interface DiskRefusal {
   /** The disk is full. False if it rejects writes for another reason. */
-  readonly isWantOfRoom: boolean;
+  readonly isDiskFull: boolean;
   readonly cause: MosaikError;
 }
 
@@ -29,11 +29,11 @@ export class DiskSpace {
   get refusal(): DiskRefusal | undefined {
     const refusal = [...this.#waiting.values()].at(-1);
     if (refusal === undefined) return undefined;
-    return { isWantOfRoom: refusal.cause === undefined || isNoRoom(refusal.cause), cause: refusal };
+    return { isDiskFull: refusal.cause === undefined || isNoRoom(refusal.cause), cause: refusal };
   }
 
   /** Records the state of one writer. @param refusal - undefined if the writer is no longer waiting */
-  note(writer: object, refusal: MosaikError | undefined): void {
+  record(writer: object, refusal: MosaikError | undefined): void {
     const wasFull = this.isFull;
     if (refusal === undefined) this.#waiting.delete(writer);
     else this.#waiting.set(writer, refusal);
@@ -55,12 +55,12 @@ export class DiskSpace {
           return await work();
         } catch (cause) {
           if (!MosaikError.is(cause, "storage-full")) throw cause;
-          this.note(writer, cause);
+          this.record(writer, cause);
         }
         await this.#scope.sleep(ROOM_RETRY_MS);
       }
     } finally {
-      this.note(writer, undefined);
+      this.record(writer, undefined);
     }
   }
 }

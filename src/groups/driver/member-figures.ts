@@ -2,7 +2,7 @@ import { MosaikError } from "../../env/index.ts";
 import { Durations } from "../../metrics/index.ts";
 
 /** A member's measurements, for the metrics of its group. */
-export class MemberFigures {
+export class MemberStats {
   /** Calls of this node, from `execute` to their result. */
   readonly calls: Durations;
   /** Event-loop ticks in which the state machine applied commands. */

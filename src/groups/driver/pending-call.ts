@@ -3,7 +3,7 @@ import type { CommandTrace, Span } from "../../tracing/index.ts";
 import type { CommandBatch } from "../log/batches.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/replica.ts";
-import type { MemberFigures } from "./member-figures.ts";
+import type { MemberStats } from "./member-figures.ts";
 import type { Submission } from "./proposer.ts";
 
 /**
@@ -26,7 +26,7 @@ export class PendingCall<R> implements Submission {
   readonly support: Submission["support"];
   readonly ignoresResults: boolean;
   readonly #beginUs: number;
-  readonly #figures: MemberFigures;
+  readonly #stats: MemberStats;
   readonly #span: Span<CommandTrace> | undefined;
   readonly #resultOf: ResultOf<R>;
   readonly #mayStayUnhandled: MayStayUnhandled;
@@ -42,12 +42,12 @@ export class PendingCall<R> implements Submission {
       beginUs,
       deadlineUs,
       support,
-      figures,
+      stats,
       span,
     }: Pick<Submission, "batch" | "values" | "deadlineUs" | "support"> & {
       /** When the application made the call. */
       readonly beginUs: number;
-      readonly figures: MemberFigures;
+      readonly stats: MemberStats;
       readonly span?: Span<CommandTrace> | undefined;
     },
     resultOf: ResultOf<R>,
@@ -59,7 +59,7 @@ export class PendingCall<R> implements Submission {
     this.deadlineUs = deadlineUs;
     this.support = support;
     this.#beginUs = beginUs;
-    this.#figures = figures;
+    this.#stats = stats;
     this.#span = span;
     this.ignoresResults = (resultOf as unknown) === noResult;
     this.#resultOf = resultOf;
@@ -78,7 +78,7 @@ export class PendingCall<R> implements Submission {
 
   onApplied(batch: AppliedBatch): void {
     this.#endListening();
-    this.#figures.onApplied(this.#beginUs);
+    this.#stats.onApplied(this.#beginUs);
     if (this.#span !== undefined) this.#span.message.position = batch.position;
     try {
       const result = this.#resultOf(batch, this.values);
@@ -97,7 +97,7 @@ export class PendingCall<R> implements Submission {
   }
 
   #fail(cause: unknown): void {
-    this.#figures.onFailed(cause);
+    this.#stats.onFailed(cause);
     this.#span?.fail(cause);
     // The application may not await the call, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);

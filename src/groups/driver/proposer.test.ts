@@ -367,7 +367,7 @@ describe("the end of a session", () => {
     const table = new SessionTable();
     table.begin(SESSION, KEY, peer("ada"));
     for (const number of [1, 2]) table.admit(SESSION, number);
-    table.notePosition(SESSION, 2, 77, false);
+    table.recordPosition(SESSION, 2, 77, false);
     bench.proposer.onRestored(table, 99);
     await rejects(calls[0]?.done as Promise<unknown>, { code: "outcome-unknown", message: /whether it was rejected/ });
     await rejects(calls[1]?.done as Promise<unknown>, { code: "result-unavailable", details: { position: 77 } });

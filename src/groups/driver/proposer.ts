@@ -213,7 +213,7 @@ export class Proposer {
 
   /** Ends the caller's wait early. */
   abandon(operation: ProposedBatch, cause: unknown): void {
-    this.#giveUp(operation, "group-offline", cause);
+    this.#abandonCall(operation, "group-offline", cause);
   }
 
   /** Called when the leader or the connection to it has changed. All commands that are not applied are sent again. */
@@ -255,7 +255,9 @@ export class Proposer {
   /** Called when this node's replica has applied the end of a session, whose last batch was `last`. */
   onSessionEnd(session: SessionIndex, last: number): void {
     if (session !== this.#session) return;
-    this.#failWithoutResult(last, (operation) => outcomeForgotten(this.#receipt(operation), operation.call.values, 0));
+    this.#failWithoutResult(last, (operation) =>
+      outcomeForgotten(this.#makeReceipt(operation), operation.call.values, 0),
+    );
     this.#beginNextSession();
   }
 
@@ -277,7 +279,7 @@ export class Proposer {
       const { number, call } = operation;
       const fate = table.outcomeOf(session, this.#key, number);
       if (fate.type !== "applied" || fate.position === undefined)
-        return outcomeForgotten(this.#receipt(operation), call.values, position);
+        return outcomeForgotten(this.#makeReceipt(operation), call.values, position);
       return fate.isRejected
         ? rejectedWithoutReason(fate.position, call.batch.count)
         : resultUnavailable(fate.position);
@@ -289,7 +291,7 @@ export class Proposer {
   /** Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands can no longer be determined. */
   onSessionLost(): void {
     for (const operation of this.#sentBatches()) {
-      this.#giveUp(operation, "group-offline", undefined);
+      this.#abandonCall(operation, "group-offline", undefined);
       this.#bytes -= operation.bytes;
     }
     this.#sent.clear();
@@ -313,7 +315,7 @@ export class Proposer {
     this.#hasProgress = true;
     this.#bytes -= operation.bytes;
     if (!operation.isAbandoned) return operation.call.onApplied(batch);
-    this.#outcomes.set(this.#receipt(operation), batch);
+    this.#outcomes.set(this.#makeReceipt(operation), batch);
     if (this.#outcomes.size > LIMITS.outcomesMax) this.#outcomes.delete(this.#outcomes.keys().next().value as string);
   }
 
@@ -364,14 +366,14 @@ export class Proposer {
     if (this.#hasProgress || hasNoRoom || this.#route?.isFull === true) this.#progressUs = now;
     this.#hasProgress = false;
     this.#noRoomSinceUs = hasNoRoom ? (this.#noRoomSinceUs ?? now) : undefined;
-    const isHopeless = now - (this.#noRoomSinceUs ?? now) >= NO_ROOM_AFTER_US;
+    const isUnrepairable = now - (this.#noRoomSinceUs ?? now) >= NO_ROOM_AFTER_US;
     const isOver = (one: Proposed): boolean => {
       if (!(one instanceof CallPack) && one.isAbandoned) return false;
-      return now >= (one instanceof CallPack ? one : one.call).deadlineUs || (isHopeless && one.number === 0);
+      return now >= (one instanceof CallPack ? one : one.call).deadlineUs || (isUnrepairable && one.number === 0);
     };
     if (this.#sent.toArray().some(isOver) || this.#waiting.some(isOver)) {
       for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
-        if (isOver(operation)) this.#giveUp(operation, "group-offline", undefined);
+        if (isOver(operation)) this.#abandonCall(operation, "group-offline", undefined);
     }
     if ((this.pending > 0 || this.#wantsSession) && now - this.#progressUs > RESEND_AFTER_US) {
       this.#progressUs = now;
@@ -409,7 +411,7 @@ export class Proposer {
     this.#end ??= closedBeforeSending(cause);
     if (this.#session !== undefined) this.#route?.closeSession(this.#key);
     for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
-      this.#giveUp(operation, "closed", cause);
+      this.#abandonCall(operation, "closed", cause);
     this.#waiting.clear();
     this.#sent.clear();
   }
@@ -566,7 +568,7 @@ export class Proposer {
     operation.call.onFailed(reason instanceof Error ? reason : unsupported(operation.call.values, reason));
   }
 
-  #giveUp(operation: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
+  #abandonCall(operation: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
     if (operation.isAbandoned) return;
     const support = code === "group-offline" && cause === undefined ? operation.call.support?.(true) : undefined;
     if (operation.number === 0 && typeof support === "object") return this.#refuse(operation, support);
@@ -580,11 +582,11 @@ export class Proposer {
       else operation.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
     } else if (this.#sent.get(operation.number) !== undefined) {
       const offline = code === "group-offline" ? this.#offline() : undefined;
-      operation.call.onFailed(outcomeUnknown(this.#receipt(operation), operation.call.values, cause, offline));
+      operation.call.onFailed(outcomeUnknown(this.#makeReceipt(operation), operation.call.values, cause, offline));
     }
   }
 
-  #receipt({ number, call }: ProposedBatch): Receipt {
+  #makeReceipt({ number, call }: ProposedBatch): Receipt {
     return encodeReceipt({ key: this.#key, session: this.#session ?? 0, number, count: call.batch.count });
   }
 }

@@ -20,7 +20,7 @@ import { votersOf } from "../log/entries.ts";
 import { storeOf } from "../log/member-id.ts";
 import type { ReplicaState } from "../replica/snapshot-format.ts";
 import type { GroupMonitor, MonitorSource } from "./group-monitor.ts";
-import { lookDelayMs, StoreWriter } from "./store-writer.ts";
+import { checkDelayMs, StoreWriter } from "./store-writer.ts";
 import { TICK_MS, ticks, turnTicks } from "./ticks.ts";
 
 /** On a node with few groups, a voter campaigns within this time after the link to its leader closed. */
@@ -149,8 +149,8 @@ export class RaftDriver {
   }) {
     this.#env = options.env;
     this.#self = options.self;
-    const nextLookMs = (): number => lookDelayMs(options.env.clock, options.groupCount?.() ?? 1);
-    this.#writer = new StoreWriter(options.env, options.storage, () => this.#onRoom(), nextLookMs);
+    const nextCheckMs = (): number => checkDelayMs(options.env.clock, options.groupCount?.() ?? 1);
+    this.#writer = new StoreWriter(options.env, options.storage, () => this.#onDiskSpace(), nextCheckMs);
     this.#timing = options.timing;
     this.#events = options.events;
     this.#probe = options.probe;
@@ -263,26 +263,26 @@ export class RaftDriver {
     const isFew = ++this.#stepsInTurn < IN_TURN_MAX.steps;
     if (isFew || clock.monotonicUs() - this.#turnUs < IN_TURN_MAX.us) return queueMicrotask(step);
     this.#env.after(0, () => {
-      this.#onTurn();
+      this.#onNextTick();
       step();
     });
   }
 
   tick(count: number): void {
-    this.#onTurn();
+    this.#onNextTick();
     this.#hasTicked = true;
     this.#writer.countTime(count * TICK_MS);
     this.enqueue({ type: "tick", count, electionTicks: this.#drawElectionTicks() });
   }
 
-  #onRoom(): void {
+  #onDiskSpace(): void {
     for (const resolve of this.#awaitingWrite) resolve();
     this.#awaitingWrite.clear();
     this.#events.onRoom();
     this.wake();
   }
 
-  #onTurn(): void {
+  #onNextTick(): void {
     this.#turnUs = this.#env.clock.monotonicUs();
     this.#stepsInTurn = 0;
   }
@@ -325,7 +325,7 @@ export class RaftDriver {
 
   /** Passes Raft a snapshot from another member. It replaces the log if this member needs it, and is discarded otherwise. */
   install(fetched: FetchedSnapshot): void {
-    this.#discard();
+    this.#discardFetchedSnapshot();
     this.#fetched = fetched;
     this.enqueue({ type: "installed", snapshot: fetched.mark });
   }
@@ -352,7 +352,7 @@ export class RaftDriver {
     this.#hibernator?.wake();
     this.#inbox = [];
     this.#writer.stop();
-    this.#discard();
+    this.#discardFetchedSnapshot();
   }
 
   get #nowMs(): number {
@@ -365,15 +365,15 @@ export class RaftDriver {
     const inputs = this.#inbox;
     this.#inbox = [];
     this.#time.nowMs = this.#nowMs;
-    if (inputs.length > 0) this.#handle(this.raft.step(inputs));
-    if (this.#fetched !== undefined && inputs.some(({ type }) => type === "installed")) this.#discard();
+    if (inputs.length > 0) this.#handleReady(this.raft.step(inputs));
+    if (this.#fetched !== undefined && inputs.some(({ type }) => type === "installed")) this.#discardFetchedSnapshot();
     this.#prune();
     if (this.isLeader && !this.raft.isHandingOver) {
       const drafts = this.#events.takeDrafts(this.raft.last.index + 1);
       if (drafts.length > 0) {
         const ready = this.raft.step([{ type: "propose", entries: drafts }]);
         assert(ready.dropped.length === 0, "a leader must append proposals unless it is transferring leadership");
-        this.#handle(ready);
+        this.#handleReady(ready);
       }
     }
     const hasTicked = this.#hasTicked;
@@ -381,11 +381,11 @@ export class RaftDriver {
     if (!this.#isStopped) this.#events.onStep(hasTicked);
   }
 
-  #handle(ready: Ready): void {
+  #handleReady(ready: Ready): void {
     const { isLeader } = this;
     const { snapshot } = ready.persist ?? {};
-    const fetched = snapshot && this.#takeFetched(snapshot);
-    this.#tellProbe(ready);
+    const fetched = snapshot && this.#takeFetchedSnapshot(snapshot);
+    this.#reportToMonitor(ready);
     if (ready.persist !== undefined) this.#write(ready.persist, fetched);
     // The leader applies entries before announcing that they are committed, so that it can report failed commands first.
     if (isLeader && ready.committed.length > 0) this.#events.onCommitted(ready.committed);
@@ -402,14 +402,14 @@ export class RaftDriver {
     this.#probe?.onWrite(this.#source, persist);
     const { hardState, all } = this.#writer.write(persist, fetched?.writer);
     if (persist.hardState !== undefined) {
-      this.#lastHardState = this.#joined(this.#lastHardState, hardState, persist, (write) => {
+      this.#lastHardState = this.#mergeWrites(this.#lastHardState, hardState, persist, (write) => {
         if (this.#lastHardState === write) this.#lastHardState = undefined;
         const { writeId, hardState } = write.persist;
         if (hardState !== undefined) this.#probe?.onHardStateDurable(this.#source, writeId, hardState);
         this.enqueue({ type: "hard-state-persisted", writeId });
       });
     }
-    this.#lastWrite = this.#joined(this.#lastWrite, all, persist, (write) => {
+    this.#lastWrite = this.#mergeWrites(this.#lastWrite, all, persist, (write) => {
       if (this.#lastWrite === write) this.#lastWrite = undefined;
       const { writeId } = write.persist;
       this.#probe?.onDurable(this.#source, writeId);
@@ -418,7 +418,12 @@ export class RaftDriver {
   }
 
   /** Merges a write that completes together with the previous one. @param onDone - called unless the driver has stopped */
-  #joined(last: Write | undefined, writing: Promise<void>, persist: Persist, onDone: (write: Write) => void): Write {
+  #mergeWrites(
+    last: Write | undefined,
+    writing: Promise<void>,
+    persist: Persist,
+    onDone: (write: Write) => void,
+  ): Write {
     if (last?.writing === writing) {
       last.persist = persist;
       return last;
@@ -434,7 +439,7 @@ export class RaftDriver {
   }
 
   /** The snapshot that Raft has just accepted. */
-  #takeFetched(snapshot: SnapshotMark): FetchedSnapshot {
+  #takeFetchedSnapshot(snapshot: SnapshotMark): FetchedSnapshot {
     const fetched = this.#fetched;
     assert(fetched?.mark.index === snapshot.index, "the installed snapshot must be the one that was fetched");
     this.#fetched = undefined;
@@ -442,7 +447,7 @@ export class RaftDriver {
     return fetched;
   }
 
-  #discard(): void {
+  #discardFetchedSnapshot(): void {
     this.#fetched?.writer.discard().catch(() => undefined);
     this.#fetched = undefined;
   }
@@ -465,16 +470,16 @@ export class RaftDriver {
 
   /** Sends messages once all writes before them are durable. After a failed write they are never sent. */
   #sendAfter(write: Write | undefined, envelopes: readonly Envelope[]): void {
-    if (write === undefined) return this.#leave(envelopes);
+    if (write === undefined) return this.#sendMessages(envelopes);
     const isFirst = write.messagesAfter.length === 0;
     write.messagesAfter = isFirst ? envelopes : mergePendingMessages(write.messagesAfter, envelopes);
     if (isFirst)
-      void write.done.then(() => this.#leave(write.messagesAfter.filter((envelope) => isDue(envelope, write))));
+      void write.done.then(() => this.#sendMessages(write.messagesAfter.filter((envelope) => isDue(envelope, write))));
   }
 
-  #leave(envelopes: readonly Envelope[]): void {
+  #sendMessages(envelopes: readonly Envelope[]): void {
     if (this.#isStopped || envelopes.length === 0) return;
-    this.#tellVotes(envelopes);
+    this.#reportVotesToMonitor(envelopes);
     this.#events.send(envelopes);
   }
 
@@ -483,7 +488,7 @@ export class RaftDriver {
     return Math.round((min + this.#env.random.below(min + 1)) * this.#timing.electionFactor);
   }
 
-  #tellProbe(ready: Ready): void {
+  #reportToMonitor(ready: Ready): void {
     const probe = this.#probe;
     if (probe === undefined) return;
     const { persist } = ready;
@@ -501,7 +506,7 @@ export class RaftDriver {
     }
   }
 
-  #tellVotes(envelopes: readonly Envelope[]): void {
+  #reportVotesToMonitor(envelopes: readonly Envelope[]): void {
     if (this.#probe === undefined) return;
     for (const { to, message } of envelopes) {
       if (message.type === "vote-reply" && message.granted) this.#probe.onVote(this.#source, message.term, to);

@@ -70,7 +70,7 @@ export class ReadRequests {
       // The request is repeated on the next tick or to the next leader.
       this.#gathering.push(...waiters);
     } else if (index <= this.#applied()) {
-      this.#ready(waiters);
+      this.#resolveReads(waiters);
     } else {
       this.#confirmed.push({ index, waiters });
     }
@@ -83,7 +83,7 @@ export class ReadRequests {
     const ready = this.#confirmed.filter((batch) => batch.index <= index);
     if (ready.length === 0) return;
     this.#confirmed = this.#confirmed.filter((batch) => batch.index > index);
-    for (const { waiters } of ready) this.#ready(waiters);
+    for (const { waiters } of ready) this.#resolveReads(waiters);
   }
 
   /** Called when another log replaces the one in which reads were confirmed. All reads are requested again. */
@@ -105,13 +105,13 @@ export class ReadRequests {
       waiter.onFailed(unconfirmed(this.#offline()));
       return false;
     };
-    this.#keep(keep);
+    this.#filterReads(keep);
     this.#schedule();
   }
 
   remove(waiter: ReadWaiter): boolean {
     const before = this.#count;
-    this.#keep((other) => {
+    this.#filterReads((other) => {
       if (other !== waiter) return true;
       this.#count--;
       return false;
@@ -135,7 +135,7 @@ export class ReadRequests {
   }
 
   /** Removes reads. A request that no read waits for is forgotten, so that memory does not grow if a leader never answers. */
-  #keep(isKept: (waiter: ReadWaiter) => boolean): void {
+  #filterReads(isKept: (waiter: ReadWaiter) => boolean): void {
     this.#gathering = this.#gathering.filter(isKept);
     for (const [request, waiters] of [...this.#asked]) {
       const kept = waiters.filter(isKept);
@@ -147,7 +147,7 @@ export class ReadRequests {
       .filter(({ waiters }) => waiters.length > 0);
   }
 
-  #ready(waiters: readonly ReadWaiter[]): void {
+  #resolveReads(waiters: readonly ReadWaiter[]): void {
     this.#count -= waiters.length;
     for (const waiter of waiters) waiter.onReady();
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type Env, mosaikError } from "../../env/index.ts";
 import { bytesOf, type Entry, type Index, type MemberId, type Persist } from "../../raft/index.ts";
 import type { SnapshotWriter, Storage, StorageWrite } from "../../storage/index.ts";
-import { LOOK_EVERY_MS, StoreWriter, type WriteSteps } from "./store-writer.ts";
+import { CHECK_EVERY_MS, StoreWriter, type WriteSteps } from "./store-writer.ts";
 
 const ADA = "ada" as MemberId;
 
@@ -29,7 +29,7 @@ class Bench {
 
   constructor() {
     const after = (ms: number, run: () => void) => {
-      if (ms === LOOK_EVERY_MS) {
+      if (ms === CHECK_EVERY_MS) {
         this.#look = run;
         return {
           cancel: () => {

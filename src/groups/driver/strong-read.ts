@@ -51,17 +51,17 @@ export class StrongRead<T> implements ReadWaiter {
   }
 
   fail(cause: unknown): void {
-    this.#hush(cause);
+    this.#suppressUnhandledRejection(cause);
     this.#reject(cause);
   }
 
   readonly #rethrow = (cause: unknown): never => {
-    this.#hush(cause);
+    this.#suppressUnhandledRejection(cause);
     throw cause;
   };
 
   /** The application may not await the read, and an unhandled rejection would terminate the process. */
-  #hush(cause: unknown): void {
+  #suppressUnhandledRejection(cause: unknown): void {
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
   }
 }

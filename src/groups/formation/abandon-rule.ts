@@ -52,7 +52,7 @@ export class AbandonRule {
   }
 
   /** Called whenever the leader may have changed. An idle member does not call it for minutes. */
-  noteLeader(hasLeader: boolean): void {
+  recordLeader(hasLeader: boolean): void {
     this.#leaderlessSinceUs = hasLeader ? undefined : (this.#leaderlessSinceUs ?? this.#nowUs());
   }
 
@@ -86,12 +86,13 @@ export class AbandonRule {
     if (this.#hasSuccessor(raftNode)) return "the group was recovered from a log that has all of this store's entries";
     if (this.isExtinct(raftNode))
       return "all of its voters were in-memory and have exited, so the group restarts empty";
-    if (this.#isOutlived(raftNode)) return "the voters that this observer followed were in-memory and have exited";
+    if (this.#isPermanentlyLeaderless(raftNode))
+      return "the voters that this observer followed were in-memory and have exited";
     if (this.#isEmpty(raftNode)) return "its log is empty, and so are the logs of all reachable members of its group";
-    if (this.#founderWentTo(raftNode) !== undefined)
+    if (this.#incarnationOfInitialMember(raftNode) !== undefined)
       return "the group was still empty when the member that formed it abandoned it";
     if (this.#isGone(raftNode)) return "the incarnation that this observer followed no longer exists";
-    if (this.#isOvertaken(raftNode)) return "its restored state never served, and the group has formed without it";
+    if (this.#isSuperseded(raftNode)) return "its restored state never served, and the group has formed without it";
     if (raftNode.role !== "voter") return undefined;
     if (raftNode.isOpen)
       return this.#isLeft(raftNode) ? "the other voters left before any command was written" : undefined;
@@ -100,7 +101,7 @@ export class AbandonRule {
 
   /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */
   nextOf(raftNode: RaftNode): IncarnationId | undefined {
-    return this.#founderWentTo(raftNode) ?? this.#servingRivalOf(raftNode);
+    return this.#incarnationOfInitialMember(raftNode) ?? this.#servingRivalOf(raftNode);
   }
 
   /** True if the group was recovered from a log that contains all of this one. Missing voters may still return, so this takes some time. */
@@ -137,7 +138,7 @@ export class AbandonRule {
    * incarnation forever. An observer connects to few members and can prove nothing about the rest. So once it knows that an in-memory member was lost, a voter
    * that it never met counts as lost when discovery drops it.
    */
-  #isOutlived(raftNode: RaftNode): boolean {
+  #isPermanentlyLeaderless(raftNode: RaftNode): boolean {
     const { voters, leader, incarnation } = raftNode;
     if (!this.#o.context.isObserver || voters.length === 0 || leader !== undefined || !this.isLeaderlessForLong)
       return false;
@@ -183,12 +184,12 @@ export class AbandonRule {
    * never has a leader again, and the current one honors its guarantees. A member that cannot report that it left may have added voters, so in that case this takes
    * some time.
    */
-  #founderWentTo(raftNode: RaftNode): IncarnationId | undefined {
-    const [founder] = raftNode.voters;
-    if (founder === undefined || raftNode.role === "voter" || raftNode.isUsed || raftNode.leader !== undefined)
+  #incarnationOfInitialMember(raftNode: RaftNode): IncarnationId | undefined {
+    const [initialMember] = raftNode.voters;
+    if (initialMember === undefined || raftNode.role === "voter" || raftNode.isUsed || raftNode.leader !== undefined)
       return undefined;
-    const seen = this.#o.others().find(({ peer }) => peer === peerOf(founder));
-    if (seen === undefined || memberId(seen.peer, seen.status.storeId) === founder) return undefined;
+    const seen = this.#o.others().find(({ peer }) => peer === peerOf(initialMember));
+    if (seen === undefined || memberId(seen.peer, seen.status.storeId) === initialMember) return undefined;
     const { isOpen, incarnation, left } = seen.status;
     if (!left.includes(raftNode.incarnation) && !this.isLeaderlessForLong) return undefined;
     return isOpen && incarnation !== raftNode.incarnation ? incarnation : undefined;
@@ -203,7 +204,7 @@ export class AbandonRule {
     );
   }
 
-  #isOvertaken(raftNode: RaftNode): boolean {
+  #isSuperseded(raftNode: RaftNode): boolean {
     const { role, voters, duties, incarnation } = raftNode;
     const isWaitingAlone = role === "voter" && voters.length === 1 && duties.restoreGate.votersNeeded !== undefined;
     if (isWaitingAlone && isOvertaken(incarnation, this.#o.others())) return true;
@@ -231,7 +232,7 @@ export class AbandonRule {
       others: this.#o.others().filter((other) => !this.#o.merging.isAgreedWith(other)),
       isLeader: raftNode.isLeader,
       hasLeader: raftNode.leader !== undefined,
-      isPatienceOver: this.#nowUs() - sinceUs > ABANDON_AFTER_MS * 1_000,
+      isGraceOver: this.#nowUs() - sinceUs > ABANDON_AFTER_MS * 1_000,
     });
   }
 

@@ -151,7 +151,7 @@ export class ExportReader {
     this.#rest = Buffer.from(all.subarray(end));
     const content = all.subarray(0, end);
     this.#hash.update(content);
-    const from = this.#takeHead(content);
+    const from = this.#readHeader(content);
     if (from < content.length) this.#decoder.feed(content.subarray(from));
   }
 
@@ -166,7 +166,7 @@ export class ExportReader {
     return this.#decoder.end();
   }
 
-  #takeHead(content: Buffer): number {
+  #readHeader(content: Buffer): number {
     let at = 0;
     for (; this.#head < HEAD.length && at < content.length; at++, this.#head++) {
       const byte = content[at] as number;

@@ -8,8 +8,8 @@ import type { IncarnationId } from "../../storage/index.ts";
 import { memberId } from "../log/member-id.ts";
 import { type MemberStatus, NO_STORE } from "../peers/status.ts";
 import {
-  decideFounding,
-  type FoundingView,
+  decideFormation,
+  type FormationView,
   isGone,
   isSucceeded,
   type ProvisionalView,
@@ -31,14 +31,14 @@ const [low, high] = [incarnation("one"), incarnation("two")].sort() as [Incarnat
 const open = (bound: typeof low): Partial<MemberStatus> => ({ role: "voter", incarnation: bound, isOpen: true });
 const provisional: Partial<MemberStatus> = { role: "voter", incarnation: low };
 
-function view(expect: number | undefined, self: number, others: readonly Seen[], known = true): FoundingView {
+function view(expect: number | undefined, self: number, others: readonly Seen[], known = true): FormationView {
   const eligible = expect !== undefined;
   return {
     self: seen(self, { isEligible: eligible }),
     expect,
     others,
     awaited: [],
-    isSurroundingsKnown: known,
+    isDiscoveryComplete: known,
     guides: [],
     extinct: [],
     declined: [],
@@ -48,11 +48,11 @@ function view(expect: number | undefined, self: number, others: readonly Seen[],
 const restoring: Partial<MemberStatus> = { isRestoring: true };
 
 /** The view of a member with a backup to restore. */
-function restoringView(expect: number, self: number, others: readonly Seen[], known = true): FoundingView {
+function restoringView(expect: number, self: number, others: readonly Seen[], known = true): FormationView {
   return { ...view(expect, self, others, known), self: seen(self, restoring) };
 }
 
-const rows: readonly (readonly [title: string, view: FoundingView, step: unknown])[] = [
+const rows: readonly (readonly [title: string, view: FormationView, step: unknown])[] = [
   ["the lowest of n free members founds at once", view(3, 0, [seen(1), seen(2)]), found([0, 1, 2], 0)],
   ["the second waits one delay", view(3, 1, [seen(0), seen(2)]), found([0, 1, 2], 1)],
   ["the third waits two", view(3, 2, [seen(0), seen(1)]), found([0, 1, 2], 2)],
@@ -214,7 +214,7 @@ const company = fc
   .map((list) => list.map((change, rank) => seen(rank, change)));
 
 describe("founding", () => {
-  for (const [title, given, step] of rows) it(title, () => deepEqual(decideFounding(given), step));
+  for (const [title, given, step] of rows) it(title, () => deepEqual(decideFormation(given), step));
 
   it("of members with one view at most one founds at once, and their delays differ", () => {
     fc.assert(
@@ -223,12 +223,12 @@ describe("founding", () => {
           .filter(({ status }) => status.role === "free" && status.isEligible)
           .map((self) => {
             const others = members.filter((other) => other !== self);
-            return decideFounding({
+            return decideFormation({
               self,
               expect,
               others,
               awaited: [],
-              isSurroundingsKnown: true,
+              isDiscoveryComplete: true,
               guides: [],
               extinct: [],
               declined: [],
@@ -252,12 +252,12 @@ describe("founding", () => {
           const keys = new Map(others.map((other) => [other, order.next().value as number]));
           const shuffled = [...others].sort((a, b) => (keys.get(a) as number) - (keys.get(b) as number));
           const decide = (list: readonly Seen[]): unknown =>
-            decideFounding({
+            decideFormation({
               self,
               expect,
               others: list,
               awaited: [],
-              isSurroundingsKnown: true,
+              isDiscoveryComplete: true,
               guides: [],
               extinct: [],
               declined: [],
@@ -274,12 +274,12 @@ describe("founding", () => {
         for (const self of members) {
           if (self.status.role !== "free") continue;
           const others = members.filter((other) => other !== self);
-          const step = decideFounding({
+          const step = decideFormation({
             self,
             expect,
             others,
             awaited: [],
-            isSurroundingsKnown: true,
+            isDiscoveryComplete: true,
             guides: [],
             extinct: [],
             declined: [],
@@ -315,7 +315,7 @@ function provisionalView(change: Partial<ProvisionalView>): ProvisionalView {
     others: [],
     isLeader: false,
     hasLeader: false,
-    isPatienceOver: true,
+    isGraceOver: true,
     ...change,
   };
 }
@@ -323,7 +323,7 @@ function provisionalView(change: Partial<ProvisionalView>): ProvisionalView {
 const atOnce = (change: Partial<ProvisionalView>): Partial<ProvisionalView> => ({
   isLeader: true,
   hasLeader: true,
-  isPatienceOver: false,
+  isGraceOver: false,
   ...change,
 });
 
@@ -332,12 +332,12 @@ const setAsideRows: readonly (readonly [title: string, view: Partial<Provisional
   ["its leader gives way to a backup at once", atOnce({ others: [seen(3, restoring)] }), true],
   [
     "the others do not, since one of them may hold the entry that opens it",
-    { isPatienceOver: false, hasLeader: true, others: [seen(3, restoring)] },
+    { isGraceOver: false, hasLeader: true, others: [seen(3, restoring)] },
     false,
   ],
-  ["… nor while they have no leader", { isPatienceOver: false, others: [seen(3, restoring)] }, false],
-  ["all give way to a voter that does not accept it", { isPatienceOver: false, others: [seen(2, restoring)] }, true],
-  ["patience comes first", { isPatienceOver: false, others: [seen(3, open(low))] }, false],
+  ["… nor while they have no leader", { isGraceOver: false, others: [seen(3, restoring)] }, false],
+  ["all give way to a voter that does not accept it", { isGraceOver: false, others: [seen(2, restoring)] }, true],
+  ["patience comes first", { isGraceOver: false, others: [seen(3, open(low))] }, false],
   ["an open incarnation elsewhere ends it", { others: [seen(3, open(low))] }, true],
   ["a leader elsewhere ends it", { others: [seen(3, { ...provisional, leader: peers[3] })] }, true],
   ["somebody bound elsewhere without a leader does not", { others: [seen(3, provisional)] }, false],
@@ -345,12 +345,12 @@ const setAsideRows: readonly (readonly [title: string, view: Partial<Provisional
   ["the leader gives up for an open one", { isLeader: true, hasLeader: true, others: [seen(3, open(low))] }, true],
   [
     "two of three voters elsewhere: lost, at once",
-    { isPatienceOver: false, others: [seen(1, open(low)), seen(2, { storeId: store("new") })] },
+    { isGraceOver: false, others: [seen(1, open(low)), seen(2, { storeId: store("new") })] },
     true,
   ],
   [
     "one of three elsewhere: not lost",
-    { isPatienceOver: false, others: [seen(1, provisional), seen(2), seen(3, open(low))] },
+    { isGraceOver: false, others: [seen(1, provisional), seen(2), seen(3, open(low))] },
     false,
   ],
   ["one of three elsewhere: a leader's is lost", atOnce({ others: [seen(1, provisional), seen(2)] }), true],
@@ -366,7 +366,7 @@ const setAsideRows: readonly (readonly [title: string, view: Partial<Provisional
   ],
   ["… not to one that fewer hold", atOnce({ others: [leading(3, lower), seen(1, bound)] }), false],
   ["… not to another that leads the same", atOnce({ others: [leading(1, mine)] }), false],
-  ["one that does not lead does not give way at once", { isPatienceOver: false, others: [leading(3, lower)] }, false],
+  ["one that does not lead does not give way at once", { isGraceOver: false, others: [leading(3, lower)] }, false],
   ["enough members to found anew end it", { others: [seen(1), seen(2)] }, true],
   ["one too few do not", { others: [seen(1)] }, false],
   ["observers do not count", { others: [seen(1, { isEligible: false }), seen(2)] }, false],

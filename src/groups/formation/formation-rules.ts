@@ -15,7 +15,7 @@ export interface Seen {
 }
 
 /** What a member with a free store knows when it decides. */
-export interface FoundingView {
+export interface FormationView {
   readonly self: Seen;
   /** The number of members needed to form the group. Undefined for a member that never votes, and so never forms one. */
   readonly expect: number | undefined;
@@ -24,9 +24,9 @@ export interface FoundingView {
   /** Members that discovery knows, and that may still connect. The list includes members that a rule keeps apart from this one. */
   readonly awaited: readonly PeerId[];
   /** A rule keeps a member apart from this one, or may have done so until now. That member may serve the group. Default: false. */
-  readonly isKeptApart?: boolean;
+  readonly isRejected?: boolean;
   /** A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1` waits for this. */
-  readonly isSurroundingsKnown: boolean;
+  readonly isDiscoveryComplete: boolean;
   /** Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was reached by mistake. */
   readonly guides: readonly PeerId[];
   /** The operator discarded this incarnation in favor of another one. */
@@ -37,7 +37,7 @@ export interface FoundingView {
   readonly declined: readonly IncarnationId[];
 }
 
-export type FoundingStep =
+export type FormationStep =
   /** Nothing to do until the view changes. */
   | { readonly type: "wait" }
   /** Form the group with these voters, once this has been the decision for `afterDelays` consecutive bootstrap delays. */
@@ -61,14 +61,14 @@ export type FoundingStep =
  *    for that member, however long its disk takes. Of several with a backup, the lowest id goes first.
  * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy `require.vote` are eligible.
  */
-export function decideFounding(view: FoundingView): FoundingStep {
+export function decideFormation(view: FormationView): FormationStep {
   const kept = view.others.filter(({ status }) => status.incarnation !== view.discarded);
   const others = kept.some(({ status }) => status.isOpen) ? kept : view.others;
   const open = openOnes(others, view.expect === undefined ? view.self.status.left : view.extinct, view.guides);
   const [incarnation] = open;
   if (open.length > 1) return { type: "undecided", incarnations: open };
   if (incarnation !== undefined) return { type: "follow", incarnation };
-  if (view.expect === undefined || !view.self.status.isEligible || view.isKeptApart === true) return { type: "wait" };
+  if (view.expect === undefined || !view.self.status.isEligible || view.isRejected === true) return { type: "wait" };
   const { isRestoring } = view.self.status;
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
@@ -79,7 +79,8 @@ export function decideFounding(view: FoundingView): FoundingStep {
   );
   if (view.expect === 1 || isRestoring) {
     // With `expect: 1` a single other member may be as new as this one.
-    const isKnown = view.expect === 1 ? view.isSurroundingsKnown : areFoundersHere(view, view.expect, free.length);
+    const isKnown =
+      view.expect === 1 ? view.isDiscoveryComplete : areInitialMembersHere(view, view.expect, free.length);
     if (!isKnown) return { type: "wait" };
     const self = memberId(view.self.peer, view.self.status.storeId);
     return { type: "found", voters: [self], afterDelays: isRestoring ? 1 : 1 + CONTENDER_DELAYS * contendersOf(view) };
@@ -88,14 +89,14 @@ export function decideFounding(view: FoundingView): FoundingStep {
   // A member with a lower id that has an incarnation already may be about to name this one, so it counts too.
   const eligible = [view.self, ...view.others.filter(({ status }) => status.isEligible)];
   const rank = rankOf(view.self, eligible) + view.awaited.filter((peer) => peer < view.self.peer).length;
-  const founders = free.slice(0, view.expect);
+  const initialMembers = free.slice(0, view.expect);
   // The member that forms the group must be a voter. If it is not among the lowest IDs, it replaces the last one.
-  const voters = founders.includes(view.self) ? founders : [...founders.slice(0, -1), view.self];
+  const voters = initialMembers.includes(view.self) ? initialMembers : [...initialMembers.slice(0, -1), view.self];
   return { type: "found", voters: voters.map(({ peer, status }) => memberId(peer, status.storeId)), afterDelays: rank };
 }
 
 /** Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because it is about to lead. */
-function contendersOf({ self, others }: FoundingView): number {
+function contendersOf({ self, others }: FormationView): number {
   return others.filter(
     ({ peer, status }) => status.isEligible && (status.role === "free" ? peer < self.peer : status.role === "voter"),
   ).length;
@@ -105,10 +106,10 @@ function contendersOf({ self, others }: FoundingView): number {
  * True if enough initial members are connected that they would have seen an existing group. All others wait for a
  * member with a backup, so it must not wait for an unreachable bootstrap address.
  */
-function areFoundersHere(view: FoundingView, expect: number, free: number): boolean {
-  const { others, awaited, declined, isSurroundingsKnown } = view;
+function areInitialMembersHere(view: FormationView, expect: number, free: number): boolean {
+  const { others, awaited, declined, isDiscoveryComplete } = view;
   const bound = others.filter(({ status }) => isDeclined(status, declined)).length;
-  return (isSurroundingsKnown || awaited.length === 0) && free + bound >= expect;
+  return (isDiscoveryComplete || awaited.length === 0) && free + bound >= expect;
 }
 
 /**
@@ -159,7 +160,7 @@ export interface ProvisionalView {
   readonly isLeader: boolean;
   readonly hasLeader: boolean;
   /** Too much time has passed since the store got its incarnation, or since a leader was last known. */
-  readonly isPatienceOver: boolean;
+  readonly isGraceOver: boolean;
 }
 
 /**
@@ -175,9 +176,9 @@ export interface ProvisionalView {
  * - It has had no leader for that time, for the same reasons.
  */
 export function shouldSetAside(view: ProvisionalView): boolean {
-  if (view.others.some((other) => givesWayTo(other, view)) || isLost(view)) return true;
+  if (view.others.some((other) => yieldsTo(other, view)) || isLost(view)) return true;
   if (view.isLeader && view.others.some((other) => isBetter(other, view))) return true;
-  if (!view.isPatienceOver) return false;
+  if (!view.isGraceOver) return false;
   if (view.hasLeader && !view.isLeader) return false;
   const elsewhere = view.others.some(
     ({ status }) =>
@@ -223,7 +224,7 @@ export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[])
 }
 
 /** True if free members wait for this incarnation to open, and there is no other one. */
-export function seesCompany(incarnation: IncarnationId, others: readonly Seen[]): boolean {
+export function seesOtherMembers(incarnation: IncarnationId, others: readonly Seen[]): boolean {
   const isElsewhere = ({ status }: Seen): boolean =>
     status.incarnation !== undefined && status.incarnation !== incarnation;
   return !others.some(isElsewhere) && others.some(({ status }) => status.role === "free");
@@ -253,7 +254,7 @@ function isLost({ incarnation, voters, others, isLeader }: ProvisionalView): boo
 }
 
 /** True if the incarnation must yield to this member's backup. */
-function givesWayTo({ peer, status }: Seen, { isLeader, voters }: ProvisionalView): boolean {
+function yieldsTo({ peer, status }: Seen, { isLeader, voters }: ProvisionalView): boolean {
   return status.isRestoring && (isLeader || voters.includes(memberId(peer, status.storeId)));
 }
 

@@ -18,30 +18,30 @@ import type { Replica } from "../replica/replica.ts";
 import { AbandonRule } from "./abandon-rule.ts";
 import { isImported, readImport, snapshotRefused, writeImport } from "./export.ts";
 import {
-  decideFounding,
-  type FoundingStep,
-  type FoundingView,
+  decideFormation,
+  type FormationStep,
+  type FormationView,
   isBeingRestored,
   type Seen,
-  seesCompany,
+  seesOtherMembers,
   startsWithState,
 } from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
-import { logRecovered, type NewIncarnation, Recovery, tellProbe } from "./recovery.ts";
+import { logRecovered, type NewIncarnation, Recovery, reportProbe } from "./recovery.ts";
 import { Restore } from "./restore.ts";
 
 /** How long a member waits for each member with a lower ID before forming the group. With `expect: 1`, it waits once. */
 const BOOTSTRAP_DELAY_MS = 1_000;
 /** How long a member that has not reached all others waits before following an incarnation, in case a better one appears. */
-const LOOK_AROUND_MS = 100;
+const DISCOVERY_MS = 100;
 /** How long to wait for the members at the bootstrap addresses, which decide if two clusters meet by mistake. */
 const GUIDES_WAIT_MS = 5_000;
 /** The term of the first entry. All elections have later terms. */
 const GENESIS_TERM = 1;
 
-export interface FounderOptions {
+export interface GroupFormationOptions {
   readonly context: MemberContext;
   readonly directory: PeerDirectory;
   readonly expect: number | undefined;
@@ -55,7 +55,7 @@ export interface FounderOptions {
   readonly openStorage: () => Promise<Storage>;
   readonly begin: (raftNode: RaftNode) => void;
   /** The previous store was closed. The new one is free, or continues with the same state. */
-  readonly end: (storage: Storage, isCarriedOn: boolean) => void;
+  readonly end: (storage: Storage, isContinued: boolean) => void;
 }
 
 /**
@@ -64,11 +64,11 @@ export interface FounderOptions {
  *
  * A store is durably bound before this member responds on its behalf, and never switches to a different incarnation.
  */
-export class Founder {
+export class GroupFormation {
   readonly recovery: Recovery;
   readonly merging: Merging;
   readonly restore: Restore;
-  readonly #o: FounderOptions;
+  readonly #o: GroupFormationOptions;
   readonly #abandonRule: AbandonRule;
   #storage: Storage | undefined;
   #raftNode: RaftNode | undefined;
@@ -80,9 +80,9 @@ export class Founder {
   /** The store is being bound to a restored state, or is bound to it and not loaded yet. */
   #isBindingRestored = false;
   #isFormingAlone = false;
-  #foundedHere = false;
+  #formedHere = false;
   #hasCampaigned = false;
-  #foundingSinceUs: number | undefined;
+  #formationSinceUs: number | undefined;
   #followingSinceUs: number | undefined;
   #timer: Timer | undefined;
   #left: readonly IncarnationId[] = [];
@@ -96,9 +96,9 @@ export class Founder {
   /** The incarnations of the last warning that the bootstrap addresses lead to two groups. */
   #undecided = "";
   /** Since when a single-member leader has seen free members and no other incarnation. */
-  #companySinceUs: number | undefined;
+  #othersSinceUs: number | undefined;
 
-  constructor(options: FounderOptions) {
+  constructor(options: GroupFormationOptions) {
     this.#o = options;
     const { context, expect } = options;
     // An export passed by the application takes precedence over backups.
@@ -109,7 +109,7 @@ export class Founder {
       discard: options.discard,
       raftNode: () => (this.#isBusy ? undefined : this.#raftNode),
       onTaken: (raftNode, by) =>
-        this.#setAside(raftNode, "it was empty, and its group merged into another incarnation", by),
+        this.#quarantineStore(raftNode, "it was empty, and its group merged into another incarnation", by),
     });
     this.#abandonRule = new AbandonRule({
       merging: this.merging,
@@ -118,8 +118,8 @@ export class Founder {
       lost: options.lost,
       expect,
       keepsBackup: () => this.restore.isKept,
-      self: () => this.#self(),
-      others: () => this.#others(),
+      self: () => this.#selfStatus(),
+      others: () => this.#otherMembers(),
     });
     this.recovery = new Recovery({
       context,
@@ -127,8 +127,8 @@ export class Founder {
       isEligible: expect !== undefined,
       isLoaded: () => this.#storage !== undefined,
       raftNode: () => (this.#isBusy ? undefined : this.#raftNode),
-      others: () => this.#others(),
-      begin: (raftNode, beginning) => this.#begin(raftNode, beginning),
+      others: () => this.#otherMembers(),
+      begin: (raftNode, beginning) => this.#switchStore(raftNode, beginning),
     });
   }
 
@@ -172,12 +172,13 @@ export class Founder {
     // No other member may know of the restored state yet, and they would form an empty group while it loads.
     this.#isBindingRestored = isImported(storage);
     if (this.#isBindingRestored) context.onChange();
-    if (this.#isBindingRestored && (await this.#hasBegunWithout(storage))) return this.#startWithEmptyStore(storage);
+    if (this.#isBindingRestored && (await this.#hasFormedWithoutBackup(storage)))
+      return this.#startWithEmptyStore(storage);
     // The store counts only once its log is read. Before that it would look free, and its vote would be forgotten.
     const stored = await loadStore(storage, this.#o.context);
     if (this.restore.isWaiting) await this.#settleBackup(storage, stored);
     this.#storage = storage;
-    this.#beginRaftNode(storage.incarnation, stored);
+    this.#startRaftNode(storage.incarnation, stored);
   }
 
   #followBackup(storage: Storage): void {
@@ -201,15 +202,15 @@ export class Founder {
    * A restored state that never ran has acknowledged nothing, and others may have formed the group while its node was down. Once the backup
    * is deleted, the state does not yield to a group that started empty, unless both would otherwise serve.
    */
-  async #hasBegunWithout({ incarnation }: Storage): Promise<boolean> {
+  async #hasFormedWithoutBackup({ incarnation }: Storage): Promise<boolean> {
     const endUs = this.#nowUs() + GUIDES_WAIT_MS * 1_000;
     const yieldsToAny = this.restore.isWaiting || (this.#o.expect ?? 1) === 1;
     const isBetter = ({ status }: Seen): boolean =>
       status.isOpen && status.incarnation !== incarnation && (yieldsToAny || startsWithState(status.incarnation));
     for (;;) {
-      await this.#o.context.scope.sleep(LOOK_AROUND_MS);
-      if (this.#others().some(isBetter)) return true;
-      if (this.#view().isSurroundingsKnown || this.#nowUs() >= endUs) return false;
+      await this.#o.context.scope.sleep(DISCOVERY_MS);
+      if (this.#otherMembers().some(isBetter)) return true;
+      if (this.#formationView().isDiscoveryComplete || this.#nowUs() >= endUs) return false;
     }
   }
 
@@ -230,31 +231,31 @@ export class Founder {
     if (this.#imported !== undefined && this.#refuseImport()) return;
     const offered = this.#held;
     this.#held = undefined;
-    if (offered !== undefined) this.#consider(offered, true);
+    if (offered !== undefined) this.#considerGenesis(offered, true);
     if (this.#isBusy) return;
-    if (this.#raftNode !== undefined) this.#giveUpIfLost(this.#raftNode);
-    else this.#take(this.#decide());
+    if (this.#raftNode !== undefined) this.#abandonIfLost(this.#raftNode);
+    else this.#runStep(this.#decideNextStep());
   }
 
   /** Stops a member that should form the group from an export but may not vote. @returns true if it stopped */
   #refuseImport(): boolean {
     const { roles, selfId, onStop } = this.#o.context;
-    const standing = roles.standingOf("vote", selfId);
-    if (standing.type === "refused") onStop(notAllowed("form this group from an export", standing.reason));
-    return standing.type === "refused";
+    const verdict = roles.verdictOf("vote", selfId);
+    if (verdict.type === "refused") onStop(notAllowed("form this group from an export", verdict.reason));
+    return verdict.type === "refused";
   }
 
   /** Reads its own `RaftNode`, because the member keeps a stopped one until the next store is open. */
   onView(): void {
     const raftNode = this.#raftNode;
-    this.#abandonRule.noteLeader(raftNode?.leader !== undefined);
+    this.#abandonRule.recordLeader(raftNode?.leader !== undefined);
     if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release(raftNode.incarnation);
     if (raftNode === undefined || raftNode.replica.isOpen) return;
-    if (raftNode.isLeader && raftNode.voters.length === 1) this.#openForCompany(raftNode);
+    if (raftNode.isLeader && raftNode.voters.length === 1) this.#openForWaitingMembers(raftNode);
   }
 
   onBondChange(bond: Bond): void {
-    this.merging.note(bond);
+    this.merging.record(bond);
     const raftNode = this.#raftNode;
     if (raftNode?.role === "voter" && !raftNode.replica.isOpen) {
       const genesis = raftNode.driver.raft.entry(1);
@@ -268,24 +269,24 @@ export class Founder {
   /** @throws DecodeError */
   onGenesis(entry: Entry): void {
     if (entry.kind !== ENTRY_GENESIS || entry.term !== GENESIS_TERM) throw new DecodeError("not a first entry");
-    this.#consider(entry, this.#held !== undefined);
+    this.#considerGenesis(entry, this.#held !== undefined);
   }
 
   /** Accepts, holds or drops a first entry. @throws DecodeError */
-  #consider(entry: Entry, wasHeld: boolean): void {
+  #considerGenesis(entry: Entry, wasHeld: boolean): void {
     const { incarnation, voters } = decodeGenesis(entry.data);
     const storage = this.#storage;
     if (storage === undefined || this.#raftNode !== undefined || this.#o.expect === undefined) return;
     if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId))) return;
     const { roles, bonds } = this.#o.context;
-    const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
+    const verdicts = voters.map((voter) => roles.verdictOf("vote", peerOf(voter)).type);
     this.#held = undefined;
     // The sender may not know of the member that rejected this one, which may be serving the group.
     const apart = bonds.keptApart.map(({ why, isStray }) => (isStray === true ? "stray" : why));
-    if (standings.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
+    if (verdicts.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
     // A member that was admitted while the entry was held may be serving the group. A new entry does not wait for dials, because others would form a rival.
-    const mayBeServed = wasHeld && (bonds.awaited.length > 0 || this.#decide().type === "follow");
-    if (standings.includes("undecided") || apart.length > 0 || mayBeServed) this.#held = entry;
+    const mayBeServed = wasHeld && (bonds.awaited.length > 0 || this.#decideNextStep().type === "follow");
+    if (verdicts.includes("undecided") || apart.length > 0 || mayBeServed) this.#held = entry;
     if (this.#held !== undefined) return;
     if (this.isRestoring) {
       if (!this.#declined.includes(incarnation)) this.#declined = [...this.#declined, incarnation].slice(-LEFT_MAX);
@@ -293,9 +294,9 @@ export class Founder {
     }
     if (this.#isBusy) return;
     // The sender does not know about the backup yet.
-    if (this.#others().some(({ status }) => status.isRestoring)) return;
-    this.#foundedHere = false;
-    this.#bind(storage, incarnation, [entry]);
+    if (this.#otherMembers().some(({ status }) => status.isRestoring)) return;
+    this.#formedHere = false;
+    this.#bindStore(storage, incarnation, [entry]);
   }
 
   /** The leader dissolves an incarnation that never opened. Ignored if the sender is not the leader. */
@@ -308,7 +309,8 @@ export class Founder {
       raftNode.leader !== bond.peer
     )
       return;
-    if (!this.#isBusy) this.#setAside(raftNode, "the leader abandoned the group before the group had fully formed");
+    if (!this.#isBusy)
+      this.#quarantineStore(raftNode, "the leader abandoned the group before the group had fully formed");
   }
 
   /**
@@ -324,18 +326,18 @@ export class Founder {
       { group: UniqueId.short(groupId), peer, storeId: UniqueId.short(storage.storeId) },
       "the group's store is an outdated or duplicate copy and has been quarantined; this node rejoins as a new member",
     );
-    if (this.#raftNode !== undefined) this.#endRaftNode(this.#raftNode);
-    this.#replace(storage, `peer ${peer} saw a later state of this store, so it was rolled back or copied`);
+    if (this.#raftNode !== undefined) this.#stopRaftNode(this.#raftNode);
+    this.#replaceStore(storage, `peer ${peer} saw a later state of this store, so it was rolled back or copied`);
   }
 
   /** Stops the old store in the same tick as the last check, so that the new one holds everything that was acknowledged. */
-  #begin(raftNode: RaftNode, beginning: NewIncarnation): Promise<void> {
-    tellProbe(this.#o.context, raftNode, beginning);
-    this.#endRaftNode(raftNode);
+  #switchStore(raftNode: RaftNode, beginning: NewIncarnation): Promise<void> {
+    reportProbe(this.#o.context, raftNode, beginning);
+    this.#stopRaftNode(raftNode);
     this.#isSucceeding = true;
     return new Promise((resolve, reject) => {
-      this.#busy(() =>
-        this.#succeed(raftNode, beginning).then(resolve, (cause: unknown) => {
+      this.#runExclusive(() =>
+        this.#startSuccessor(raftNode, beginning).then(resolve, (cause: unknown) => {
           reject(cause);
           throw cause;
         }),
@@ -343,7 +345,7 @@ export class Founder {
     });
   }
 
-  async #succeed({ commit, inDoubt }: RaftNode, beginning: NewIncarnation): Promise<void> {
+  async #startSuccessor({ commit, inDoubt }: RaftNode, beginning: NewIncarnation): Promise<void> {
     const commandsInDoubt = inDoubt.read(beginning.inDoubt);
     const { successor, incarnation, origin } = beginning;
     const { diskSpace } = this.#o.context;
@@ -353,32 +355,32 @@ export class Founder {
     const stored = await loadStoreOrClose(storage, this.#o.context);
     this.#storage = storage;
     this.#raftNode = undefined;
-    this.#foundedHere = true;
+    this.#formedHere = true;
     this.#isSucceeding = false;
     this.#o.end(storage, true);
     logRecovered(this.#o.context, beginning, commit);
-    this.#beginRaftNode(incarnation, stored);
+    this.#startRaftNode(incarnation, stored);
     const successorNode = this.#raftNode as RaftNode | undefined;
     successorNode?.inDoubt.report(commandsInDoubt);
     if (successorNode !== undefined) this.#o.context.onRestored();
   }
 
-  #decide(): FoundingStep {
-    return decideFounding(this.#view());
+  #decideNextStep(): FormationStep {
+    return decideFormation(this.#formationView());
   }
 
-  #view(): FoundingView {
+  #formationView(): FormationView {
     const { bonds, roles, runtime } = this.#o.context;
     const { awaited } = bonds;
     const mayReject = roles.has("member") || runtime.signature !== undefined;
     return {
-      self: this.#judged(this.#self()),
+      self: this.#withEligibility(this.#selfStatus()),
       expect: this.#o.expect,
-      others: this.#others(),
+      others: this.#otherMembers(),
       awaited,
       // The initial members may connect long before they have checked a member that serves the group, so they also wait for its first dial.
-      isKeptApart: (mayReject ? awaited : bonds.keptApart).length > 0,
-      isSurroundingsKnown: this.#o.directory.isBootstrapped && awaited.length === 0,
+      isRejected: (mayReject ? awaited : bonds.keptApart).length > 0,
+      isDiscoveryComplete: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,
       extinct: this.#extinct,
@@ -386,21 +388,21 @@ export class Founder {
     };
   }
 
-  #take(step: FoundingStep): void {
+  #runStep(step: FormationStep): void {
     this.#timer?.cancel();
-    if (step.type !== "found") this.#foundingSinceUs = undefined;
+    if (step.type !== "found") this.#formationSinceUs = undefined;
     if (step.type === "undecided") this.#report(step.incarnations);
     if (step.type === "wait" || step.type === "undecided" || this.#storage === undefined) return;
     if (step.type === "follow" && this.#imported !== undefined)
       return this.#o.context.onStop(snapshotRefused("group-exists"));
-    if (step.type === "follow") return this.#follow(this.#storage, step.incarnation);
-    this.#foundingSinceUs ??= this.#nowUs();
-    const leftMs = step.afterDelays * BOOTSTRAP_DELAY_MS - (this.#nowUs() - this.#foundingSinceUs) / 1_000;
+    if (step.type === "follow") return this.#joinIncarnation(this.#storage, step.incarnation);
+    this.#formationSinceUs ??= this.#nowUs();
+    const leftMs = step.afterDelays * BOOTSTRAP_DELAY_MS - (this.#nowUs() - this.#formationSinceUs) / 1_000;
     if (leftMs > 0) this.#timer = this.#o.context.scope.after(leftMs, () => this.evaluate());
-    else this.#found(this.#storage, step.voters);
+    else this.#formGroup(this.#storage, step.voters);
   }
 
-  #follow(storage: Storage, incarnation: IncarnationId): void {
+  #joinIncarnation(storage: Storage, incarnation: IncarnationId): void {
     this.#followingSinceUs ??= this.#nowUs();
     const { bonds, groupId } = this.#o.context;
     const { awaited } = bonds;
@@ -414,9 +416,9 @@ export class Founder {
     const areGuidesKnown = isGuided || (directory.isBootstrapped && !guides.some(isAwaited));
     // The operator discarded it in favor of another one, whose members may not be connected yet.
     const isAnotherAwaited = !areGuidesKnown || incarnation === this.#o.discard;
-    const waitMs = isAnotherAwaited ? GUIDES_WAIT_MS : awaited.length > 0 ? LOOK_AROUND_MS : 0;
+    const waitMs = isAnotherAwaited ? GUIDES_WAIT_MS : awaited.length > 0 ? DISCOVERY_MS : 0;
     const leftMs = waitMs - (this.#nowUs() - this.#followingSinceUs) / 1_000;
-    if (leftMs <= 0) this.#bind(storage, incarnation, [], this.#termMaxIn(incarnation));
+    if (leftMs <= 0) this.#bindStore(storage, incarnation, [], this.#termMaxIn(incarnation));
     else this.#timer = this.#o.context.scope.after(leftMs, () => this.evaluate());
   }
 
@@ -431,39 +433,39 @@ export class Founder {
     );
   }
 
-  #found(storage: Storage, voters: readonly MemberId[]): void {
+  #formGroup(storage: Storage, voters: readonly MemberId[]): void {
     const { env } = this.#o.context;
     const state = this.#imported ?? this.restore.state;
     const incarnation = drawIncarnation(this.#o.context, state, state?.restoredFrom);
-    if (state !== undefined) return this.#foundFrom(state, storage, incarnation);
+    if (state !== undefined) return this.#formFromBackup(state, storage, incarnation);
     // The backup is still being read, or cannot be restored. An empty group would take its place.
     if (this.restore.isWaiting) return;
     const data = encodeGenesis({ incarnation, timeMs: env.clock.wallMs(), voters });
-    this.#foundedHere = true;
-    this.#bind(storage, incarnation, [{ index: 1, term: GENESIS_TERM, kind: ENTRY_GENESIS, data }]);
+    this.#formedHere = true;
+    this.#bindStore(storage, incarnation, [{ index: 1, term: GENESIS_TERM, kind: ENTRY_GENESIS, data }]);
     this.#isFormingAlone = voters.length === 1;
     if (this.#isFormingAlone) this.#o.context.onChange();
   }
 
-  #foundFrom(replica: Replica, storage: Storage, incarnation: IncarnationId): void {
+  #formFromBackup(replica: Replica, storage: Storage, incarnation: IncarnationId): void {
     const { context } = this.#o;
     const bind = async (): Promise<boolean> => {
-      this.#isBindingRestored = await this.#mayFoundFrom(replica);
+      this.#isBindingRestored = await this.#mayFormFromBackup(replica);
       context.onChange();
       return this.#isBindingRestored;
     };
     const write = async (): Promise<boolean> => {
       this.#isBindingRestored = false;
-      return (await this.#mayFoundFrom(replica)) && writeImport(context, storage, incarnation, replica, bind);
+      return (await this.#mayFormFromBackup(replica)) && writeImport(context, storage, incarnation, replica, bind);
     };
-    this.#busy(async () => {
+    this.#runExclusive(async () => {
       if (!(await context.diskSpace.until(write))) return;
       // Others wait until the member runs, however long the state takes to load.
       const stored = await loadStore(storage, context);
       this.#imported = undefined;
       if (this.restore.isWaiting) await this.restore.end("restored");
-      this.#foundedHere = true;
-      this.#beginRaftNode(incarnation, stored);
+      this.#formedHere = true;
+      this.#startRaftNode(incarnation, stored);
     });
   }
 
@@ -471,10 +473,10 @@ export class Founder {
    * Checks again whether the group should start with this state. While a large state is being written, or the disk is
    * full, an existing group may become reachable or the backup may be replaced.
    */
-  async #mayFoundFrom(replica: Replica): Promise<boolean> {
+  async #mayFormFromBackup(replica: Replica): Promise<boolean> {
     if (this.#imported === undefined && !(await this.restore.isCurrent(replica))) return false;
     // Nodes that start meanwhile are no reason to write all of it again.
-    return decideFounding({ ...this.#view(), isSurroundingsKnown: true }).type === "found";
+    return decideFormation({ ...this.#formationView(), isDiscoveryComplete: true }).type === "found";
   }
 
   /** The latest term in which a new member may start. A later one would repeatedly depose a 0.1.0 leader. */
@@ -489,7 +491,7 @@ export class Founder {
    *
    * @param termMax - the latest term to start in, because a term above the leader's would depose it
    */
-  #bind(
+  #bindStore(
     storage: Storage,
     incarnation: IncarnationId,
     entries: readonly Entry[],
@@ -499,22 +501,22 @@ export class Founder {
     this.#termBefore = Math.max(this.#termBefore, storage.hardState.term);
     const term = Math.min(this.#termBefore, termMax);
     const change: StorageWrite = { incarnation, entries, hardState: { term, votedFor: undefined } };
-    const mayNeverServe = isBeingRestored(incarnation, this.#others());
-    this.#busy(async () => {
+    const mayNeverServe = isBeingRestored(incarnation, this.#otherMembers());
+    this.#runExclusive(async () => {
       await this.#o.context.diskSpace.until(() => storage.write(change));
       if (this.restore.isWaiting && mayNeverServe) this.restore.keep(true);
       if (this.restore.isWaiting) await this.restore.endUnused(incarnation);
-      this.#beginRaftNode(incarnation, { base: { index: 0, term: 0 }, entries, snapshot: undefined });
+      this.#startRaftNode(incarnation, { base: { index: 0, term: 0 }, entries, snapshot: undefined });
     });
   }
 
-  #beginRaftNode(incarnation: IncarnationId, stored: StoreContent): void {
+  #startRaftNode(incarnation: IncarnationId, stored: StoreContent): void {
     const storage = this.#storage;
     if (storage === undefined || this.#o.context.scope.isClosed) return;
     this.#abandonRule.begin();
-    this.#foundingSinceUs = undefined;
+    this.#formationSinceUs = undefined;
     this.#followingSinceUs = undefined;
-    this.#companySinceUs = undefined;
+    this.#othersSinceUs = undefined;
     this.#hasCampaigned = false;
     this.#timer?.cancel();
     this.#raftNode = new RaftNode(this.#o.context, { storage, incarnation, hardState: storage.hardState, stored });
@@ -527,8 +529,8 @@ export class Founder {
 
   /** Starts a new group's first election as soon as all voters can respond, without waiting for an election timeout. */
   #campaignWhenAllHold(raftNode: RaftNode): void {
-    if (!this.#foundedHere || this.#hasCampaigned || raftNode.role !== "voter" || raftNode.leader !== undefined) return;
-    const holders = this.#others().filter(
+    if (!this.#formedHere || this.#hasCampaigned || raftNode.role !== "voter" || raftNode.leader !== undefined) return;
+    const holders = this.#otherMembers().filter(
       ({ status }) => status.incarnation === raftNode.incarnation && status.role === "voter",
     );
     if (holders.length + 1 < raftNode.voters.length) return;
@@ -536,7 +538,7 @@ export class Founder {
     raftNode.driver.campaign();
   }
 
-  #giveUpIfLost(raftNode: RaftNode): void {
+  #abandonIfLost(raftNode: RaftNode): void {
     const reason = this.#abandonRule.verdictOn(raftNode);
     if (reason === undefined) return this.#abandonRule.probeVoters(raftNode);
     if (this.#abandonRule.isExtinct(raftNode))
@@ -547,21 +549,21 @@ export class Founder {
           bond.send({ type: "dissolve", incarnation: raftNode.incarnation });
       }
     }
-    this.#setAside(raftNode, reason, this.#abandonRule.nextOf(raftNode));
+    this.#quarantineStore(raftNode, reason, this.#abandonRule.nextOf(raftNode));
   }
 
   /** @param next - the incarnation that the replacement store is bound to from the start */
-  #setAside(raftNode: RaftNode, reason: string, next?: IncarnationId): void {
+  #quarantineStore(raftNode: RaftNode, reason: string, next?: IncarnationId): void {
     const { logger, groupId } = this.#o.context;
     const fields = { group: UniqueId.short(groupId), incarnation: UniqueId.short(raftNode.incarnation), reason };
     logger[raftNode.isOpen ? "warn" : "info"](fields, "a store was quarantined");
-    this.#endRaftNode(raftNode);
+    this.#stopRaftNode(raftNode);
     const hardState = { term: this.#termBefore, votedFor: undefined };
     const first = next !== undefined || isAlone(raftNode) ? { incarnation: next, hardState } : undefined;
-    this.#replace(raftNode.storage, reason, raftNode.incarnation, first);
+    this.#replaceStore(raftNode.storage, reason, raftNode.incarnation, first);
   }
 
-  #endRaftNode(raftNode: RaftNode): void {
+  #stopRaftNode(raftNode: RaftNode): void {
     const { probe, selfId, groupId } = this.#o.context;
     if (isAlone(raftNode)) this.#termBefore = Math.max(this.#termBefore, raftNode.driver.raft.term);
     raftNode.stop();
@@ -574,12 +576,12 @@ export class Founder {
    * @param left - the incarnation that this member has permanently left, which is announced to the others
    * @param first - the first content of the new store
    */
-  #replace(old: Storage, reason: string, left?: IncarnationId, first?: StorageWrite): void {
+  #replaceStore(old: Storage, reason: string, left?: IncarnationId, first?: StorageWrite): void {
     const { groupId, diskSpace } = this.#o.context;
     const wasKept = this.restore.isKept;
-    this.#busy(async () => {
+    this.#runExclusive(async () => {
       if (first === undefined) await diskSpace.until(() => old.setAside(reason));
-      else await this.#succeedBy(old, reason, first);
+      else await this.#replaceWithSuccessor(old, reason, first);
       if (left !== undefined) this.#left = [...this.#left, left].slice(-LEFT_MAX);
       const storage = await diskSpace.until(() => this.#o.openStorage());
       const next = first?.incarnation;
@@ -590,15 +592,15 @@ export class Founder {
       if (next === undefined) await this.restore.resume();
       this.#storage = storage;
       this.#raftNode = undefined;
-      this.#foundedHere = false;
+      this.#formedHere = false;
       this.#o.end(storage, false);
       if (next === undefined && wasKept) this.#followBackup(storage);
-      if (next !== undefined && stored !== undefined) this.#beginRaftNode(next, stored);
+      if (next !== undefined && stored !== undefined) this.#startRaftNode(next, stored);
     });
   }
 
   /** Replaces a store atomically, because the process may crash at any time. */
-  async #succeedBy(old: Storage, reason: string, first: StorageWrite): Promise<void> {
+  async #replaceWithSuccessor(old: Storage, reason: string, first: StorageWrite): Promise<void> {
     const { diskSpace } = this.#o.context;
     const successor = await diskSpace.until(() => old.createSuccessor());
     await diskSpace.until(() => successor.storage.write(first));
@@ -606,7 +608,7 @@ export class Founder {
   }
 
   /** Runs one change of the store at a time. A failure stops the member. */
-  #busy(work: () => Promise<void>): void {
+  #runExclusive(work: () => Promise<void>): void {
     this.#isBusy = true;
     this.#o.context.scope.spawn(async () => {
       try {
@@ -621,27 +623,27 @@ export class Founder {
   }
 
   /** Opens a single-member incarnation for free members that are waiting for it. It waits first, so that one of two such leaders can yield. */
-  #openForCompany(raftNode: RaftNode): void {
-    if (!seesCompany(raftNode.incarnation, this.#others())) this.#companySinceUs = undefined;
-    else this.#companySinceUs ??= this.#nowUs();
-    if (this.#companySinceUs === undefined) return;
-    if (this.#nowUs() - this.#companySinceUs >= BOOTSTRAP_DELAY_MS * 1_000) raftNode.duties.wantOpen();
+  #openForWaitingMembers(raftNode: RaftNode): void {
+    if (!seesOtherMembers(raftNode.incarnation, this.#otherMembers())) this.#othersSinceUs = undefined;
+    else this.#othersSinceUs ??= this.#nowUs();
+    if (this.#othersSinceUs === undefined) return;
+    if (this.#nowUs() - this.#othersSinceUs >= BOOTSTRAP_DELAY_MS * 1_000) raftNode.duties.wantOpen();
   }
 
   get isLeaderlessForLong(): boolean {
     return this.#abandonRule.isLeaderlessForLong;
   }
 
-  #self(): Seen {
+  #selfStatus(): Seen {
     return { peer: this.#o.context.selfId, status: this.#o.member.status() };
   }
 
-  #others(): Seen[] {
-    return this.#o.context.bonds.all.map(({ peer, status }) => this.#judged({ peer, status }));
+  #otherMembers(): Seen[] {
+    return this.#o.context.bonds.all.map(({ peer, status }) => this.#withEligibility({ peer, status }));
   }
 
   /** A member that may not vote is not eligible to form the group. */
-  #judged(seen: Seen): Seen {
+  #withEligibility(seen: Seen): Seen {
     const { peer, status } = seen;
     return !status.isEligible || this.#o.context.roles.mayVote(seen)
       ? seen

@@ -6,7 +6,7 @@ import { DialError, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
-import { LOST_TOLD_MAX } from "../peers/frames.ts";
+import { LOST_REPORTED_MAX } from "../peers/frames.ts";
 import { LostMembers } from "./lost-members.ts";
 
 function bondOf(name: string, at = name, isVolatile = true): Bond {
@@ -27,14 +27,14 @@ describe("members that kept their store in memory are lost with their process", 
 
   it("after a goodbye, a refused connection, another peer at the address, or another store", () => {
     const ends: readonly ((lost: LostMembers) => void)[] = [
-      (lost) => lost.noteClosed(bondOf("ada"), goodbye),
-      (lost) => lost.noteAttempt(peer("ada"), refused),
-      (lost) => lost.noteAttempt(peer("ada"), taken),
-      (lost) => lost.noteStatus(bondOf("ada", "another store")),
+      (lost) => lost.recordClosed(bondOf("ada"), goodbye),
+      (lost) => lost.recordAttempt(peer("ada"), refused),
+      (lost) => lost.recordAttempt(peer("ada"), taken),
+      (lost) => lost.recordStatus(bondOf("ada", "another store")),
     ];
     for (const end of ends) {
       const { lost, told } = memory();
-      lost.noteStatus(bondOf("ada"));
+      lost.recordStatus(bondOf("ada"));
       equal(lost.has(bondOf("ada").member), false);
       end(lost);
       end(lost);
@@ -44,12 +44,12 @@ describe("members that kept their store in memory are lost with their process", 
 
   it("not after silence, a broken link, or if the store is on disk", () => {
     const { lost } = memory();
-    lost.noteStatus(bondOf("ada"));
-    lost.noteAttempt(peer("ada"), silent);
-    lost.noteClosed(bondOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
-    lost.noteStatus(bondOf("bob", "bob", false));
-    lost.noteClosed(bondOf("bob"), goodbye);
-    lost.noteAttempt(peer("bob"), refused);
+    lost.recordStatus(bondOf("ada"));
+    lost.recordAttempt(peer("ada"), silent);
+    lost.recordClosed(bondOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
+    lost.recordStatus(bondOf("bob", "bob", false));
+    lost.recordClosed(bondOf("bob"), goodbye);
+    lost.recordAttempt(peer("bob"), refused);
     deepEqual(lost.all, []);
   });
 
@@ -66,17 +66,17 @@ describe("members that kept their store in memory are lost with their process", 
 
   it("until it is seen again", () => {
     const { lost } = memory();
-    lost.noteStatus(bondOf("ada"));
-    lost.noteAttempt(peer("ada"), refused);
-    lost.noteStatus(bondOf("ada"));
+    lost.recordStatus(bondOf("ada"));
+    lost.recordAttempt(peer("ada"), refused);
+    lost.recordStatus(bondOf("ada"));
     deepEqual(lost.all, []);
   });
 
   it("remembers the latest", () => {
     const { lost } = memory();
-    const many = Array.from({ length: LOST_TOLD_MAX + 1 }, (_, i) => bondOf(`${i}`).member);
-    lost.note(many);
-    equal(lost.all.length, LOST_TOLD_MAX);
+    const many = Array.from({ length: LOST_REPORTED_MAX + 1 }, (_, i) => bondOf(`${i}`).member);
+    lost.record(many);
+    equal(lost.all.length, LOST_REPORTED_MAX);
     equal(lost.has(many[0] as MemberId), false);
   });
 });

@@ -5,7 +5,7 @@ import { isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
-import { LOST_TOLD_MAX } from "../peers/frames.ts";
+import { LOST_REPORTED_MAX } from "../peers/frames.ts";
 
 /**
  * Tracks in-memory members whose processes have exited. Their votes and logs are permanently lost.
@@ -45,38 +45,38 @@ export class LostMembers {
   }
 
   /** Notes the store that a peer has. */
-  noteStatus({ peer, member, status }: Bond): void {
+  recordStatus({ peer, member, status }: Bond): void {
     // A firewall may have refused connections on its behalf, so that it was wrongly considered lost.
     this.#lost.delete(member);
     this.#met.add(member);
     if (this.#met.size > LIMITS.bondsMax) this.#met.delete(this.#met.keys().next().value as MemberId);
     const before = this.#seen.get(peer);
-    if (before !== undefined && before !== member) this.note([before]);
+    if (before !== undefined && before !== member) this.record([before]);
     this.#seen.delete(peer);
     if (status.isVolatile) this.#seen.set(peer, member);
     if (this.#seen.size > LIMITS.bondsMax) this.#seen.delete(this.#seen.keys().next().value as PeerId);
   }
 
-  noteClosed({ peer }: Bond, { by, code }: LinkClose): void {
-    if (by === "peer" && code === CLOSE.gracefulShutdown) this.#lose(peer);
+  recordClosed({ peer }: Bond, { by, code }: LinkClose): void {
+    if (by === "peer" && code === CLOSE.gracefulShutdown) this.#markLost(peer);
   }
 
   /** Notes a failed dial to all addresses of a peer. */
-  noteAttempt(peer: PeerId, error: Error): void {
-    if (isProofOfEnd(error)) this.#lose(peer);
+  recordAttempt(peer: PeerId, error: Error): void {
+    if (isProofOfEnd(error)) this.#markLost(peer);
   }
 
   /** Records lost members, detected here or reported by another member. */
-  note(members: readonly MemberId[]): void {
+  record(members: readonly MemberId[]): void {
     const news = members.filter((member) => !this.#lost.has(member));
     if (news.length === 0) return;
     for (const member of news) this.#lost.add(member);
-    for (const member of this.#lost) if (this.#lost.size > LOST_TOLD_MAX) this.#lost.delete(member);
+    for (const member of this.#lost) if (this.#lost.size > LOST_REPORTED_MAX) this.#lost.delete(member);
     this.#onLost(news);
   }
 
-  #lose(peer: PeerId): void {
+  #markLost(peer: PeerId): void {
     const member = this.#seen.get(peer);
-    if (member !== undefined) this.note([member]);
+    if (member !== undefined) this.record([member]);
   }
 }

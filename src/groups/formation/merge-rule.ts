@@ -26,13 +26,13 @@ export type MergeAnswer = "take" | "refuse" | "open" | "later-term";
  * 3. Applications use terms for fencing, so the group continues in a later term than the requester's.
  */
 export function decideMerge(own: LeaderPromises, asker: Omit<LeaderPromises, "isUsed">): MergeAnswer {
-  if (own.isUsed ? asker.hasAnswered : !staysBefore(own, asker)) return "refuse";
+  if (own.isUsed ? asker.hasAnswered : !outranks(own, asker)) return "refuse";
   if (!own.isOpen) return "open";
   return own.term > asker.term ? "take" : "later-term";
 }
 
 /** True if the first of two unused incarnations stays. */
-export function staysBefore(
+export function outranks(
   one: Pick<LeaderPromises, "incarnation" | "isOpen">,
   other: Pick<LeaderPromises, "incarnation" | "isOpen">,
 ): boolean {

@@ -9,7 +9,7 @@ import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { openOnes, type Seen } from "./formation-rules.ts";
-import { decideMerge, type LeaderPromises, staysBefore } from "./merge-rule.ts";
+import { decideMerge, type LeaderPromises, outranks } from "./merge-rule.ts";
 import { mayRaiseTerms } from "./new-incarnation.ts";
 
 type Ask = Extract<BondFrame, { type: "merge-ask" }>;
@@ -18,14 +18,14 @@ type Reply = Extract<BondFrame, { type: "merge-reply" }>;
 /** How often a request is repeated until it is answered. The other leader may first have to open its incarnation or start a new term. */
 const ASK_EVERY_MS = 100;
 /** The longest that a leader with clients pauses for a merge. */
-const OPEN_PATIENCE_MS = 1_000;
+const OPEN_GRACE_MS = 1_000;
 /** A leader whose incarnation is not open yields without a response after this time, as it would to a 0.1.0 member. */
-const PROVISIONAL_PATIENCE_MS = 10_000;
+const PROVISIONAL_GRACE_MS = 10_000;
 /** When to ask again after a rejection or a timeout. Each request briefly pauses the group. */
 const ASK_AGAIN_MS = 10_000;
 const OPEN_ASK_AGAIN_MS = 60_000;
 /** A member reports what its log holds within this time. */
-const TOLD_MS = 1_500;
+const REPORTED_MS = 1_500;
 /** Two connected leaders agree in much less than this time. Incarnations that are left after it are rivals. */
 const MERGE_MS = 3_000;
 /** A leader that is absorbing another group does not request a merge for this long. */
@@ -46,7 +46,7 @@ export interface MergingOptions {
 
 interface Asked {
   readonly raftNode: RaftNode;
-  readonly standing: LeaderPromises;
+  readonly promises: LeaderPromises;
   readonly bond: Bond;
   readonly incarnation: IncarnationId;
   readonly request: number;
@@ -75,7 +75,7 @@ export class Merging {
   }
 
   /** Notes the status of a member. */
-  note(bond: Bond): void {
+  record(bond: Bond): void {
     const { incarnation } = bond.status;
     const raftNode = this.#o.raftNode();
     if (incarnation !== undefined && incarnation !== raftNode?.incarnation) this.#hasOthers = true;
@@ -85,7 +85,7 @@ export class Merging {
   /** Called when anything changed that the rule depends on. */
   update(): void {
     if (!this.#hasOthers) return;
-    this.#look();
+    this.#refreshIncarnations();
     const raftNode = this.#o.raftNode();
     const asked = this.#asked;
     if (asked !== undefined && !this.#isPending(asked, raftNode)) this.#stop();
@@ -93,8 +93,8 @@ export class Merging {
     const current = this.#asked?.bond;
     if (current !== undefined && current.status.leader === current.peer) return;
     // If another member wins the election in the other group, the request moves there, and commands stay on hold.
-    const bond = this.#takerOf(raftNode);
-    if (bond !== undefined) this.#begin(raftNode, bond);
+    const bond = this.#mergeTargetOf(raftNode);
+    if (bond !== undefined) this.#startMerge(raftNode, bond);
   }
 
   /** True if a merge decides between this incarnation and that of `seen`, and not the rules for provisional stores. */
@@ -104,8 +104,8 @@ export class Merging {
     if (raftNode === undefined || !isLone(raftNode) || this.#o.context.timing.neverLeads === true) return false;
     if (incarnation === undefined || incarnation === raftNode.incarnation) return false;
     if (isReleased(this.#o.context.bonds.get(peer)) || this.#open.length > 1) return false;
-    if (!isOpen && leader === peer && staysBefore(raftNode, { incarnation, isOpen })) return true;
-    return !this.#isSeenFor(incarnation, PROVISIONAL_PATIENCE_MS);
+    if (!isOpen && leader === peer && outranks(raftNode, { incarnation, isOpen })) return true;
+    return !this.#isSeenFor(incarnation, PROVISIONAL_GRACE_MS);
   }
 
   /** True if the two open incarnations may still merge. Until then they are not rivals. */
@@ -127,7 +127,7 @@ export class Merging {
     const raftNode = this.#o.raftNode();
     if (raftNode?.isLeader !== true || raftNode.incarnation === incarnation || this.#o.context.isLeaving()) return;
     if (term > raftNode.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
-    const answer = decideMerge(standingOf(raftNode), { incarnation, term, isOpen, hasAnswered });
+    const answer = decideMerge(verdictOf(raftNode), { incarnation, term, isOpen, hasAnswered });
     // A leader with a full disk could not take over.
     if (!raftNode.duties.hasRoom) return;
     if (answer === "refuse")
@@ -141,46 +141,47 @@ export class Merging {
     if (answer !== "take") return;
     // The requester retries, and is accepted once the higher base is committed.
     if (termBase > raftNode.termBase && mayRaiseTerms(this.#o.context)) return raftNode.duties.raiseTermBase(termBase);
-    if (hasAnswered) raftNode.duties.noteAnswered();
+    if (hasAnswered) raftNode.duties.recordAnswered();
     bond.send({ type: "merge-reply", request, term: raftNode.term, isTaken: true });
   }
 
   onReply(bond: Bond, { request, term, isTaken }: Reply): void {
     const asked = this.#asked;
     if (asked?.bond !== bond || asked.request !== request || !this.#isPending(asked, this.#o.raftNode())) return;
-    if (isTaken && term <= asked.standing.term) return;
+    if (isTaken && term <= asked.promises.term) return;
     // The other group holds a command, and so it stays. So does this one, if it has answered a read.
-    if (!isTaken) return this.#leaveAlone(asked, asked.standing.hasAnswered ? Number.POSITIVE_INFINITY : ASK_AGAIN_MS);
+    if (!isTaken)
+      return this.#postponeMerge(asked, asked.promises.hasAnswered ? Number.POSITIVE_INFINITY : ASK_AGAIN_MS);
     this.#timer?.cancel();
     this.#asked = undefined;
     this.#o.onTaken(asked.raftNode, asked.incarnation);
   }
 
-  #begin(raftNode: RaftNode, bond: Bond): void {
+  #startMerge(raftNode: RaftNode, bond: Bond): void {
     this.#timer?.cancel();
     raftNode.duties.pause();
     const incarnation = bond.status.incarnation as IncarnationId;
-    const standing = standingOf(raftNode);
-    this.#asked = { raftNode, standing, bond, incarnation, request: ++this.#requests, sinceUs: this.#nowUs() };
-    this.#ask();
+    const promises = verdictOf(raftNode);
+    this.#asked = { raftNode, promises, bond, incarnation, request: ++this.#requests, sinceUs: this.#nowUs() };
+    this.#requestMerge();
   }
 
-  #ask(): void {
+  #requestMerge(): void {
     const asked = this.#asked;
     if (asked === undefined) return;
-    const { standing, bond, request, sinceUs } = asked;
-    const patienceMs = standing.isOpen ? OPEN_PATIENCE_MS : PROVISIONAL_PATIENCE_MS;
-    if (!this.#isPending(asked, this.#o.raftNode()) || this.#nowUs() - sinceUs > patienceMs * 1_000) {
-      this.#leaveAlone(asked, standing.isOpen ? OPEN_ASK_AGAIN_MS : ASK_AGAIN_MS);
+    const { promises, bond, request, sinceUs } = asked;
+    const graceMs = promises.isOpen ? OPEN_GRACE_MS : PROVISIONAL_GRACE_MS;
+    if (!this.#isPending(asked, this.#o.raftNode()) || this.#nowUs() - sinceUs > graceMs * 1_000) {
+      this.#postponeMerge(asked, promises.isOpen ? OPEN_ASK_AGAIN_MS : ASK_AGAIN_MS);
       return;
     }
-    const { incarnation, term, isOpen, hasAnswered } = standing;
+    const { incarnation, term, isOpen, hasAnswered } = promises;
     const { termBase } = asked.raftNode;
     bond.send({ type: "merge-ask", incarnation, request, term, isOpen, hasAnswered, termBase });
-    this.#timer = this.#o.context.scope.after(ASK_EVERY_MS, () => this.#ask());
+    this.#timer = this.#o.context.scope.after(ASK_EVERY_MS, () => this.#requestMerge());
   }
 
-  #leaveAlone({ incarnation }: Asked, ms: number): void {
+  #postponeMerge({ incarnation }: Asked, ms: number): void {
     this.#notAgainUs.set(incarnation, this.#nowUs() + ms * 1_000);
     this.#stop();
   }
@@ -193,19 +194,19 @@ export class Merging {
   }
 
   /** True if the request still describes this leader, and the other group can still answer. That group has no leader while it moves to a later term. */
-  #isPending({ raftNode, standing, bond, incarnation }: Asked, now: RaftNode | undefined): boolean {
+  #isPending({ raftNode, promises, bond, incarnation }: Asked, now: RaftNode | undefined): boolean {
     return (
       raftNode === now &&
       raftNode.isLeader &&
       !this.#o.context.isLeaving() &&
-      raftNode.term === standing.term &&
+      raftNode.term === promises.term &&
       bond.isOpen &&
       bond.status.incarnation === incarnation
     );
   }
 
   /** The leader that this single voter must ask for a merge. */
-  #takerOf(raftNode: RaftNode): Bond | undefined {
+  #mergeTargetOf(raftNode: RaftNode): Bond | undefined {
     if (!raftNode.isLeader || !isLone(raftNode) || raftNode.isUsed || this.#bound === raftNode) return undefined;
     if (this.#o.context.isLeaving()) return undefined;
     if (!raftNode.duties.hasRoom) return undefined;
@@ -213,7 +214,7 @@ export class Merging {
     // The members at the bootstrap addresses show which cluster is the right one. Another one may have been reached by mistake.
     const guided = this.#o.context.bonds.all.filter(({ peer }) => guides.includes(peer)).map(idOf);
     const isOurs = (bond: Bond): boolean => guided.length === 0 || guided.includes(idOf(bond));
-    const pool = this.#others.filter((bond) => isOurs(bond) && this.#mayTake(raftNode, bond));
+    const pool = this.#foreignMembers.filter((bond) => isOurs(bond) && this.#mayAbsorb(raftNode, bond));
     const open = openOnes(pool, [], guides);
     if (open.length > 1) return undefined;
     const leaders = pool.filter(({ peer, status }) => status.leader === peer);
@@ -221,20 +222,20 @@ export class Merging {
     return leaders.sort((a, b) => (idOf(a) < idOf(b) ? -1 : 1))[0];
   }
 
-  #mayTake(raftNode: RaftNode, bond: Bond): boolean {
+  #mayAbsorb(raftNode: RaftNode, bond: Bond): boolean {
     const { incarnation, isOpen, position } = bond.status;
     if (incarnation === undefined || incarnation === this.#o.discard) return false;
     if (bond.machine === undefined || isReleased(bond)) return false;
     // The group must not pass to a leader that was not allowed to form it.
     if (bond.status.leader === bond.peer && !this.#o.context.roles.admits("vote", bond.peer)) return false;
     if (this.#nowUs() < (this.#notAgainUs.get(incarnation) ?? 0)) return false;
-    if (staysBefore({ incarnation, isOpen }, raftNode)) return true;
+    if (outranks({ incarnation, isOpen }, raftNode)) return true;
     // The other leader asks this one, unless its group is used, which it may take a moment to report.
-    return isOpen && (position > 0 || this.#isSeenFor(incarnation, TOLD_MS));
+    return isOpen && (position > 0 || this.#isSeenFor(incarnation, REPORTED_MS));
   }
 
-  #look(): void {
-    const seen = new Set(this.#others.map(({ status }) => status.incarnation));
+  #refreshIncarnations(): void {
+    const seen = new Set(this.#foreignMembers.map(({ status }) => status.incarnation));
     for (const times of [this.#metUs, this.#notAgainUs])
       for (const one of [...times.keys()]) if (!seen.has(one)) times.delete(one);
     for (const one of seen) if (one !== undefined && !this.#metUs.has(one)) this.#metUs.set(one, this.#nowUs());
@@ -242,7 +243,7 @@ export class Merging {
   }
 
   /** Connected members of other incarnations. */
-  get #others(): readonly Bond[] {
+  get #foreignMembers(): readonly Bond[] {
     const raftNode = this.#o.raftNode();
     return this.#o.context.bonds.all.filter(
       ({ status: { incarnation } }) => incarnation !== undefined && incarnation !== raftNode?.incarnation,
@@ -251,7 +252,7 @@ export class Merging {
 
   /** The incarnation that a newcomer would follow. If there are several, it would follow none. */
   get #open(): readonly IncarnationId[] {
-    return openOnes(this.#others, [], this.#o.directory.bootstrapPeers);
+    return openOnes(this.#foreignMembers, [], this.#o.directory.bootstrapPeers);
   }
 
   #isSeenFor(incarnation: IncarnationId, ms: number): boolean {
@@ -271,7 +272,7 @@ function idOf({ status }: Bond): string {
   return status.incarnation ?? "";
 }
 
-function standingOf({ incarnation, term, isOpen, hasAnswered, isUsed }: RaftNode): LeaderPromises {
+function verdictOf({ incarnation, term, isOpen, hasAnswered, isUsed }: RaftNode): LeaderPromises {
   return { incarnation, term, isOpen, hasAnswered, isUsed };
 }
 

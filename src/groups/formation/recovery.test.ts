@@ -107,7 +107,13 @@ class Bench {
     const replica = { isOpen: true, index: END };
     const noteApplied = (): Promise<void> => Promise.resolve();
     const { storage } = this;
-    const parts = { storage, driver, replica, noteApplied, inDoubt: { read: () => [], report: () => {} } };
+    const parts = {
+      storage,
+      driver,
+      replica,
+      recordApplied: noteApplied,
+      inDoubt: { read: () => [], report: () => {} },
+    };
     return { isOpen: true, incarnation: BOUND, seesQuorum: false, ...parts } as never;
   }
 

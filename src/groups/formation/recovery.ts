@@ -16,8 +16,8 @@ import { isNewer, type Seen } from "./formation-rules.ts";
 import { drawIncarnation, writeNewIncarnation } from "./new-incarnation.ts";
 
 /** How long discovering and connecting to a live member may take. Recovery waits this long after the last pending attempt. */
-const LOOK_AROUND_MS = 1_000;
-const LOOK_EVERY_MS = 50;
+const DISCOVERY_MS = 1_000;
+const CHECK_EVERY_MS = 50;
 const RECOVER = "recover this group";
 
 function refused(reason: RecoverRefusal, peers: readonly PeerId[] = []): MosaikError<"recover-refused"> {
@@ -57,11 +57,11 @@ function assertRecoverable({ raftNode, others, isEligible, isForced }: RecoverVi
   const { last } = raftNode.driver.raft;
   const begun = others.filter(({ status }) => isBegunFrom(raftNode.incarnation, status)).map(({ peer }) => peer);
   if (begun.length > 0) throw refused("recovered", begun);
-  const fellows = others.filter(({ status }) => status.incarnation === raftNode.incarnation);
-  const leaders = fellows.filter(({ peer, status }) => status.leader === peer).map(({ peer }) => peer);
+  const members = others.filter(({ status }) => status.incarnation === raftNode.incarnation);
+  const leaders = members.filter(({ peer, status }) => status.leader === peer).map(({ peer }) => peer);
   if (raftNode.leader !== undefined || leaders.length > 0) throw refused("leader", leaders);
   if (raftNode.seesQuorum) throw refused("majority");
-  const newer = fellows.filter(({ status }) => isNewer(status.last, last)).map(({ peer }) => peer);
+  const newer = members.filter(({ status }) => isNewer(status.last, last)).map(({ peer }) => peer);
   if (newer.length > 0) throw refused("newer-log", newer);
   return raftNode;
 }
@@ -70,7 +70,7 @@ function isBegunFrom(incarnation: IncarnationId, { isOpen, origins }: Seen["stat
   return isOpen && origins.some((origin) => origin.incarnation === incarnation);
 }
 
-/** What recovery needs from the `Founder`. */
+/** What recovery needs from the `GroupFormation`. */
 interface RecoveryOptions {
   readonly context: MemberContext;
   readonly directory: PeerDirectory;
@@ -90,7 +90,7 @@ interface RecoveryOptions {
  */
 export class Recovery {
   readonly #o: RecoveryOptions;
-  #isUnderWay = false;
+  #isInFlight = false;
 
   constructor(options: RecoveryOptions) {
     this.#o = options;
@@ -103,20 +103,20 @@ export class Recovery {
    * @throws `recover-refused`, `not-allowed`; what `prepareRecovery` throws: nothing changed
    */
   async run(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#isUnderWay) throw refused("under-way");
-    this.#isUnderWay = true;
+    if (this.#isInFlight) throw refused("under-way");
+    this.#isInFlight = true;
     try {
       // The new store must not outlive the member.
       await this.#o.context.scope.run(() => this.#recover(force, timeoutMs, signal));
     } finally {
-      this.#isUnderWay = false;
+      this.#isInFlight = false;
     }
   }
 
   /** The error that `run` would throw immediately. Without one, `run` may still fail after searching for members. @throws `not-allowed` */
   refusal(): MosaikError<"recover-refused"> | undefined {
     try {
-      this.#recoverable(false);
+      this.#requireRecoverable(false);
       return undefined;
     } catch (cause) {
       if (MosaikError.is(cause, "recover-refused")) return cause;
@@ -125,11 +125,11 @@ export class Recovery {
   }
 
   async #recover(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const raftNode = await this.#lookAround(force, timeoutMs, signal);
-    const beginning = await this.#prepare(raftNode, signal);
+    const raftNode = await this.#discoverMembers(force, timeoutMs, signal);
+    const beginning = await this.#prepareStore(raftNode, signal);
     try {
       signal?.throwIfAborted();
-      if (this.#recoverable(force === "all") !== raftNode) throw refused("changed");
+      if (this.#requireRecoverable(force === "all") !== raftNode) throw refused("changed");
       assertWhole(raftNode, beginning.origin.last);
     } catch (cause) {
       await beginning.successor.discard().catch(() => undefined);
@@ -139,7 +139,7 @@ export class Recovery {
   }
 
   /** Prepares the new store. If the old one was quarantined meanwhile, its errors would mean nothing to the caller. @throws as `prepareRecovery` */
-  async #prepare(raftNode: RaftNode, signal: AbortSignal | undefined): Promise<NewIncarnation> {
+  async #prepareStore(raftNode: RaftNode, signal: AbortSignal | undefined): Promise<NewIncarnation> {
     const { context } = this.#o;
     try {
       return await prepareRecovery(context, raftNode, signal);
@@ -156,34 +156,34 @@ export class Recovery {
    *
    * @throws `recover-refused`; the reason of `signal`, or of the member's end
    */
-  async #lookAround(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<RaftNode> {
+  async #discoverMembers(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<RaftNode> {
     const { context, isLoaded } = this.#o;
     const deadlineUs = context.env.clock.monotonicUs() + timeoutMs * 1_000;
     let knownSinceUs: number | undefined;
     for (;;) {
       const nowUs = context.env.clock.monotonicUs();
-      const isJudged = context.roles.standingOf("vote", context.selfId).type !== "undecided";
-      if (!isJudged && nowUs >= deadlineUs)
+      const isEvaluated = context.roles.verdictOf("vote", context.selfId).type !== "undecided";
+      if (!isEvaluated && nowUs >= deadlineUs)
         throw notAllowed(RECOVER, "the `require.vote` check did not finish in time");
-      if (isLoaded() && isJudged) {
-        const raftNode = this.#recoverable(force === "all");
-        knownSinceUs = this.#isSurroundingsKnown ? (knownSinceUs ?? nowUs) : undefined;
-        if (force === "all" || (knownSinceUs !== undefined && nowUs - knownSinceUs >= LOOK_AROUND_MS * 1_000))
+      if (isLoaded() && isEvaluated) {
+        const raftNode = this.#requireRecoverable(force === "all");
+        knownSinceUs = this.#isDiscoveryComplete ? (knownSinceUs ?? nowUs) : undefined;
+        if (force === "all" || (knownSinceUs !== undefined && nowUs - knownSinceUs >= DISCOVERY_MS * 1_000))
           return raftNode;
       }
-      if (nowUs >= deadlineUs && isLoaded() && force === "no-answer") return this.#recoverable(false);
+      if (nowUs >= deadlineUs && isLoaded() && force === "no-answer") return this.#requireRecoverable(false);
       if (nowUs >= deadlineUs) throw isLoaded() ? refused("no-answer", context.bonds.awaited) : refused("no-log");
-      await context.scope.sleep(LOOK_EVERY_MS, signal);
+      await context.scope.sleep(CHECK_EVERY_MS, signal);
     }
   }
 
   /** True once a bootstrap address answered (or there is none), and each known member was connected or refused. */
-  get #isSurroundingsKnown(): boolean {
+  get #isDiscoveryComplete(): boolean {
     return this.#o.directory.isBootstrapped && this.#o.context.bonds.awaited.length === 0;
   }
 
   /** @throws `recover-refused`, `not-allowed`; the reason of the member's end */
-  #recoverable(isForced: boolean): RaftNode {
+  #requireRecoverable(isForced: boolean): RaftNode {
     const { context, raftNode, others, isEligible } = this.#o;
     context.scope.signal.throwIfAborted();
     context.roles.assertOwn("vote", RECOVER);
@@ -216,7 +216,7 @@ async function prepareRecovery(
 ): Promise<NewIncarnation> {
   const pause = new Pause(context.env, signal, context.scope.signal);
   // A leader would append this entry later, which would count as a change.
-  await raftNode.noteApplied();
+  await raftNode.recordApplied();
   await raftNode.driver.written();
   const replayed = await replayStore(context, raftNode.storage, pause, {}, raftNode.failures);
   if (replayed === undefined) throw refused("changed");
@@ -244,7 +244,7 @@ function assertWhole({ driver }: RaftNode, end: LogPosition): void {
   if (last.index !== end.index || last.term !== end.term) throw refused("changed");
 }
 
-export function tellProbe(
+export function reportProbe(
   { probe, selfId, groupId }: MemberContext,
   former: RaftNode,
   beginning: NewIncarnation,

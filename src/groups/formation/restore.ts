@@ -8,7 +8,7 @@ import { readFacts, readImport } from "./export.ts";
 import { isRestoredFrom } from "./new-incarnation.ts";
 
 /** How often an unrestorable backup is checked again, because an operator may replace or delete it. */
-const LOOK_EVERY_MS = 5_000;
+const CHECK_EVERY_MS = 5_000;
 /** A node that starts within this time with the same backup is part of the same restore. Later, its operator probably wants to go back to that backup. */
 const SAME_RESTORE_MS = 3_600_000;
 const RESTORE_AGAIN = "to restore it, stop all nodes, move their data directories away, and run `mosaik restore`";
@@ -33,7 +33,7 @@ export class Restore {
   /** The loaded state, and the version of the backup that it came from. */
   #read: { readonly state: Replica; readonly version: string } | undefined;
   /** The version of the backup that the group is being formed from. */
-  #foundedWith: string | undefined;
+  #formedWith: string | undefined;
   /** Why the backup cannot be restored. */
   #refusal: string | undefined;
   /** Counts the times that the store was bound. Whatever was started for a free store stops when it changes. */
@@ -60,13 +60,13 @@ export class Restore {
   get reason(): WaitingReason | undefined {
     if (this.#backup === undefined) return undefined;
     if (this.#refusal !== undefined) return { isRefused: true, text: this.#refusal };
-    const standing = this.#context.roles.standingOf("vote", this.#context.selfId);
-    if (standing.type === "refused") {
-      const why = `this node may not vote (\`not-allowed\`: ${standing.reason})`;
+    const verdict = this.#context.roles.verdictOf("vote", this.#context.selfId);
+    if (verdict.type === "refused") {
+      const why = `this node may not vote (\`not-allowed\`: ${verdict.reason})`;
       const fix = "run `mosaik restore` on another node, and delete this copy";
       return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, fix) };
     }
-    const begins = `${this.#group} will be restored from the backup on this node`;
+    const begins = `${this.#groupLabel} will be restored from the backup on this node`;
     const { expect = 1 } = this.#context;
     const others =
       expect === 1
@@ -90,7 +90,7 @@ export class Restore {
         if (round !== this.#round) return;
         onChange();
       }
-      await this.#context.scope.sleep(LOOK_EVERY_MS);
+      await this.#context.scope.sleep(CHECK_EVERY_MS);
       const found = await this.#backups?.find(this.#context.name);
       if (round !== this.#round) return;
       this.#backup = found;
@@ -109,8 +109,8 @@ export class Restore {
   async isCurrent(state: Replica): Promise<boolean> {
     const found = await this.#backups?.find(this.#context.name);
     if (this.#read?.state !== state) return false;
-    this.#foundedWith = this.#read.version;
-    if (found?.version === this.#foundedWith) return true;
+    this.#formedWith = this.#read.version;
+    if (found?.version === this.#formedWith) return true;
     this.#read = undefined;
     return false;
   }
@@ -193,7 +193,7 @@ export class Restore {
   /** Reports that a restored state was quarantined. If its backup is still there, `end` reports that instead. */
   reportDiscarded(): void {
     if (this.isWaiting) return;
-    const text = `${this.#group} formed without the restored state while this node was down, so that state was quarantined`;
+    const text = `${this.#groupLabel} formed without the restored state while this node was down, so that state was quarantined`;
     this.#context.problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with the original file`);
   }
 
@@ -203,17 +203,17 @@ export class Restore {
     const { problems, logger, name } = this.#context;
     const backup = await this.#backups?.find(name);
     // A process that died before this line does not know the version any more.
-    const isAnother = this.#foundedWith !== undefined && backup?.version !== this.#foundedWith;
+    const isAnother = this.#formedWith !== undefined && backup?.version !== this.#formedWith;
     try {
       if (outcome === "restored" && (backup === undefined || !isAnother)) {
         await backup?.remove();
-        logger.info({ group: name }, `${this.#group} was restored from a backup`);
+        logger.info({ group: name }, `${this.#groupLabel} was restored from a backup`);
       } else if (backup !== undefined && outcome === "spare") {
         const path = await backup.setAside();
-        logger.info({ group: name, path }, `${this.#group} was restored from the backup of another node`);
+        logger.info({ group: name, path }, `${this.#groupLabel} was restored from the backup of another node`);
       } else if (backup !== undefined) {
         const path = await backup.setAside();
-        const text = `${this.#group} already existed, so its backup was not restored and has been moved to ${path}`;
+        const text = `${this.#groupLabel} already existed, so its backup was not restored and has been moved to ${path}`;
         problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with this file`);
       }
     } catch (cause) {
@@ -234,7 +234,7 @@ export class Restore {
     this.#refusal = undefined;
   }
 
-  get #group(): string {
+  get #groupLabel(): string {
     return `group \`${this.#context.name}\``;
   }
 
@@ -243,6 +243,6 @@ export class Restore {
   }
 
   #refusalOf(path: string, reason: string, fix: string): string {
-    return `${this.#group} cannot form, because the backup in ${path} cannot be restored: ${reason}; ${fix}`;
+    return `${this.#groupLabel} cannot form, because the backup in ${path} cannot be restored: ${reason}; ${fix}`;
   }
 }

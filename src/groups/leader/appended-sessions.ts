@@ -29,7 +29,7 @@ export class AppendedSessions {
   /** @param tail - the entries that were not applied at the election */
   constructor(replica: { readonly sessions: SessionTable }, tail: readonly Entry[]) {
     this.#replica = replica;
-    for (const entry of tail) this.note(entry);
+    for (const entry of tail) this.record(entry);
   }
 
   /** Not cached, because a rebuilt or fetched state has a different table. */
@@ -69,7 +69,7 @@ export class AppendedSessions {
   }
 
   /** Updates the sessions for a log entry. */
-  note(entry: Entry): void {
+  record(entry: Entry): void {
     if (entry.kind === ENTRY_SESSION) {
       const { key, owner } = decodeSession(entry.data);
       if (this.indexOf(key) === undefined) this.begin(entry.index, key, owner);

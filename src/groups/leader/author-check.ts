@@ -1,4 +1,4 @@
-import type { Standing } from "../../discovery/index.ts";
+import type { PeerVerdict } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { MemberContext } from "../driver/context.ts";
@@ -36,20 +36,20 @@ export class AuthorCheck {
   }
 
   /** @param batches - empty when opening a session */
-  judge(author: PeerId, batches: readonly NumberedBatch[] = []): AuthorVerdict {
-    const standing = this.#c.roles.standingOf("write", author);
-    if (standing.type === "admitted" || this.#isUpkeep(author, batches)) return "allowed";
-    if (standing.type === "undecided" || !this.#duties.isServing) return "undecided";
+  authorize(author: PeerId, batches: readonly NumberedBatch[] = []): AuthorVerdict {
+    const verdict = this.#c.roles.verdictOf("write", author);
+    if (verdict.type === "admitted" || this.#isMaintenance(author, batches)) return "allowed";
+    if (verdict.type === "undecided" || !this.#duties.isServing) return "undecided";
     this.#duties.endSessionsOf(author);
-    return { type: "write-refused", reason: standing.reason };
+    return { type: "write-refused", reason: verdict.reason };
   }
 
   /** Whether a peer may remove a voter or transfer leadership. */
-  standingToManage(peer: PeerId): Standing {
-    return this.#c.roles.standingToManage(peer, this.#isVoter(peer));
+  managementVerdict(peer: PeerId): PeerVerdict {
+    return this.#c.roles.managementVerdict(peer, this.#isVoter(peer));
   }
 
-  #isUpkeep(author: PeerId, batches: readonly NumberedBatch[]): boolean {
+  #isMaintenance(author: PeerId, batches: readonly NumberedBatch[]): boolean {
     const { roles, runtime, compatibility } = this.#c;
     const { isUpkeep } = roles;
     if (isUpkeep === undefined || !this.#isVoter(author)) return false;

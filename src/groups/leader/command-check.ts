@@ -35,7 +35,7 @@ export class CommandCheck {
   fromPeer(bond: Bond, session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
     const { runtime, compatibility } = this.#c;
     const unknown = checkBatches(runtime, batches, compatibility);
-    return this.#take(session, bond.peer, batches, unknown, () => {
+    return this.#acceptKnownBatches(session, bond.peer, batches, unknown, () => {
       const isOtherBuild = bond.machine !== undefined && !isSameSupport(bond.machine, compatibility.own);
       return isOtherBuild ? compatibility.behind(bond) : [];
     });
@@ -45,7 +45,7 @@ export class CommandCheck {
   fromSelf(session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
     const { runtime, compatibility, selfId } = this.#c;
     const unknown = compatibility.areOwnAgreed ? undefined : checkBatches(runtime, batches, compatibility);
-    return this.#take(session, selfId, batches, unknown, () => []);
+    return this.#acceptKnownBatches(session, selfId, batches, unknown, () => []);
   }
 
   /**
@@ -55,7 +55,7 @@ export class CommandCheck {
    *
    * @param unread - the members that lack a command that this one cannot decode. Empty if the sender runs the same build, because no upgrade would help
    */
-  #take(
+  #acceptKnownBatches(
     session: Index,
     owner: PeerId,
     batches: readonly NumberedBatch[],

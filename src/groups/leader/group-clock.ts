@@ -45,11 +45,11 @@ export class GroupClock {
   /** Counts from the last stamp in this member's log. */
   follow(stamp: Stamp): void {
     this.#term = stamp.term;
-    this.note(stamp, stamp.timeMs);
+    this.record(stamp, stamp.timeMs);
   }
 
   /** Learns that a member which counts from `stamp` had reached `timeMs` a moment ago. */
-  note(stamp: Stamp, timeMs: number): void {
+  record(stamp: Stamp, timeMs: number): void {
     if (stamp.timeMs === 0) return;
     const known = this.#readings.get(stamp.term);
     const atUs = this.#monotonicUs();

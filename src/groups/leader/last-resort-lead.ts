@@ -5,7 +5,7 @@ import type { Bond } from "../peers/bond.ts";
 
 export interface LastResortView {
   /** This member votes in an open incarnation, and knows no leader. */
-  readonly isForsaken: boolean;
+  readonly isLeaderless: boolean;
   readonly incarnation: IncarnationId;
   readonly others: readonly Bond[];
 }
@@ -14,7 +14,7 @@ export interface LastResortView {
  * Decides when a voter that never leads has to lead anyway. This happens when all members that may lead have lost their votes, because only a leader can
  * promote them again. Such a leader promotes voters, serves no requests, and transfers leadership to the first member that may lead.
  */
-export class LastResortLead {
+export class LastResortCampaign {
   readonly #timing: Timing;
   /** Ticks until this member starts an election. */
   #ticks: number;
@@ -25,10 +25,10 @@ export class LastResortLead {
   }
 
   /** Counts ticks. @returns true if this member should start an election */
-  isDue(count: number, { isForsaken, incarnation, others }: LastResortView): boolean {
+  isDue(count: number, { isLeaderless, incarnation, others }: LastResortView): boolean {
     if (this.#timing.neverLeads !== true) return false;
     const isSuccessorHere = others.some(({ status }) => couldLead(status, incarnation));
-    if (!isForsaken || !isSuccessorHere) {
+    if (!isLeaderless || !isSuccessorHere) {
       this.#ticks = ticks(this.#timing.removeDeadAfterMs);
       return false;
     }

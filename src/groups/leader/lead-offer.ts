@@ -5,11 +5,11 @@ import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
 
 /** A voter that has just started, or whose leader was replaced, follows a leader within this time. */
-const PATIENCE_TICKS = 3_000 / TICK_MS;
+const GRACE_TICKS = 3_000 / TICK_MS;
 /** Voters stagger their offers by this much, so that two of them do not take leadership from each other. */
 const APART_TICKS = 2_000 / TICK_MS;
 /** If a voter still has no leader after a leadership transfer, the links are not the cause, so each offer waits this many times longer than the last. */
-const PATIENCE_FACTOR = 4;
+const GRACE_FACTOR = 4;
 
 export interface LeadOfferOptions {
   readonly self: MemberId;
@@ -24,7 +24,7 @@ export interface LeadOfferOptions {
 export class LeadOffer {
   readonly #o: LeadOfferOptions;
   /** Ticks for which a connected voter has had no leader, although there is one. */
-  #lonelyTicks = 0;
+  #leaderlessTicks = 0;
   #offerAtTicks = 0;
 
   constructor(options: LeadOfferOptions) {
@@ -35,19 +35,19 @@ export class LeadOffer {
   wantsToLead(count: number, leader: PeerId | undefined, voters: readonly MemberId[]): boolean {
     const isServed = leader !== undefined && this.#o.bondOf(leader)?.status.isServing === true;
     const others = voters.filter((voter) => voter !== this.#o.self);
-    if (!isServed || !others.some((voter) => this.#followsNobody(voter))) {
-      this.#lonelyTicks = 0;
-      this.#offerAtTicks = PATIENCE_TICKS + APART_TICKS * [...voters].sort().indexOf(this.#o.self);
+    if (!isServed || !others.some((voter) => this.#hasNoLeader(voter))) {
+      this.#leaderlessTicks = 0;
+      this.#offerAtTicks = GRACE_TICKS + APART_TICKS * [...voters].sort().indexOf(this.#o.self);
       return false;
     }
     const seesAll = others.every((voter) => this.#statusOf(voter) !== undefined);
-    this.#lonelyTicks += count;
-    if (this.#lonelyTicks < this.#offerAtTicks || !seesAll) return false;
-    this.#offerAtTicks = this.#lonelyTicks * PATIENCE_FACTOR;
+    this.#leaderlessTicks += count;
+    if (this.#leaderlessTicks < this.#offerAtTicks || !seesAll) return false;
+    this.#offerAtTicks = this.#leaderlessTicks * GRACE_FACTOR;
     return true;
   }
 
-  #followsNobody(voter: MemberId): boolean {
+  #hasNoLeader(voter: MemberId): boolean {
     const status = this.#statusOf(voter);
     return status !== undefined && status.leader === undefined;
   }

@@ -262,9 +262,9 @@ describe("a leader ends sessions", () => {
     bench.apply();
     equal(bench.replica.sessions.size, LIMITS.sessionsMax);
 
-    const expiry = new SessionExpiry({ ttlTicks: 100, lookTicks: 1 });
+    const expiry = new SessionExpiry({ ttlTicks: 100, checkTicks: 1 });
     const seen = new Set<string>();
-    const view = { open: bench.replica.sessions.open, isInSight: (owner: string) => seen.has(owner) };
+    const view = { open: bench.replica.sessions.open, isReachable: (owner: string) => seen.has(owner) };
     for (const { owner } of view.open.values()) seen.add(owner);
     const open = (name: string): void =>
       leader.openSession(key(name), peer(name), (isEnding) => expiry.oldest(view, isEnding));

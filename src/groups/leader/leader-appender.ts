@@ -93,7 +93,7 @@ export class LeaderAppender {
     if (this.#wantsOpen && this.#openAt === undefined) return true;
     if (this.#wantsEstablished && this.#establishedAt === undefined) return true;
     if (!this.#isServing) return false;
-    if (this.#sessionsToOpen.size > 0 || (this.#queue.count > 0 && this.#room > 0)) return true;
+    if (this.#sessionsToOpen.size > 0 || (this.#queue.count > 0 && this.#appendableBytes > 0)) return true;
     return this.#sessionsToEnd.size > 0 && [...this.#sessionsToEnd].some((session) => !this.#queue.has(session));
   }
   get hasOpenEntry(): boolean {
@@ -251,7 +251,7 @@ export class LeaderAppender {
   }
 
   /** Bytes that may be appended before more is committed. Slow followers must not make the log grow without bound. */
-  get #room(): number {
+  get #appendableBytes(): number {
     return LIMITS.leaderUncommittedBytesMax - this.#uncommittedBytes;
   }
 
@@ -281,7 +281,7 @@ export class LeaderAppender {
   /** Creates an entry for each run of batches, up to the limit on uncommitted bytes. */
   #draftRuns(firstIndex: Index, drafts: Draft[]): void {
     const { timeMs } = this;
-    for (const { session, batches } of this.#queue.take(this.#room)) {
+    for (const { session, batches } of this.#queue.take(this.#appendableBytes)) {
       const number = (this.#sessions.lastOf(session) ?? Number.NaN) + 1;
       if (batches[0]?.number !== number) continue;
       const data = encodeRun({ session, number, timeMs, batches }, this.#arena);

@@ -18,13 +18,13 @@ import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import type { MembershipChange } from "./membership.ts";
 import { RestoreGate } from "./restore-gate.ts";
-import { RollCall } from "./roll-call.ts";
+import { LivenessCheck } from "./roll-call.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
 import type { GroupView } from "./voter-manager.ts";
 import { VoterManager } from "./voter-manager.ts";
 
 /** A leader checks this often which sessions have lost their owners. */
-const SESSIONS_LOOK_MS = 500;
+const SESSIONS_CHECK_MS = 500;
 
 /** Lower is better: leadership is transferred to the least reluctant member. */
 const Reluctance = { none: 0, reluctant: 1, unfit: 2, full: 3 } as const;
@@ -55,13 +55,13 @@ export class LeaderDuties {
   /** Members without a disk, newest last. Includes those that connected before this member became the leader. */
   readonly #volatile = new Set<MemberId>();
   /** The vacancy status last sent to each member in this term, and the store that it had then. A new store forgets it. */
-  #toldVacant = new WeakMap<Bond, { readonly member: MemberId; readonly isVacant: boolean }>();
+  #reportedVacant = new WeakMap<Bond, { readonly member: MemberId; readonly isVacant: boolean }>();
   #appender: LeaderAppender | undefined;
   #voterManager: VoterManager | undefined;
-  readonly #rollCall: RollCall;
+  readonly #rollCall: LivenessCheck;
   #sessionExpiry: SessionExpiry;
   /** Ticks until the next attempt to transfer leadership to a better leader. */
-  #patienceTicks = 0;
+  #graceTicks = 0;
   /** The last term in which a repeated request started a transfer. */
   #retriedIn: Term | undefined;
   #isPaused = false;
@@ -75,7 +75,7 @@ export class LeaderDuties {
       replica: options.replica,
     });
     this.chosen = new ChosenLeader(() => options.context.env.clock.monotonicUs());
-    this.#rollCall = new RollCall(options.self, (member) => this.#bondOf(member));
+    this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member));
     this.#sessionExpiry = this.#newSessionExpiry();
   }
 
@@ -113,7 +113,7 @@ export class LeaderDuties {
   }
 
   /** Counts a strong read that another member confirmed for this leader. */
-  noteAnswered(): void {
+  recordAnswered(): void {
     this.#hasAnswered = true;
   }
 
@@ -140,30 +140,30 @@ export class LeaderDuties {
       if (raft.leader !== undefined) this.chosen.onOtherLeader(raft.term);
       return;
     }
-    this.#appender ??= this.#begin();
+    this.#appender ??= this.#onElected();
     if (!this.#appender.isServing) this.#updateServing(this.#appender);
     this.#appender.onCommit(raft.commit);
-    if (this.#appender.agreed === undefined) this.#agree(this.#appender);
+    if (this.#appender.agreed === undefined) this.#agreeOnVersion(this.#appender);
     // A step that changes nothing must not cause another one.
     if (this.#appender.wantsToAppend && this.#mayAppend) driver.wake();
   }
 
   /** Advances time and runs the work that is due. */
   tick(count: number): void {
-    if (this.#o.driver.isLeader) this.#yieldForDisk();
+    if (this.#o.driver.isLeader) this.#transferIfDiskFull();
     if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
     this.#endSessions(count, this.#appender);
-    this.#agree(this.#appender);
+    this.#agreeOnVersion(this.#appender);
     const { raft } = this.#o.driver;
     const { configurationIndex, commit } = raft.status();
     const isSettled = configurationIndex <= commit && raft.termAt(commit) === raft.term;
     const change = this.#voterManager.tick(count, this.#groupView());
-    this.#tellVacancies(raft.term, this.#voterManager);
+    this.#announceVacancies(raft.term, this.#voterManager);
     if (isSettled) this.#release(raft.voters);
     if (change !== undefined && isSettled && this.#mayAppend)
       this.#changeVoters(count, change, this.#appender, this.#voterManager);
-    this.#patienceTicks -= count;
-    if (this.#patienceTicks < 0) this.#yieldIfReluctant();
+    this.#graceTicks -= count;
+    if (this.#graceTicks < 0) this.#transferIfReluctant();
   }
 
   /** Removes a voter at an operator's request, once it counts as lost. @returns undefined if this member is not the leader, or `voter` is not a voter */
@@ -172,7 +172,7 @@ export class LeaderDuties {
   }
 
   /** Remembers a member without a disk, because the leader needs to know that after its process is gone. */
-  noteStatus({ member, status }: Bond): void {
+  recordStatus({ member, status }: Bond): void {
     if (!status.isVolatile || this.#volatile.has(member)) return;
     this.#volatile.add(member);
     if (this.#volatile.size > LIMITS.bondsMax) this.#volatile.delete(this.#volatile.keys().next().value as MemberId);
@@ -265,7 +265,7 @@ export class LeaderDuties {
 
   /** Transfers leadership to the best member that is not leaving. @returns false if there is none */
   handOver(): boolean {
-    const target = this.#successor();
+    const target = this.#chooseSuccessor();
     if (target === undefined) return false;
     this.#o.driver.enqueue({ type: "transfer", to: target });
     return true;
@@ -286,7 +286,7 @@ export class LeaderDuties {
         from.send({ type: "transfer", to, step: "staying" });
       return;
     }
-    const target = this.#successor(to);
+    const target = this.#chooseSuccessor(to);
     const bond = target === undefined ? undefined : this.#bondOf(target);
     if (bond === undefined) return;
     if (step === "repeat") {
@@ -305,7 +305,7 @@ export class LeaderDuties {
     if (configurationIndex > commit || !this.#canTakeOver(to)) return false;
     // The connection to a frozen voter stays open for several seconds.
     if (progress.some(({ silentTicks }) => silentTicks > 2 * ticks(context.timing.heartbeatIntervalMs))) return false;
-    if (this.#successor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
+    if (this.#chooseSuccessor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
     if (context.compatibility.canApplyLog(to) !== true) return false;
     driver.enqueue({ type: "transfer", to: to.member });
     return true;
@@ -340,7 +340,7 @@ export class LeaderDuties {
   #canVote(peer: PeerId): boolean | undefined {
     const { roles, compatibility, bonds } = this.#o.context;
     const bond = bonds.get(peer);
-    const { type } = roles.standingOf("vote", peer);
+    const { type } = roles.verdictOf("vote", peer);
     if (type === "refused") return false;
     // A member whose own rule is undecided reports itself as unfit, but may become eligible in a moment.
     return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.canApplyLog(bond);
@@ -363,19 +363,19 @@ export class LeaderDuties {
   }
 
   /** Notifies each eligible member whether a voter slot is open for it. A member is `ready` only after that. */
-  #tellVacancies(term: Term, voterManager: VoterManager): void {
+  #announceVacancies(term: Term, voterManager: VoterManager): void {
     for (const bond of this.#o.context.bonds.all) {
       const { isEligible, incarnation } = bond.status;
       const isVacant = voterManager.isVacantFor(bond.peer);
-      const told = this.#toldVacant.get(bond);
-      const isTold = told?.member === bond.member && told.isVacant === isVacant;
-      if (isVacant === undefined || !isEligible || incarnation !== this.#o.incarnation || isTold) continue;
-      this.#toldVacant.set(bond, { member: bond.member, isVacant });
+      const reported = this.#reportedVacant.get(bond);
+      const isReported = reported?.member === bond.member && reported.isVacant === isVacant;
+      if (isVacant === undefined || !isEligible || incarnation !== this.#o.incarnation || isReported) continue;
+      this.#reportedVacant.set(bond, { member: bond.member, isVacant });
       bond.send({ type: "vacancy", term, isVacant });
     }
   }
 
-  #begin(): LeaderAppender {
+  #onElected(): LeaderAppender {
     const { driver, replica, clock, context } = this.#o;
     const { raft } = driver;
     const { heartbeatIntervalMs, electionTimeoutMs, promoteAfterMs, removeDeadAfterMs } = context.timing;
@@ -389,13 +389,13 @@ export class LeaderDuties {
       this.#removals,
     );
     this.#sessionExpiry = this.#newSessionExpiry();
-    this.#toldVacant = new WeakMap();
-    this.#patienceTicks = ticks(electionTimeoutMs);
+    this.#reportedVacant = new WeakMap();
+    this.#graceTicks = ticks(electionTimeoutMs);
     this.#o.onElected(raft.term, raft.last.index);
     return new LeaderAppender(raft.term, replica, tail, clock);
   }
 
-  #agree(appender: LeaderAppender): void {
+  #agreeOnVersion(appender: LeaderAppender): void {
     // The only voter of a restored group would agree on its own version, and lock out older members that the group waits for.
     if (this.#o.replica.isOutdated || this.restoreGate.votersNeeded !== undefined) return;
     const next = this.#o.context.compatibility.next(appender.agreed);
@@ -411,7 +411,7 @@ export class LeaderDuties {
   #newSessionExpiry(): SessionExpiry {
     return new SessionExpiry({
       ttlTicks: ticks(this.#o.context.timing.sessionTtlMs),
-      lookTicks: ticks(SESSIONS_LOOK_MS),
+      checkTicks: ticks(SESSIONS_CHECK_MS),
     });
   }
 
@@ -424,8 +424,8 @@ export class LeaderDuties {
 
   #sessionView(): SessionView {
     const { context, replica } = this.#o;
-    const isInSight = (peer: PeerId): boolean => peer === context.selfId || context.bonds.get(peer) !== undefined;
-    return { open: replica.sessions.open, isInSight };
+    const isReachable = (peer: PeerId): boolean => peer === context.selfId || context.bonds.get(peer) !== undefined;
+    return { open: replica.sessions.open, isReachable };
   }
 
   #updateServing(appender: LeaderAppender): void {
@@ -449,11 +449,11 @@ export class LeaderDuties {
   }
 
   /** Transfers leadership if this disk is full or behind, to a member with free disk space. Repeated each tick. */
-  #yieldForDisk(): void {
+  #transferIfDiskFull(): void {
     const { driver } = this.#o;
     if (driver.raft.isHandingOver) return;
     if (driver.refusal === undefined && !(driver.isDiskBehind && this.#canElectWithoutSelf())) return;
-    const target = this.#successor();
+    const target = this.#chooseSuccessor();
     if (target !== undefined && this.#reluctance(target) < Reluctance.full) {
       driver.enqueue({ type: "transfer", to: target });
     }
@@ -476,20 +476,20 @@ export class LeaderDuties {
     return driver.refusal === undefined && !driver.isDiskBehind && !context.isLeaving() && isSound();
   }
 
-  #yieldIfReluctant(): void {
+  #transferIfReluctant(): void {
     const { context } = this.#o;
-    this.#patienceTicks = ticks(context.timing.electionTimeoutMs);
+    this.#graceTicks = ticks(context.timing.electionTimeoutMs);
     const { electionFactor, neverLeads } = context.timing;
     const isReluctant = electionFactor > 1 || neverLeads === true || !this.#o.isSound();
     const isUnfit = context.roles.refuses("vote", context.selfId);
     if (!(isReluctant || isUnfit) || this.#appender?.isServing !== true) return;
-    const target = this.#successor();
+    const target = this.#chooseSuccessor();
     if (target !== undefined && this.#reluctance(target) < (isUnfit ? Reluctance.unfit : Reluctance.reluctant)) {
       this.#o.driver.enqueue({ type: "transfer", to: target });
     }
   }
 
-  #successor(to?: PeerId): MemberId | undefined {
+  #chooseSuccessor(to?: PeerId): MemberId | undefined {
     const heartbeatTicks = ticks(this.#o.context.timing.heartbeatIntervalMs);
     const candidates = this.#o.driver.raft
       .progress()

@@ -65,7 +65,7 @@ export class LeaderSpreader {
 
   /** Schedules a check, because something that the decision depends on has changed. */
   wake(): void {
-    if (this.#timer === undefined) this.#checkIn(CHECK_MS);
+    if (this.#timer === undefined) this.#scheduleCheck(CHECK_MS);
   }
 
   /** Stops spreading, and asks the other nodes to send no more groups. They send none to a node with a single group anyway. */
@@ -85,15 +85,15 @@ export class LeaderSpreader {
     this.#timer = undefined;
   }
 
-  #checkIn(delayMs: number): void {
+  #scheduleCheck(delayMs: number): void {
     if (this.#members.size < 2 || this.#isDraining) return;
     this.#cancel();
-    this.#timer = this.#env.after(delayMs, () => this.#check());
+    this.#timer = this.#env.after(delayMs, () => this.#rebalance());
   }
 
-  #check(): void {
+  #rebalance(): void {
     this.#timer = undefined;
-    if (this.#transfer !== undefined && !this.#finish(this.#transfer)) return this.#checkIn(PACE_MS);
+    if (this.#transfer !== undefined && !this.#finish(this.#transfer)) return this.#scheduleCheck(PACE_MS);
     const groups = [...this.#members].flatMap((member) => {
       const placement = member.placement();
       return placement === undefined ? [] : [{ ...placement, member }];
@@ -104,9 +104,9 @@ export class LeaderSpreader {
     for (const { group, to, surplus } of moves) {
       if ((this.#backoffs.get(to)?.untilMs ?? 0) > startMs || !group.member.moveTo(to, surplus)) continue;
       this.#transfer = { member: group.member, to, startMs };
-      return this.#checkIn(PACE_MS + this.#env.random.below(PACE_MS));
+      return this.#scheduleCheck(PACE_MS + this.#env.random.below(PACE_MS));
     }
-    if (moves.length > 0) this.#checkIn(CHECK_MS);
+    if (moves.length > 0) this.#scheduleCheck(CHECK_MS);
   }
 
   /** Records the outcome of a transfer. @returns false while it is still in flight */

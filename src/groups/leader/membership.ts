@@ -52,7 +52,7 @@ export interface MembershipChange {
  *    rule must not cost the quorum. If it satisfies the rule again after its successor was added, the excess voter is removed, preferably an unresponsive one.
  * 5. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number tolerates no more failures than the odd one
  *    below it, so learners wait until the next odd number can be reached. An odd number grows only while no voter is missing.
- * Each change needs a majority of the *new* voters to have answered just now, or it could not be committed. `RollCall` checks them again before the change.
+ * Each change needs a majority of the *new* voters to have answered just now, or it could not be committed. `LivenessCheck` checks them again before the change.
  */
 export function decideMembership(view: MembershipView): MembershipChange | undefined {
   const change = leaving(view) ?? writeOff(view) ?? replacement(view) ?? resizing(view);

@@ -68,7 +68,7 @@ export class RequestQueue {
     for (let left = bytesMax; left > 0 && this.#count > 0; ) {
       const [session, waiting] = this.#waiting.entries().next().value as [SessionIndex, Waiting];
       this.#waiting.delete(session);
-      const { batches, bytes } = this.#runOf(waiting);
+      const { batches, bytes } = this.#takeBatches(waiting);
       if (waiting.batches.length > 0) this.#waiting.set(session, waiting);
       taken.push({ session, batches });
       this.#count -= batches.length;
@@ -78,7 +78,7 @@ export class RequestQueue {
     return taken;
   }
 
-  #runOf(waiting: Waiting): { readonly batches: readonly NumberedBatch[]; readonly bytes: number } {
+  #takeBatches(waiting: Waiting): { readonly batches: readonly NumberedBatch[]; readonly bytes: number } {
     let bytes = 0;
     let count = 0;
     while (count < waiting.batches.length && bytes < QUANTUM_BYTES && count < LIMITS.runBatchesMax) {

@@ -5,7 +5,7 @@ import type { MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { MembershipChange } from "./membership.ts";
-import { RollCall } from "./roll-call.ts";
+import { LivenessCheck } from "./roll-call.ts";
 
 const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId(peer(name), store(name))) as [
   MemberId,
@@ -18,7 +18,7 @@ const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId
 function answerTo(change: MembershipChange, there: readonly MemberId[]): string {
   let request = 0;
   const bondOf = (member: MemberId) => ({ member, send: (frame: { request: number }) => (request = frame.request) });
-  const call = new RollCall(ADA, (member) => bondOf(member) as unknown as Bond);
+  const call = new LivenessCheck(ADA, (member) => bondOf(member) as unknown as Bond);
   call.ask(1, change);
   for (const member of there) call.onAnswer({ member } as Bond, request);
   return call.ask(1, change);

@@ -21,7 +21,7 @@ interface Call {
  * open for seconds. If a dead member became a voter, the group might never commit again, not even its removal.
  * The probe is a strong read, which only a leader confirms. Version 0.1.0 members answer it too.
  */
-export class RollCall {
+export class LivenessCheck {
   readonly #self: MemberId;
   readonly #bondOf: (member: MemberId) => Bond | undefined;
   #call: Call | undefined;

@@ -5,7 +5,7 @@ export interface SessionView {
   /** All open sessions, the oldest first. */
   readonly open: ReadonlyMap<SessionIndex, Readonly<Pick<SessionRecord, "owner">>>;
   /** The owner is connected, or is this node. */
-  isInSight(owner: PeerId): boolean;
+  isReachable(owner: PeerId): boolean;
 }
 
 /**
@@ -18,27 +18,27 @@ export interface SessionView {
  */
 export class SessionExpiry {
   readonly #ttlTicks: number;
-  readonly #lookTicks: number;
+  readonly #checkTicks: number;
   readonly #awayTicks = new Map<SessionIndex, number>();
-  #untilLook: number;
+  #untilCheck: number;
 
-  constructor(timing: { readonly ttlTicks: number; readonly lookTicks: number }) {
+  constructor(timing: { readonly ttlTicks: number; readonly checkTicks: number }) {
     this.#ttlTicks = timing.ttlTicks;
-    this.#lookTicks = timing.lookTicks;
-    this.#untilLook = timing.lookTicks;
+    this.#checkTicks = timing.checkTicks;
+    this.#untilCheck = timing.checkTicks;
   }
 
   /** Counts ticks. @returns sessions that should end now */
   tick(count: number, view: SessionView): SessionIndex[] {
-    this.#untilLook -= count;
-    if (this.#untilLook > 0) return [];
-    const passed = this.#lookTicks - this.#untilLook;
-    this.#untilLook = this.#lookTicks;
+    this.#untilCheck -= count;
+    if (this.#untilCheck > 0) return [];
+    const passed = this.#checkTicks - this.#untilCheck;
+    this.#untilCheck = this.#checkTicks;
     const latest = new Map<PeerId, SessionIndex>();
     for (const [session, { owner }] of view.open) latest.set(owner, session);
     const ended: SessionIndex[] = [];
     for (const [session, { owner }] of view.open) {
-      const awayTicks = view.isInSight(owner) ? 0 : (this.#awayTicks.get(session) ?? 0) + passed;
+      const awayTicks = view.isReachable(owner) ? 0 : (this.#awayTicks.get(session) ?? 0) + passed;
       if (awayTicks > 0) this.#awayTicks.set(session, awayTicks);
       else this.#awayTicks.delete(session);
       if (latest.get(owner) !== session || awayTicks >= this.#ttlTicks) ended.push(session);
@@ -53,7 +53,7 @@ export class SessionExpiry {
     let most = -1;
     for (const [session, { owner }] of view.open) {
       const awayTicks = this.#awayTicks.get(session) ?? 0;
-      if (awayTicks <= most || view.isInSight(owner) || isEnding(session)) continue;
+      if (awayTicks <= most || view.isReachable(owner) || isEnding(session)) continue;
       found = session;
       most = awayTicks;
     }

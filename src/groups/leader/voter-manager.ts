@@ -11,7 +11,7 @@ import { decideMembership, type MembershipChange, votersTarget } from "./members
 /** A learner that lacks at most this many entries counts as caught up. */
 const CAUGHT_UP_ENTRIES = 1_000;
 /** Members report their progress once per second. Older reports do not count. */
-const TOLD_TICKS_MAX = 2_500 / TICK_MS;
+const REPORTED_TICKS_MAX = 2_500 / TICK_MS;
 /** A voter whose last answer is at most this old counts as responsive. */
 const HEARD_HEARTBEATS = 2;
 /** A voter is missing after this many unanswered heartbeats. */
@@ -58,7 +58,7 @@ export interface GroupView {
 }
 
 /** The last report of a member, the commit index at that moment, and the ticks since then. */
-interface Telling {
+interface MemberReport {
   readonly status: MemberStatus;
   readonly commit: Index;
   ticks: number;
@@ -70,10 +70,10 @@ interface Telling {
  */
 export class VoterManager {
   readonly #timing: VoterManagerTiming;
-  readonly #inSightTicks = new Map<MemberId, number>();
-  readonly #tellings = new Map<PeerId, Telling>();
+  readonly #reachableTicks = new Map<MemberId, number>();
+  readonly #reports = new Map<PeerId, MemberReport>();
   readonly #removals: Map<PeerId, number>;
-  readonly #writtenOff = new WrittenOff();
+  readonly #writtenOff = new RemovalRequests();
   /** Ticks since each voter without a disk lost its connection. */
   readonly #goneTicks = new Map<MemberId, number>();
   #ticks = 0;
@@ -102,23 +102,23 @@ export class VoterManager {
   /** Counts ticks. @returns the change of the voters that is due */
   tick(count: number, view: GroupView): MembershipChange | undefined {
     this.#ticks += count;
-    this.#listen(count, view);
+    this.#trackReports(count, view);
     this.#countGone(count, view);
-    this.#leaving = this.#leavingOf(view);
-    const readers = this.#readersOf(view);
-    this.#count(count, readers);
+    this.#leaving = this.#leavingVoters(view);
+    const readers = this.#caughtUpLearners(view);
+    this.#countReachableTicks(count, readers);
     const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
     this.#findVacancies(view, readers, unfit.size > 0);
     if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
     const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
     const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
-    const dead = new Set(this.#deadOf(view));
+    const dead = new Set(this.#deadVoters(view));
     // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
     const living = [view.self, ...heard, ...readers].filter((member) => !dead.has(member));
     return decideMembership({
       self: view.self,
       voters: view.voters,
-      spares: this.#sparesOf(view, readers),
+      spares: this.#promotableLearners(view, readers),
       votersNeeded: view.votersNeeded,
       dead,
       leaving: this.#leaving,
@@ -162,14 +162,14 @@ export class VoterManager {
 
   /** A learner did not answer, so its waiting time restarts, as for a new member. */
   onSilent(member: MemberId): void {
-    this.#inSightTicks.set(member, 0);
+    this.#reachableTicks.set(member, 0);
     this.#successors.delete(member);
     this.#silent.add(member);
   }
 
   onRemoved(member: MemberId): void {
     if (this.#leaving.has(member)) {
-      this.#successors = new Set([...this.#inSightTicks.keys()].filter((one) => !this.#silent.has(one)));
+      this.#successors = new Set([...this.#reachableTicks.keys()].filter((one) => !this.#silent.has(one)));
       return;
     }
     const peer = peerOf(member);
@@ -181,7 +181,7 @@ export class VoterManager {
    * Learners that have caught up, most useful first. This includes a peer whose previous store is still a voter: that store counts as dead and is removed
    * first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
    */
-  #readersOf({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
+  #caughtUpLearners({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
     return candidatesOf({ others, incarnation, canVote })
       .filter(({ status }) => status.role === "reader")
       .filter(({ status }) => votersNeeded === undefined || status.index > 0)
@@ -203,7 +203,7 @@ export class VoterManager {
     // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
     // later, hence one heartbeat less.
     const isAnyUnheard = (member: MemberId): boolean => {
-      const heardWithin = (this.#inSightTicks.get(member) ?? 0) - this.#timing.heartbeatTicks;
+      const heardWithin = (this.#reachableTicks.get(member) ?? 0) - this.#timing.heartbeatTicks;
       return view.progress.some(({ silentTicks }) => silentTicks >= heardWithin);
     };
     const isVacant = (member: MemberId): boolean =>
@@ -237,22 +237,22 @@ export class VoterManager {
     for (const member of gone) this.#goneTicks.set(member, (this.#goneTicks.get(member) ?? 0) + count);
   }
 
-  #listen(count: number, { others, commit }: GroupView): void {
+  #trackReports(count: number, { others, commit }: GroupView): void {
     const peers = new Set(others.map(({ peer }) => peer));
-    for (const peer of [...this.#tellings.keys()]) if (!peers.has(peer)) this.#tellings.delete(peer);
+    for (const peer of [...this.#reports.keys()]) if (!peers.has(peer)) this.#reports.delete(peer);
     for (const { peer, status } of others) {
-      const known = this.#tellings.get(peer);
+      const known = this.#reports.get(peer);
       if (known?.status === status) known.ticks += count;
-      else this.#tellings.set(peer, { status, commit, ticks: 0 });
+      else this.#reports.set(peer, { status, commit, ticks: 0 });
     }
   }
 
   /** Compares a report with the commit index at the time of the report, because under load more is committed between two reports than a learner may lack. */
   #isCaughtUp(peer: PeerId, commit: Index): boolean {
-    const telling = this.#tellings.get(peer);
-    if (telling === undefined) return false;
-    const isRecent = telling.ticks <= TOLD_TICKS_MAX;
-    return telling.status.index + CAUGHT_UP_ENTRIES >= (isRecent ? telling.commit : commit);
+    const report = this.#reports.get(peer);
+    if (report === undefined) return false;
+    const isRecent = report.ticks <= REPORTED_TICKS_MAX;
+    return report.status.index + CAUGHT_UP_ENTRIES >= (isRecent ? report.commit : commit);
   }
 
   /**
@@ -261,12 +261,12 @@ export class VoterManager {
    */
   #removalOf(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } {
     const { heartbeatTicks, removeDeadAfterTicks } = this.#timing;
-    if (this.#deadOf(view).includes(voter)) return { answer: "due", waitMs: 0 };
+    if (this.#deadVoters(view).includes(voter)) return { answer: "due", waitMs: 0 };
     // To a new leader, all voters look alive until each has had time to answer.
     const isNew = this.#ticks <= (HEARD_HEARTBEATS + 1) * heartbeatTicks;
-    if (!isNew && this.#isHeard(voter, view)) {
+    if (!isNew && this.#isResponsive(voter, view)) {
       const others = view.voters.filter((other) => other !== voter);
-      const isMajority = others.filter((other) => this.#isHeard(other, view)).length * 2 > others.length;
+      const isMajority = others.filter((other) => this.#isResponsive(other, view)).length * 2 > others.length;
       return { answer: isMajority ? "answers" : "needed", waitMs: 0 };
     }
     const silentTicks = view.progress.find(({ member }) => member === voter)?.silentTicks ?? 0;
@@ -276,28 +276,31 @@ export class VoterManager {
   }
 
   /** True if the voter is connected, and answered just now. */
-  #isHeard(voter: MemberId, { self, progress, others }: GroupView): boolean {
+  #isResponsive(voter: MemberId, { self, progress, others }: GroupView): boolean {
     if (voter === self) return true;
     const silentTicks = progress.find(({ member }) => member === voter)?.silentTicks ?? 0;
     const isConnected = others.some((seen) => memberOf(seen) === voter);
     return isConnected && silentTicks <= HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
   }
 
-  #leavingOf({ self, isLeaving, others }: GroupView): Set<MemberId> {
+  #leavingVoters({ self, isLeaving, others }: GroupView): Set<MemberId> {
     const leaving = others.filter(({ status }) => status.isLeaving).map(memberOf);
     return new Set(isLeaving ? [self, ...leaving] : leaving);
   }
 
-  #count(count: number, readers: readonly MemberId[]): void {
-    for (const member of [...this.#inSightTicks.keys()])
-      if (!readers.includes(member)) this.#inSightTicks.delete(member);
+  #countReachableTicks(count: number, readers: readonly MemberId[]): void {
+    for (const member of [...this.#reachableTicks.keys()])
+      if (!readers.includes(member)) this.#reachableTicks.delete(member);
     for (const set of [this.#successors, this.#silent])
       for (const member of set) if (!readers.includes(member)) set.delete(member);
-    for (const member of readers) this.#inSightTicks.set(member, (this.#inSightTicks.get(member) ?? 0) + count);
+    for (const member of readers) this.#reachableTicks.set(member, (this.#reachableTicks.get(member) ?? 0) + count);
   }
 
   /** Nothing is served until a restored group has its voters, so they skip the waiting time. It gets none next to a serving rival, or both would serve. */
-  #sparesOf({ votersNeeded, others, incarnation }: GroupView, readers: readonly MemberId[]): readonly MemberId[] {
+  #promotableLearners(
+    { votersNeeded, others, incarnation }: GroupView,
+    readers: readonly MemberId[],
+  ): readonly MemberId[] {
     if (votersNeeded === undefined) return readers.filter((member) => this.#isReady(member));
     return others.some(({ status }) => status.isServing && status.incarnation !== incarnation) ? [] : readers;
   }
@@ -305,16 +308,16 @@ export class VoterManager {
   #isReady(member: MemberId): boolean {
     const penalty = 2 ** Math.min(this.#removals.get(peerOf(member)) ?? 0, 10);
     if (penalty === 1 && this.#successors.has(member)) return true;
-    return (this.#inSightTicks.get(member) ?? 0) >= this.#timing.promoteAfterTicks * penalty;
+    return (this.#reachableTicks.get(member) ?? 0) >= this.#timing.promoteAfterTicks * penalty;
   }
 
-  #deadOf({ progress, others, roles }: GroupView): MemberId[] {
+  #deadVoters({ progress, others, roles }: GroupView): MemberId[] {
     return progress
       .filter(({ member, silentTicks }) => {
         const now = others.find(({ peer }) => peer === peerOf(member));
         // A peer does not report its store until the store is open.
-        const isTold = now !== undefined && now.status.storeId !== NO_STORE;
-        const hasAnotherStore = isTold && memberOf(now) !== member;
+        const isReported = now !== undefined && now.status.storeId !== NO_STORE;
+        const hasAnotherStore = isReported && memberOf(now) !== member;
         const isGone = (this.#goneTicks.get(member) ?? 0) >= GONE_TICKS;
         // A voter that is no longer admitted as a member has lost its connection and cannot reconnect.
         if (roles?.refuses("member", peerOf(member)) === true) return true;
@@ -345,7 +348,7 @@ function memberOf({ peer, status }: { readonly peer: PeerId; readonly status: Me
  * A request expires unless it is repeated, so that an interrupted command cannot remove a voter later. It is also dropped when the voter answers, and when the
  * leader's term ends.
  */
-class WrittenOff {
+class RemovalRequests {
   readonly #ticksLeft = new Map<MemberId, number>();
 
   /** The caller has checked that this is a voter, so the map never outgrows the set of voters. */

@@ -106,7 +106,7 @@ describe("the end of a session", () => {
     table.begin(5, key("ada"), peer("ada"));
     for (let number = 1; number <= 40; number++) {
       table.admit(5, number);
-      table.notePosition(5, number, 1_000 + number, number === 39);
+      table.recordPosition(5, number, 1_000 + number, number === 39);
     }
     const fates = (...numbers: number[]) => numbers.map((number) => table.outcomeOf(5, key("ada"), number));
     const known = [
@@ -164,7 +164,7 @@ describe("a table of sessions in a snapshot", () => {
       table.begin(index, index.toString(16).padStart(32, "0"), peer(index % 2 === 0 ? "ada" : "bob"));
       for (let number = 1; number <= batches; number++) {
         table.admit(index, number);
-        if (rejected < 5) table.notePosition(index, number, index * 100 + number, number % 5 === rejected);
+        if (rejected < 5) table.recordPosition(index, number, index * 100 + number, number % 5 === rejected);
       }
       if (isEnded) table.end(index);
     }
@@ -195,7 +195,7 @@ describe("a table of sessions in a snapshot", () => {
       table.begin(index, index.toString(16).padStart(32, "0"), peer("ada"));
       for (let number = 1; number <= 32; number++) {
         table.admit(index, number);
-        table.notePosition(index, number, 2 ** 40, true);
+        table.recordPosition(index, number, 2 ** 40, true);
       }
     }
     const pieces = [...encodeSessions(table)];

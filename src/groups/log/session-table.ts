@@ -132,13 +132,13 @@ export class SessionTable {
   }
 
   /** Records the position of the last command of batch `number`, which was just admitted. */
-  notePosition(session: SessionIndex, number: number, position: number, isRejected: boolean): void {
+  recordPosition(session: SessionIndex, number: number, position: number, isRejected: boolean): void {
     const record = this.#recordOf(session);
     if (record !== undefined) record.recent[(number - 1) % SESSION_RECENT_MAX] = isRejected ? -position : position;
   }
 
-  /** Like `admit` and `notePosition` for the next `count` batches of an open session. Each had one command, and none was rejected. */
-  noteRepeats(session: SessionIndex, count: number, lastPosition: number): void {
+  /** Like `admit` and `recordPosition` for the next `count` batches of an open session. Each had one command, and none was rejected. */
+  recordRepeats(session: SessionIndex, count: number, lastPosition: number): void {
     const record = this.#recordOf(session) as SessionRecord;
     record.last += count;
     for (let back = Math.min(count, SESSION_RECENT_MAX) - 1; back >= 0; back--)

@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { badOption, kindOf, type MosaikError, nearestName, wrongCall } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 
-const NAMES_TOLD_MAX = 12;
+const NAMES_REPORTED_MAX = 12;
 /** The name of the state machine of a group that was joined without one. */
 export const NO_MACHINE = "mosaik/none";
 
@@ -66,7 +66,7 @@ export function unknownName(option: "command" | "query", given: string, names: H
   const meant = nearestName(given, known.keys());
   if (meant !== undefined) return wrongCall(option, `${problem}; did you mean \`${meant}\`?`);
   if (known.size === 0) return wrongCall(option, `${problem}; it defines none`);
-  const told = [...known.keys()].slice(0, NAMES_TOLD_MAX);
-  const rest = known.size > told.length ? `, and ${known.size - told.length} more` : "";
-  return wrongCall(option, `${problem}; it defines ${told.join(", ")}${rest}`);
+  const reported = [...known.keys()].slice(0, NAMES_REPORTED_MAX);
+  const rest = known.size > reported.length ? `, and ${known.size - reported.length} more` : "";
+  return wrongCall(option, `${problem}; it defines ${reported.join(", ")}${rest}`);
 }

@@ -34,7 +34,7 @@ function readinessOf(bonds: readonly Bond[], isEligible = true) {
     maxVoters: 5,
     timing: { removeDeadAfterMs: 30_000 },
     isObserver: !isEligible,
-    roles: { ownStanding: () => ({ type: "admitted" }) },
+    roles: { ownVerdict: () => ({ type: "admitted" }) },
     bonds: { all: bonds },
   } as unknown as MemberContext;
   return { clock, readiness: new DeployReadiness(context) };

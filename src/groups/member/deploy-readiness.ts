@@ -23,7 +23,7 @@ export class DeployReadiness {
   #onlineSinceUs: number | undefined;
   #offlineSinceUs: number | undefined;
   /** The last report from each leader. A previous leader's report may arrive after the current leader's. */
-  #told = new WeakMap<Bond, { readonly term: number; readonly isVacant: boolean }>();
+  #reported = new WeakMap<Bond, { readonly term: number; readonly isVacant: boolean }>();
 
   constructor(context: Context) {
     this.#c = context;
@@ -39,7 +39,7 @@ export class DeployReadiness {
   }
 
   onVacancy(leader: Bond, { term, isVacant }: BondFrame & { type: "vacancy" }): void {
-    this.#told.set(leader, { term, isVacant });
+    this.#reported.set(leader, { term, isVacant });
   }
 
   onView({ raftNode, isOnline }: Pick<MemberView, "raftNode" | "isOnline">): void {
@@ -53,16 +53,16 @@ export class DeployReadiness {
   forget(): void {
     this.#isReached = false;
     this.#onlineSinceUs = undefined;
-    this.#told = new WeakMap();
+    this.#reported = new WeakMap();
   }
 
   #isVacant(raftNode: RaftNode): boolean {
-    if (this.#c.roles.ownStanding("vote").type === "refused") return false;
+    if (this.#c.roles.ownVerdict("vote").type === "refused") return false;
     const leader = this.#c.bonds.all.find(({ peer }) => peer === raftNode.leader);
     if (leader?.machine === undefined) return true;
     if (leader.machine.format > RELEASED_FORMAT) {
-      const told = this.#told.get(leader);
-      return told?.term !== raftNode.term || told.isVacant;
+      const reported = this.#reported.get(leader);
+      return reported?.term !== raftNode.term || reported.isVacant;
     }
     return this.#seemsVacant(raftNode);
   }

@@ -19,13 +19,13 @@ import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { Compatibility } from "../driver/compatibility.ts";
 import type { MemberContext, MemberOptions, StepOutcome } from "../driver/context.ts";
 import { DiskSpace } from "../driver/disk-space.ts";
-import { MemberFigures } from "../driver/member-figures.ts";
+import { MemberStats } from "../driver/member-figures.ts";
 import { Proposer } from "../driver/proposer.ts";
 import type { NoLeaderReason } from "../driver/proposer-errors.ts";
 import { ReadRequests } from "../driver/read-requests.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { exportState } from "../formation/export.ts";
-import { Founder } from "../formation/founder.ts";
+import { GroupFormation } from "../formation/founder.ts";
 import { LostMembers } from "../formation/lost-members.ts";
 import type { LeaderSpreader } from "../leader/leader-spreader.ts";
 import { SpreadMember } from "../leader/spread-member.ts";
@@ -84,9 +84,9 @@ export class GroupMember implements OwningMember {
   readonly voterRemoval: VoterRemoval;
   readonly shutdown: Shutdown;
   readonly events: MemberEvents;
-  readonly figures: MemberFigures;
+  readonly stats: MemberStats;
   readonly compatibility: Compatibility;
-  readonly founder: Founder;
+  readonly formation: GroupFormation;
   readonly diskSpace: DiskSpace;
   readonly readiness: DeployReadiness;
   readonly health: Health;
@@ -120,7 +120,7 @@ export class GroupMember implements OwningMember {
   constructor(given: JoinOptions) {
     const options = { ...given, problems: this.#makeProblems(given) };
     this.#o = options;
-    this.roles = new GroupRoles({ ...options, ...given.hooks, onChange: (peer) => this.#onStandingChange(peer) });
+    this.roles = new GroupRoles({ ...options, ...given.hooks, onChange: (peer) => this.#onVerdictChange(peer) });
     const { env, selfId, groupId, directory, logger, support } = options;
     this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
     this.events = new MemberEvents(logger, options.name, this);
@@ -139,7 +139,7 @@ export class GroupMember implements OwningMember {
     });
     this.diskSpace = new DiskSpace({ scope: this.#scope, onChange: () => this.#update() });
     const nowUs = (): number => env.clock.monotonicUs();
-    this.figures = new MemberFigures(nowUs);
+    this.stats = new MemberStats(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
     this.proposer = new Proposer(drawKey, nowUs, () => this.offline, given.hooks.mayUseReserve);
     this.reads = new ReadRequests(
@@ -158,8 +158,8 @@ export class GroupMember implements OwningMember {
     const context = this.#makeContext(options);
     this.#context = context;
     this.spreading = new SpreadMember(context, options.spreader, () => this.#raftNode);
-    this.founder = this.#makeFounder(options);
-    const parts = { ...context, member: this, founder: this.founder };
+    this.formation = this.#makeFormation(options);
+    const parts = { ...context, member: this, formation: this.formation };
     this.readiness = new DeployReadiness(context);
     const rivals = (): readonly IncarnationId[] => this.events.rivals;
     this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
@@ -189,10 +189,10 @@ export class GroupMember implements OwningMember {
     return this.#raftNode?.replica.position ?? 0;
   }
   get leader(): PeerId | undefined {
-    return this.shutdown.isUnderWay ? undefined : this.#raftNode?.leader;
+    return this.shutdown.isInFlight ? undefined : this.#raftNode?.leader;
   }
   get isLeader(): boolean {
-    return !this.shutdown.isUnderWay && this.#raftNode?.leads === true;
+    return !this.shutdown.isInFlight && this.#raftNode?.leads === true;
   }
   get term(): number {
     return this.#raftNode?.term ?? 0;
@@ -230,13 +230,13 @@ export class GroupMember implements OwningMember {
   }
 
   get isClosed(): boolean {
-    return this.shutdown.isUnderWay;
+    return this.shutdown.isInFlight;
   }
 
   get state(): GroupState {
     if (this.isClosed) return "closed";
     if (this.#raftNode?.isOnline === true) return "online";
-    const hasWaited = this.#wasOnline || (this.#raftNode?.isOpen === true && this.founder.isLeaderlessForLong);
+    const hasWaited = this.#wasOnline || (this.#raftNode?.isOpen === true && this.formation.isLeaderlessForLong);
     if (hasWaited && this.leader === undefined && this.#raftNode?.seesQuorum !== true) return "no-quorum";
     return this.#wasOnline ? "offline" : "joining";
   }
@@ -256,7 +256,7 @@ export class GroupMember implements OwningMember {
 
   status(): MemberStatus {
     const { electionFactor, neverLeads = false } = this.#o.timing;
-    const vote = this.roles.ownStanding("vote").type;
+    const vote = this.roles.ownVerdict("vote").type;
     const isDiskBehind = this.#raftNode?.driver.isDiskBehind === true;
     const prefersToFollow = electionFactor > 1 || neverLeads || this.#o.spreader.isDraining;
     return {
@@ -267,17 +267,17 @@ export class GroupMember implements OwningMember {
       neverLeads,
       isVolatile: !this.#o.storage.isDurable,
       isFull: this.diskSpace.isFull || (this.#raftNode?.isLeader === true && !this.#raftNode.duties.hasRoom),
-      left: this.founder.left,
-      isRestoring: this.founder.isRestoring,
+      left: this.formation.left,
+      isRestoring: this.formation.isRestoring,
       isUnfit: vote !== "admitted",
       rules: this.roles.bits,
       ...statusOfRaftNode(this.#raftNode),
-      ...(this.founder.isBindingRestored ? { isOpen: true } : {}),
-      ...(this.founder.isFormingAlone ? { leader: this.#o.selfId } : {}),
+      ...(this.formation.isBindingRestored ? { isOpen: true } : {}),
+      ...(this.formation.isFormingAlone ? { leader: this.#o.selfId } : {}),
     };
   }
 
-  /** Replaces the secrets or the rule, and checks all members again. Resolves when the rules have decided, within `LIMITS.judgeMsMax`. */
+  /** Replaces the secrets or the rule, and checks all members again. Resolves when the rules have decided, within `LIMITS.evaluateMsMax`. */
   async update(secrets: readonly Secret[] | undefined, rule: CheckedRule = this.roles.rule): Promise<void> {
     const { selfId } = this.#o;
     if (secrets !== undefined) this.bonds.secrets.replace(secrets);
@@ -287,12 +287,12 @@ export class GroupMember implements OwningMember {
     if (this.#scope.isClosed) return;
     this.bonds.enforce();
     this.bonds.retryAll();
-    this.#onStandingChange(selfId);
+    this.#onVerdictChange(selfId);
   }
 
   /** Refreshes this member's problems. Called once a second, and before they are read. */
   updateProblems(): void {
-    this.health.look(this.failure === undefined && !this.shutdown.isUnderWay ? this.state : undefined, this.isReady);
+    this.health.refresh(this.failure === undefined && !this.shutdown.isInFlight ? this.state : undefined, this.isReady);
   }
 
   /** Sends the commands and reads of this event-loop tick together. A provisional single-member group opens for them. */
@@ -325,7 +325,7 @@ export class GroupMember implements OwningMember {
     const raftNode = this.#raftNode;
     if (raftNode === undefined || raftNode.leader !== undefined || raftNode.seesQuorum) return false;
     // An observer may be connected to only one voter, so it cannot tell an election from a lost quorum until enough time has passed.
-    if (this.#o.isObserver && raftNode.seesVoter && !this.founder.isLeaderlessForLong) return false;
+    if (this.#o.isObserver && raftNode.seesVoter && !this.formation.isLeaderlessForLong) return false;
     return this.bonds.all.some(
       ({ status }) => status.isOpen && status.leader !== undefined && status.incarnation !== raftNode.incarnation,
     );
@@ -370,17 +370,17 @@ export class GroupMember implements OwningMember {
         },
         onClose: (bond, close) => this.#update(() => this.#onBondDown(bond, close)),
         onAttempted: (peer, error) => {
-          this.#lost.noteAttempt(peer, error);
+          this.#lost.recordAttempt(peer, error);
           this.#onPeersChange();
         },
-        onDoubted: (by) => this.founder.onDoubted(by),
+        onDoubted: (by) => this.formation.onDoubted(by),
         onOffer: (bond, offer, seatFor) => this.#raftNode?.hibernation.onOffer(bond, offer, seatFor),
       },
     });
   }
 
-  #makeFounder(options: MemberOptions): Founder {
-    return new Founder({
+  #makeFormation(options: MemberOptions): GroupFormation {
+    return new GroupFormation({
       ...options,
       context: this.#context,
       member: this,
@@ -388,8 +388,8 @@ export class GroupMember implements OwningMember {
       source: options.from,
       backups: options.backups,
       openStorage: () => this.#stores.open(options.groupId),
-      begin: (raftNode) => this.#begin(raftNode),
-      end: (storage, isCarriedOn) => this.#end(storage, isCarriedOn),
+      begin: (raftNode) => this.#attachRaftNode(raftNode),
+      end: (storage, isContinued) => this.#detachRaftNode(storage, isContinued),
     });
   }
 
@@ -401,17 +401,17 @@ export class GroupMember implements OwningMember {
       roles: this.roles,
       compatibility: this.compatibility,
       diskSpace: this.diskSpace,
-      figures: this.figures,
+      stats: this.stats,
       conditions: this.conditions,
       proposer: this.proposer,
       replicaEvents: {
         onAgreed: () => {
           this.bonds.dropOutdated();
-          this.#resume();
+          this.#resendPendingCalls();
         },
         onFailure: (failure) => this.#onMachineFailure(failure),
         isWatched: () => this.events.isWatched,
-        onCommand: (command) => this.events.tell(command),
+        onCommand: (command) => this.events.emit(command),
       },
       ticker: this.#ticker,
       onChange: () => this.#update(),
@@ -433,7 +433,7 @@ export class GroupMember implements OwningMember {
       this.health,
       this.#leaderRoute,
       this.spreading,
-      this.founder,
+      this.formation,
       this.readiness,
       // Last, because the application's conditions read all other parts.
       { onView: () => this.conditions.notify() },
@@ -445,7 +445,7 @@ export class GroupMember implements OwningMember {
    * the event. Safe during a Raft step.
    */
   #update(event?: () => void): void {
-    this.#ticker.stir();
+    this.#ticker.markActive();
     event?.();
     this.#publish();
   }
@@ -464,7 +464,7 @@ export class GroupMember implements OwningMember {
 
   /** Nearly all steps are commands or heartbeats, which concern no part: a call is notified when its command is applied. */
   #onStep({ hasChanged, hasMoved, hasRunDuties, isLeaseUnsteady }: StepOutcome): void {
-    if (hasChanged || hasMoved) this.#ticker.stir();
+    if (hasChanged || hasMoved) this.#ticker.markActive();
     if (hasChanged || hasRunDuties) this.#publish();
     if (!isLeaseUnsteady) return;
     this.#ticker.onLease();
@@ -480,19 +480,19 @@ export class GroupMember implements OwningMember {
     }
     try {
       const { groupId, discard, backups } = this.#o;
-      if (backups !== undefined) await this.founder.restore.find();
+      if (backups !== undefined) await this.formation.restore.find();
       this.#storage = await this.diskSpace.until(() => openStore(this.#stores, groupId, discard));
     } catch (cause) {
       return this.shutdown.onStorageFailure(cause);
     }
-    this.events.noteStore(this.#storage);
+    this.events.recordStore(this.#storage);
     if (this.#scope.isClosed) return this.#storage.close();
     this.#o.directory.advertiseGroup(this.#advertisedId);
-    await this.founder.start(this.#storage);
+    await this.formation.start(this.#storage);
     this.bonds.refresh();
   }
 
-  #begin(raftNode: RaftNode): void {
+  #attachRaftNode(raftNode: RaftNode): void {
     this.#raftNode = raftNode;
     this.#ticker.restart();
     this.#update(() => {
@@ -502,16 +502,16 @@ export class GroupMember implements OwningMember {
     });
   }
 
-  /** A new store replaced the old one. @param isCarriedOn - the new store continues with the same state */
-  #end(storage: Storage, isCarriedOn: boolean): void {
+  /** A new store replaced the old one. @param isContinued - the new store continues with the same state */
+  #detachRaftNode(storage: Storage, isContinued: boolean): void {
     this.#raftNode?.stop();
     this.#raftNode = undefined;
     this.#storage = storage;
     this.reads.forget();
-    if (isCarriedOn) return;
+    if (isContinued) return;
     this.proposer.onSessionLost();
     this.readiness.forget();
-    this.events.tell({ type: "reset", position: 0 });
+    this.events.emit({ type: "reset", position: 0 });
     this.#update();
   }
 
@@ -519,16 +519,16 @@ export class GroupMember implements OwningMember {
     this.roles.prepare(bond.peer);
     this.spreading.onBond(bond);
     bond.send({ type: "machine", support: this.compatibility.own });
-    this.#lost.noteStatus(bond);
+    this.#lost.recordStatus(bond);
     if (this.#lost.all.length > 0) bond.send({ type: "lost", members: this.#lost.all });
     this.#raftNode?.onBond(bond);
     // The status may have changed since the hello.
     bond.send({ type: "status", status: this.status() });
-    this.founder.onBondChange(bond);
+    this.formation.onBondChange(bond);
   }
 
   /** Called when a rule's verdict on a peer or on this node changes. */
-  #onStandingChange(peer: PeerId): void {
+  #onVerdictChange(peer: PeerId): void {
     this.bonds.enforce(peer);
     // A rule may answer while this member decides something else.
     this.#scope.after(0, () => {
@@ -536,13 +536,13 @@ export class GroupMember implements OwningMember {
         this.bonds.refresh(peer);
         this.#onPeersChange();
       });
-      this.#resume();
+      this.#resendPendingCalls();
     });
   }
 
   #onBondDown(bond: Bond, close: LinkClose): void {
-    this.#lost.noteClosed(bond, close);
-    this.health.noteClosed(bond.peer, close);
+    this.#lost.recordClosed(bond, close);
+    this.health.recordClosed(bond.peer, close);
     this.#raftNode?.onBondDown(bond, bond.link.relay !== undefined && close.code === CLOSE.groupAlreadyBonded);
     this.#onPeersChange();
   }
@@ -550,15 +550,15 @@ export class GroupMember implements OwningMember {
   /** A peer appeared, left or failed to answer. Discovery reports this often, to every group, so it does not count as an update. */
   #onPeersChange(): void {
     this.spreading.onPeersChange();
-    this.founder.evaluate();
+    this.formation.evaluate();
   }
 
   #onStatus(bond: Bond): void {
-    this.#lost.noteStatus(bond);
+    this.#lost.recordStatus(bond);
     this.#raftNode?.onBond(bond);
     this.spreading.onBond(bond);
     this.events.reportRivals();
-    this.founder.onBondChange(bond);
+    this.formation.onBondChange(bond);
   }
 
   /** Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change. */
@@ -570,13 +570,13 @@ export class GroupMember implements OwningMember {
       case "raft":
         return this.#onRaft(bond, frame);
       case "genesis":
-        return this.#update(() => this.founder.onGenesis(frame.entry));
+        return this.#update(() => this.formation.onGenesis(frame.entry));
       case "dissolve":
-        return this.#update(() => this.founder.onDissolve(bond, frame.incarnation));
+        return this.#update(() => this.formation.onDissolve(bond, frame.incarnation));
       case "merge-ask":
-        return this.#update(() => this.founder.merging.onAsk(bond, frame));
+        return this.#update(() => this.formation.merging.onAsk(bond, frame));
       case "merge-reply":
-        return this.#update(() => this.founder.merging.onReply(bond, frame));
+        return this.#update(() => this.formation.merging.onReply(bond, frame));
       case "released":
         return this.#update(() => this.leaveProtocol.onReleased(bond, frame.incarnation));
       case "transfer":
@@ -585,7 +585,7 @@ export class GroupMember implements OwningMember {
       case "machine":
         return this.#update();
       case "lost":
-        return this.#update(() => this.#lost.note(frame.members));
+        return this.#update(() => this.#lost.record(frame.members));
       case "vacancy":
         return this.#update(() => this.readiness.onVacancy(bond, frame));
       case "remove-voter-reply":
@@ -617,18 +617,18 @@ export class GroupMember implements OwningMember {
     this.leaveProtocol.tick();
     this.proposer.sweep();
     this.reads.sweep();
-    this.#resume();
+    this.#resendPendingCalls();
     // A member that sleeps for a second may wake a little early.
     if (this.#ticks < TICKS_PER_SECOND && count < TICKS_PER_SECOND / 2) return;
     const isStoreSilent = this.#customCalls?.unanswered !== undefined;
     if (this.#storage === undefined && !isStoreSilent && !this.diskSpace.isFull) return;
     this.#ticks = 0;
-    if (this.#storage === undefined) return this.health.look(this.state, false);
+    if (this.#storage === undefined) return this.health.refresh(this.state, false);
     this.events.reportRivals();
     if (!this.#scope.isClosed) this.#statusSender.sendProgress(this.status());
     this.bonds.enforce();
     this.updateProblems();
-    this.founder.evaluate();
+    this.formation.evaluate();
     this.bonds.refresh();
     this.#publish();
   }
@@ -642,25 +642,25 @@ export class GroupMember implements OwningMember {
   /** Something may change with time alone, so an idle member must check it every second. */
   get isWatching(): boolean {
     if (!this.isReady || this.roles.bits !== 0 || this.diskSpace.isFull) return true;
-    if (this.#raftNode?.isServingSnapshot === true || this.health.needsLook) return true;
+    if (this.#raftNode?.isServingSnapshot === true || this.health.needsCheck) return true;
     // An observer closes connections that it no longer needs.
     return this.#o.isObserver || this.#customCalls !== undefined || this.#raftNode?.hasAbsentOwner === true;
   }
 
   /** Resends pending calls. Without any, an observer would connect to the leader needlessly. */
-  #resume(): void {
+  #resendPendingCalls(): void {
     if (this.proposer.isBusy || this.reads.pending > 0) this.sendSoon();
   }
 
   #onApplied(): void {
-    this.figures.endTurn();
+    this.stats.endTurn();
     this.reads.onApplied();
     this.conditions.notify();
   }
 
   #onRestored(): void {
     const { replica } = this.#raftNode as RaftNode;
-    this.events.tell({ type: "reset", position: replica.position });
+    this.events.emit({ type: "reset", position: replica.position });
     this.proposer.onRestored(replica.sessions, replica.position);
   }
 

@@ -6,7 +6,7 @@ import type { CustomCalls, IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import type { MemberContext, MemberOptions } from "../driver/context.ts";
 import { restoresBefore, type Seen } from "../formation/formation-rules.ts";
-import type { Founder } from "../formation/founder.ts";
+import type { GroupFormation } from "../formation/founder.ts";
 import { couldLead } from "../leader/last-resort-lead.ts";
 import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/status.ts";
@@ -15,7 +15,7 @@ import type { OwningMember } from "../raft-node/owning-member.ts";
 import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
 import { PairWarning } from "./pair-warning.ts";
 import { RoleProblems } from "./role-problems.ts";
-import { SilentVoters } from "./silent-voters.ts";
+import { UnresponsiveVoters } from "./silent-voters.ts";
 
 /** Starts and restarts take less than this. A longer wait is logged. */
 const WAITING_QUIET_MS = 10_000;
@@ -29,7 +29,7 @@ const VOTE_QUIET_MS = 60_000;
 export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
-  readonly founder: Pick<Founder, "restore">;
+  readonly formation: Pick<GroupFormation, "restore">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomCalls, "unanswered"> | undefined;
   /** Other incarnations of this group that serve too. */
@@ -44,14 +44,14 @@ export class Health {
   readonly #rivals = new Set<IncarnationId>();
   /** How the connections to missing voters ended. */
   readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
-  readonly #silentVoters: SilentVoters;
+  readonly #silentVoters: UnresponsiveVoters;
   readonly #roleProblems: RoleProblems;
   readonly #pair: PairWarning;
   #leader: PeerId | undefined;
 
   constructor(options: HealthOptions) {
     this.#o = options;
-    this.#silentVoters = new SilentVoters(options.env.clock, options.timing);
+    this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
     this.#pair = new PairWarning(options);
     // A previous member that failed may have left problems behind.
@@ -64,16 +64,16 @@ export class Health {
 
   /** Voters that this node can reach, itself included. */
   get votersConnected(): number {
-    return this.voterCount - this.#silent.length;
+    return this.voterCount - this.#unreachableVoters.length;
   }
 
   /** Voters that this node cannot reach. */
   get missingVoters(): readonly PeerId[] {
-    return this.#silent.map(peerOf);
+    return this.#unreachableVoters.map(peerOf);
   }
 
   /** Only another `look` notices that an unresponsive voter is back, or that a warning is due. */
-  get needsLook(): boolean {
+  get needsCheck(): boolean {
     if (this.#pair.isPending) return true;
     const isSuspect = (voter: MemberId): boolean =>
       this.#silentVoters.has(voter) || this.#silentVoters.isInDoubt(voter);
@@ -93,7 +93,7 @@ export class Health {
     if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuck };
     const withoutCandidate = this.#withoutCandidate;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
-    const restoring = this.#o.member.raftNode === undefined ? this.#restoring : this.#awaitingVoters;
+    const restoring = this.#o.member.raftNode === undefined ? this.#restoreWaitReason : this.#awaitingVoters;
     if (restoring !== undefined) return restoring;
     // Do not advise a member that is denied access to recover the group.
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
@@ -103,7 +103,7 @@ export class Health {
     const members = eligible.filter((bond) => roles.mayVote(bond)).length;
     const known = directory.inGroup(groupId).length - (eligible.length - members);
     const isCounted = this.#o.member.raftNode !== undefined && !isObserver;
-    const voters = isCounted ? { count: this.voterCount, missing: this.#missing } : undefined;
+    const voters = isCounted ? { count: this.voterCount, missing: this.#missingVoters } : undefined;
     const { isUnfit } = this.#o.member.status();
     return whyOffline({ group, expect, voters, members, known, isUnfit, isSearching: !directory.isBootstrapped });
   }
@@ -120,10 +120,10 @@ export class Health {
    * @param state - undefined if the member is closing or has failed, which is reported elsewhere
    * @param isReady - see `DeployReadiness`
    */
-  look(state: GroupState | undefined, isReady: boolean): void {
+  refresh(state: GroupState | undefined, isReady: boolean): void {
     const { problems } = this.#o;
-    this.#silentVoters.look(this.#o.member.raftNode, this.#o.bonds.all);
-    this.#listen();
+    this.#silentVoters.refresh(this.#o.member.raftNode, this.#o.bonds.all);
+    this.#recordConnectedVoters();
     if (state !== "online" || isReady) problems.end("waiting", "vote");
     else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
     // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group accepts no commands in that time either.
@@ -141,28 +141,29 @@ export class Health {
     }
     if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
     if (code === "restore-failed") problems.begin("restore-failed", "", text);
-    if (code === "no-quorum") problems.begin("no-quorum", "", text, { quietMs: this.#quietMsOf(this.missingVoters) });
+    if (code === "no-quorum")
+      problems.begin("no-quorum", "", text, { quietMs: this.#logDelayMsOf(this.missingVoters) });
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
-    if (state !== undefined) this.#roleProblems.look();
-    this.#pair.look(isOffline || state === undefined ? undefined : this.#o.member.raftNode);
-    this.#tellRivals();
-    this.#tellDisk();
+    if (state !== undefined) this.#roleProblems.refresh();
+    this.#pair.refresh(isOffline || state === undefined ? undefined : this.#o.member.raftNode);
+    this.#reportSplitBrain();
+    this.#reportDiskProblem();
     const unanswered = this.#unansweredByStore;
     if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
     else problems.end("waiting", "store");
     // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
-    const isJudge = state !== undefined && !this.#o.isObserver && this.#hasMajority && code !== "no-candidate";
-    this.#tellLost(isJudge);
+    const isWitness = state !== undefined && !this.#o.isObserver && this.#hasMajority && code !== "no-candidate";
+    this.#reportLostVoters(isWitness);
   }
 
-  #tellDisk(): void {
+  #reportDiskProblem(): void {
     const { problems, group, diskSpace, member } = this.#o;
     if (member.raftNode?.driver.isDiskStuck === true) problems.begin("storage-stuck", "", this.#diskStuck);
     else problems.end("storage-stuck", "");
     const { refusal } = diskSpace;
     if (refusal === undefined) return problems.end("storage-full", "");
-    const { isWantOfRoom, cause } = refusal;
-    const text = isWantOfRoom
+    const { isDiskFull, cause } = refusal;
+    const text = isDiskFull
       ? `this node has no disk space left for group \`${group}\`: free some space`
       : `this node cannot write the data of group \`${group}\` to disk: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
     problems.begin("storage-full", "", text, { fields: { cause } });
@@ -173,7 +174,7 @@ export class Health {
   }
 
   /** Notes how a connection to a member ended. */
-  noteClosed(peer: PeerId, { by, code }: LinkClose): void {
+  recordClosed(peer: PeerId, { by, code }: LinkClose): void {
     const { member, directory, knownVoters, env } = this.#o;
     const voter = member.raftNode?.voters.find((one) => peerOf(one) === peer);
     if (voter === undefined) return;
@@ -188,7 +189,7 @@ export class Health {
   onView({ leader, term, isClosed }: MemberView): void {
     if (isClosed || leader === undefined || leader === this.#leader) return;
     this.#leader = leader;
-    this.#listen();
+    this.#recordConnectedVoters();
     const { logger, group, selfId, events } = this.#o;
     events?.add({ type: "leader", group, leader, term });
     const who = leader === selfId ? "this node" : this.#describe(leader);
@@ -196,10 +197,10 @@ export class Health {
   }
 
   /** The reason to wait if this or another member has a backup to restore. */
-  get #restoring(): OfflineReason | undefined {
-    const here = this.#o.founder.restore.reason;
+  get #restoreWaitReason(): OfflineReason | undefined {
+    const here = this.#o.formation.restore.reason;
     if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
-    const self = this.#self();
+    const self = this.#selfStatus();
     const other = this.#o.bonds.all.find((bond) => restoresBefore(bond, self));
     if (other === undefined) return here && { code: "waiting", text: here.text };
     const who = this.#describe(other.peer);
@@ -227,7 +228,7 @@ export class Health {
   get #isHeldByObserver(): boolean {
     const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.leader !== undefined || this.votersConnected > 0) return false;
-    const statuses = [this.#self(), ...this.#o.bonds.all]
+    const statuses = [this.#selfStatus(), ...this.#o.bonds.all]
       .map(({ status }) => status)
       .filter(({ incarnation }) => incarnation === raftNode.incarnation);
     const members = statuses.filter(({ isEligible }) => isEligible);
@@ -247,7 +248,7 @@ export class Health {
     return `${text}: check whether its database is hanging, then restart the node`;
   }
 
-  #tellLost(isJudge: boolean): void {
+  #reportLostVoters(isWitness: boolean): void {
     const { problems, group, events, member } = this.#o;
     const silent = this.missingVoters;
     const inDoubt = member.raftNode?.voters.filter((voter) => this.#silentVoters.isInDoubt(voter)).map(peerOf) ?? [];
@@ -256,23 +257,23 @@ export class Health {
         this.#lost.delete(peer);
         if (isOpen) problems.end("voter-lost", peer);
         else events?.add({ type: "over", code: "voter-lost", key: peer, group });
-      } else if (!isJudge || !silent.includes(peer)) {
+      } else if (!isWitness || !silent.includes(peer)) {
         // The voter may still be missing, so neither the log nor the history may say that it is back.
         this.#lost.set(peer, false);
         problems.withdraw("voter-lost", peer);
       }
     }
-    if (!isJudge || silent.length === 0) return;
-    const missing = this.#missing;
+    if (!isWitness || silent.length === 0) return;
+    const missing = this.#missingVoters;
     for (const peer of silent) {
       this.#lost.set(peer, true);
       const text = voterLost(group, this.voterCount, missing, this.#missingVoter(peer));
-      problems.begin("voter-lost", peer, text, { quietMs: this.#quietMsOf([peer]) });
+      problems.begin("voter-lost", peer, text, { quietMs: this.#logDelayMsOf([peer]) });
     }
   }
 
   /** How long to wait before logging that these voters are missing. */
-  #quietMsOf(missing: readonly PeerId[]): number {
+  #logDelayMsOf(missing: readonly PeerId[]): number {
     const { env, bonds } = this.#o;
     const quietMs = missing.map((peer) => {
       const bond = bonds.get(peer);
@@ -285,7 +286,7 @@ export class Health {
     return Math.min(RESTART_QUIET_MS, ...quietMs);
   }
 
-  #tellRivals(): void {
+  #reportSplitBrain(): void {
     const { problems, group, bonds } = this.#o;
     const rivals = this.#o.rivals();
     for (const gone of [...this.#rivals].filter((one) => !rivals.includes(one))) {
@@ -303,7 +304,7 @@ export class Health {
   }
 
   /** Remembers the voters that are connected now, and when. */
-  #listen(): void {
+  #recordConnectedVoters(): void {
     const { directory, knownVoters, env } = this.#o;
     const all = this.#o.member.raftNode?.voters ?? [];
     for (const peer of this.#closed.keys()) if (!all.some((voter) => peerOf(voter) === peer)) this.#closed.delete(peer);
@@ -326,19 +327,19 @@ export class Health {
     if (here.length * 2 <= this.voterCount || here.some(mayLead)) return undefined;
     // This member gets a vote soon, and can lead then.
     if (bonds.all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
-    const missing = this.#missing.map(({ who }) => who).sort();
+    const missing = this.#missingVoters.map(({ who }) => who).sort();
     const start = missing.length === 0 ? "" : `restart ${missing.join(" or ")}, or `;
     const one = raftNode?.isOpen === true ? "start one more member" : "restart one of the connected voters";
     const fix = `${start}${one} with a different \`leadership\``;
     return `group \`${group}\` cannot elect a leader, because all reachable voters joined with \`leadership: "never"\`: ${fix}`;
   }
 
-  get #silent(): readonly MemberId[] {
+  get #unreachableVoters(): readonly MemberId[] {
     return (this.#o.member.raftNode?.voters ?? []).filter((voter) => !this.#isSeen(voter));
   }
 
-  get #missing(): readonly MissingVoter[] {
-    return this.#silent.map((voter) => this.#missingVoter(peerOf(voter)));
+  get #missingVoters(): readonly MissingVoter[] {
+    return this.#unreachableVoters.map((voter) => this.#missingVoter(peerOf(voter)));
   }
 
   /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
@@ -349,7 +350,7 @@ export class Health {
     return isObserver && directory.get(peerOf(voter)) !== undefined;
   }
 
-  #self(): Seen {
+  #selfStatus(): Seen {
     return { peer: this.#o.selfId, status: this.#o.member.status() };
   }
 

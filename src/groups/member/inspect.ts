@@ -22,7 +22,7 @@ export function inspectMember(member: GroupMember): object {
     commandsInDoubt: raftNode?.inDoubt.kept ?? [],
     commands: proposer.pending,
     reads: reads.pending,
-    roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownStanding(role).type])),
+    roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownVerdict(role).type])),
     secrets: { count: bonds.secrets.all.length, peersWithoutFirst: bonds.secrets.withoutFirst },
     bonds: bonds.all.map(({ peer, status, machine, link, sinceUs }) => ({
       peer,

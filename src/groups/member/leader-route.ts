@@ -29,12 +29,12 @@ export class LeaderRoute {
 
   /** Points the route at the current leader. */
   onView({ raftNode, isServing, term, leader }: MemberView): void {
-    if (raftNode !== undefined && isServing) return this.#change(raftNode, term, () => this.#here(raftNode));
+    if (raftNode !== undefined && isServing) return this.#setLeader(raftNode, term, () => this.#routeToSelf(raftNode));
     const bond = leader === undefined || leader === this.#selfId ? undefined : this.#bonds.get(leader);
     if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
-      return this.#change(undefined, 0, () => this.#nowhere());
+      return this.#setLeader(undefined, 0, () => this.#clearRoute());
     }
-    this.#change(bond, bond.status.term, () => this.#there(bond));
+    this.#setLeader(bond, bond.status.term, () => this.#routeToPeer(bond));
   }
 
   /** Accepts a reply if it comes from the member that was asked. */
@@ -50,14 +50,14 @@ export class LeaderRoute {
     else if (frame.type === "read-reply") this.#reads.onReply(frame.request, frame.index);
   }
 
-  #change(to: RaftNode | Bond | undefined, term: Term, follow: () => void): void {
+  #setLeader(to: RaftNode | Bond | undefined, term: Term, follow: () => void): void {
     if (to === this.#to && term === this.#term) return;
     this.#to = to;
     this.#term = term;
     follow();
   }
 
-  #here(raftNode: RaftNode): void {
+  #routeToSelf(raftNode: RaftNode): void {
     this.#reads.setRoute((request) => raftNode.duties.read((index) => this.#reads.onReply(request, index)));
     this.#proposer.setRoute({
       isFull: false,
@@ -80,12 +80,12 @@ export class LeaderRoute {
 
   /** Applies the leader's write check to this node itself. The rule may have changed since the call started. */
   #mayWrite(raftNode: RaftNode, batches?: readonly NumberedBatch[]): boolean {
-    const verdict = raftNode.authors.judge(this.#selfId, batches);
+    const verdict = raftNode.authors.authorize(this.#selfId, batches);
     if (typeof verdict === "object") queueMicrotask(() => this.#onAnswer(verdict));
     return verdict === "allowed";
   }
 
-  #there(bond: Bond): void {
+  #routeToPeer(bond: Bond): void {
     this.#reads.setRoute((request) => bond.send({ type: "read", request }));
     this.#proposer.setRoute({
       get isFull() {
@@ -100,7 +100,7 @@ export class LeaderRoute {
     });
   }
 
-  #nowhere(): void {
+  #clearRoute(): void {
     this.#proposer.setRoute(undefined);
     this.#reads.setRoute(undefined);
   }

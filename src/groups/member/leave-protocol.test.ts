@@ -32,7 +32,7 @@ describe("a reader that leaves", () => {
         selfId: peer("cyd"),
         isObserver: false,
         member: { raftNode, state: "online" },
-        founder: { isSucceeding: false },
+        formation: { isSucceeding: false },
         onChange: () => {},
       });
       const left = leaveProtocol.leave(1_000).then(() => {

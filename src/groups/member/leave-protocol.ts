@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/context.ts";
-import type { Founder } from "../formation/founder.ts";
+import type { GroupFormation } from "../formation/founder.ts";
 import { supportsSpreading } from "../leader/chosen-leader.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
@@ -20,10 +20,10 @@ const CONFIRM_MS = 1_000;
 
 export interface LeaveProtocolOptions
   extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
-  readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
+  readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "verdictOf">;
   readonly member: Pick<OwningMember, "raftNode" | "state">;
   /** While the store is being replaced, it is unknown whether this member is a voter. */
-  readonly founder: Pick<Founder, "isSucceeding">;
+  readonly formation: Pick<GroupFormation, "isSucceeding">;
 }
 
 /** Gives up leadership or membership gracefully, within a time limit. */
@@ -70,13 +70,13 @@ export class LeaveProtocol {
   async handOver(timeoutMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
     if (raftNode?.isLeader !== true) return;
-    let isNoted: true | undefined;
-    void raftNode.noteApplied().then(() => {
-      isNoted = true;
+    let isRecorded: true | undefined;
+    void raftNode.recordApplied().then(() => {
+      isRecorded = true;
       this.#o.conditions.notify();
     });
     // A blocked disk must not keep the others from getting a leader.
-    await waitWithin(this.#o, timeoutMs / 2, undefined, () => isNoted).catch(() => undefined);
+    await waitWithin(this.#o, timeoutMs / 2, undefined, () => isRecorded).catch(() => undefined);
     if (!raftNode.duties.handOver()) return;
     await waitWithin(this.#o, timeoutMs / 2, undefined, () => (raftNode.isLeader ? undefined : true)).catch(
       () => undefined,
@@ -94,13 +94,13 @@ export class LeaveProtocol {
     if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "transfer the leadership of this group");
     const before = raftNode?.leader;
     if (raftNode === undefined || before === undefined)
-      throw this.#offline("cannot transfer leadership, because the group has no leader", "not-applied");
-    if (to === before && (await this.#confirm(to, signal))) return;
-    const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
-    if (standing?.type === "refused")
-      throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
+      throw this.#offlineError("cannot transfer leadership, because the group has no leader", "not-applied");
+    if (to === before && (await this.#confirmChosenLeader(to, signal))) return;
+    const verdict = to === undefined ? undefined : this.#o.roles.verdictOf("vote", to);
+    if (verdict?.type === "refused")
+      throw notAllowed("transfer leadership to a member that is not allowed to vote", verdict.reason);
     if (to !== undefined && this.#o.bonds.get(to)?.status.neverLeads === true)
-      throw this.#offline(
+      throw this.#offlineError(
         'cannot transfer leadership to a member that joined with `leadership: "never"`',
         "not-applied",
       );
@@ -112,9 +112,9 @@ export class LeaveProtocol {
     let timer: Timer | undefined;
     const ask = (mayConnect: boolean): void => {
       const term = this.#o.member.raftNode?.term ?? 0;
-      if (askedIn === undefined) askedIn = this.#askLeader(to, mayConnect) ? term : undefined;
+      if (askedIn === undefined) askedIn = this.#requestTransfer(to, mayConnect) ? term : undefined;
       // A different transfer takes one term. More than that means that an election failed, and this request may be the cause.
-      else if (term <= askedIn + 1) this.#askLeader(to, mayConnect, "repeat");
+      else if (term <= askedIn + 1) this.#requestTransfer(to, mayConnect, "repeat");
     };
     const repeat = (): void => {
       if (newLeader() === undefined) ask(true);
@@ -129,21 +129,21 @@ export class LeaveProtocol {
     };
     const leader = await waitWithin(this.#o, timeoutMs, signal, probe).finally(() => timer?.cancel());
     if (leader === undefined && askedIn === undefined)
-      throw this.#offline("this member could not connect to the leader", "not-applied");
-    if (leader === undefined) throw this.#offline("leadership did not change in time");
+      throw this.#offlineError("this member could not connect to the leader", "not-applied");
+    if (leader === undefined) throw this.#offlineError("leadership did not change in time");
     // The previous leader has not told the new one that it was chosen if it runs version 0.2.0, or if the new one made the request.
-    this.#askLeader(leader, false);
+    this.#requestTransfer(leader, false);
   }
 
   /** Tells the current leader that it was chosen, so that spreading does not move it. @returns false if it was too late, and the leader has changed */
-  async #confirm(leader: PeerId, signal: AbortSignal | undefined): Promise<boolean> {
+  async #confirmChosenLeader(leader: PeerId, signal: AbortSignal | undefined): Promise<boolean> {
     const { member, bonds } = this.#o;
     this.#staying = undefined;
-    let wasAsked = this.#askLeader(leader, true);
+    let wasAsked = this.#requestTransfer(leader, true);
     const isOver = (): boolean => {
       if (member.raftNode?.leader !== leader) return true;
       if (member.raftNode.isLeader) return !member.raftNode.driver.raft.isHandingOver;
-      if (!wasAsked) wasAsked = this.#askLeader(leader, false);
+      if (!wasAsked) wasAsked = this.#requestTransfer(leader, false);
       const bond = bonds.get(leader);
       return this.#staying === leader || (bond !== undefined && !supportsSpreading(bond));
     };
@@ -152,7 +152,7 @@ export class LeaveProtocol {
   }
 
   /** Sends one request for a transfer to the current leader. @returns false if there is no leader, or no connection to it */
-  #askLeader(to: PeerId | undefined, mayConnect: boolean, step?: "repeat"): boolean {
+  #requestTransfer(to: PeerId | undefined, mayConnect: boolean, step?: "repeat"): boolean {
     const { member, bonds } = this.#o;
     const { raftNode } = member;
     if (raftNode?.leader === undefined) return false;
@@ -175,8 +175,8 @@ export class LeaveProtocol {
    * @throws `last-voter` no other member could take over; `group-offline` no leader released this member in time
    */
   async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
-    this.#begin();
-    if (!this.#hasPart) return;
+    this.#startLeaving();
+    if (!this.#hasRole) return;
     try {
       if ((await waitWithin(this.#o, timeoutMs, signal, () => this.#hasLeft())) !== undefined) return;
     } catch (error) {
@@ -187,7 +187,7 @@ export class LeaveProtocol {
     this.stay();
     throw isLast
       ? mosaikError("last-voter", "cannot leave, because no other member can take over the group")
-      : this.#offline("could not leave in time: no leader removed this member, or its new store was not open yet");
+      : this.#offlineError("could not leave in time: no leader removed this member, or its new store was not open yet");
   }
 
   /**
@@ -197,8 +197,8 @@ export class LeaveProtocol {
    */
   async leaveQuietly(timeoutMs: number, neededMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
-    if (!this.#hasPart || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
-    this.#begin();
+    if (!this.#hasRole || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
+    this.#startLeaving();
     // A member that disappeared without notice still counts, because only its link may be broken.
     const seen = new Map<MemberId, MemberStatus>();
     const isDone = (): true | undefined => {
@@ -218,31 +218,31 @@ export class LeaveProtocol {
   #isNeeded(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
     const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined) return false;
-    const inSight = [...seen].filter(([, { incarnation }]) => incarnation === raftNode.incarnation);
+    const reachable = [...seen].filter(([, { incarnation }]) => incarnation === raftNode.incarnation);
     const others = raftNode.voters.filter((voter) => peerOf(voter) !== this.#o.selfId);
     const majority = Math.floor((others.length + 1) / 2) + 1;
-    const there = inSight.filter(([member]) => others.includes(member));
+    const there = reachable.filter(([member]) => others.includes(member));
     const staying = there.filter(([, { isLeaving }]) => !isLeaving);
     if (there.length + 1 < majority || staying.length >= majority) return false;
-    return inSight.some(([member, status]) => this.#couldTakeOver(peerOf(member), status));
+    return reachable.some(([member, status]) => this.#couldTakeOver(peerOf(member), status));
   }
 
   /** True if this member may be a voter. A learner may have been promoted without knowing it yet. */
-  get #hasPart(): boolean {
-    if (this.#o.founder.isSucceeding) return true;
+  get #hasRole(): boolean {
+    if (this.#o.formation.isSucceeding) return true;
     const raftNode = this.#o.member.raftNode;
     return raftNode?.role === "voter" || (!this.#o.isObserver && raftNode?.leader !== undefined);
   }
 
   #hasLeft(): true | undefined {
-    if (this.#o.founder.isSucceeding) return undefined;
+    if (this.#o.formation.isSucceeding) return undefined;
     const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.incarnation === this.#releasedFrom) return true;
-    return raftNode.role === "voter" || this.#seesKeeper(raftNode) ? undefined : true;
+    return raftNode.role === "voter" || this.#seesPossibleLeader(raftNode) ? undefined : true;
   }
 
   /** True if a connected member leads or may lead soon. That one will release this member. */
-  #seesKeeper({ incarnation }: RaftNode): boolean {
+  #seesPossibleLeader({ incarnation }: RaftNode): boolean {
     return this.#o.bonds.all.some(
       ({ peer, status }) =>
         status.incarnation === incarnation &&
@@ -250,7 +250,7 @@ export class LeaveProtocol {
     );
   }
 
-  #begin(): void {
+  #startLeaving(): void {
     this.#releasedFrom = undefined;
     this.#isLeaving = true;
     this.#o.onChange();
@@ -264,7 +264,7 @@ export class LeaveProtocol {
 
   /** True for the only voter if no connected member could take over. */
   #isLast(): boolean {
-    const raftNode = this.#o.founder.isSucceeding ? undefined : this.#o.member.raftNode;
+    const raftNode = this.#o.formation.isSucceeding ? undefined : this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.voters.some((voter) => peerOf(voter) !== this.#o.selfId)) return false;
     return !this.#o.bonds.all.some(
       ({ peer, status }) => this.#couldTakeOver(peer, status) && status.incarnation === raftNode.incarnation,
@@ -275,7 +275,7 @@ export class LeaveProtocol {
     return this.#o.roles.mayVote({ peer, status }) && !status.isLeaving && !status.neverLeads;
   }
 
-  #offline(message: string, outcome?: Outcome): MosaikError {
+  #offlineError(message: string, outcome?: Outcome): MosaikError {
     const details = { state: this.#o.member.state };
     return mosaikError("group-offline", message, { outcome, details, hidden: { rejected: [] } });
   }

@@ -16,7 +16,7 @@ export type Reset = Readonly<{ type: "reset"; position: number }>;
 
 export type Watch = SubscriptionQueue<AppliedCommand | Reset>;
 
-type Member = Pick<GroupMember, "raftNode" | "bonds" | "status" | "founder">;
+type Member = Pick<GroupMember, "raftNode" | "bonds" | "status" | "formation">;
 
 /** Reports a member's events to the application: applied commands, split brains and counters. */
 export class MemberEvents {
@@ -49,7 +49,7 @@ export class MemberEvents {
   }
 
   /** Warns if the opened store replaced a damaged one. */
-  noteStore({ predecessor }: Storage): void {
+  recordStore({ predecessor }: Storage): void {
     if (predecessor === undefined) return;
     this.predecessor = predecessor;
     const { path, reason } = predecessor;
@@ -64,7 +64,7 @@ export class MemberEvents {
    * choose. An incarnation that was recovered from another one's log is not its rival.
    */
   get rivals(): readonly IncarnationId[] {
-    const { raftNode, bonds, founder } = this.#member;
+    const { raftNode, bonds, formation } = this.#member;
     const own = this.#member.status();
     if (raftNode?.replica.isOpen !== true) return [];
     if (isLeaderlessObserver(own) && !raftNode.seesVoter) return [];
@@ -72,7 +72,7 @@ export class MemberEvents {
       bond.status.isOpen &&
       !isSucceeded(bond.status, own) &&
       !isSucceeded(own, bond.status) &&
-      !founder.merging.isDue(bond);
+      !formation.merging.isDue(bond);
     const witnesses = bonds.all.filter(({ status }) => !isLeaderlessObserver(status));
     const incarnations = witnesses.filter(isRival).map(({ status }) => status.incarnation);
     const rivals = new Set(incarnations.filter((one) => one !== undefined && one !== raftNode.incarnation));
@@ -110,7 +110,7 @@ export class MemberEvents {
     return queue;
   }
 
-  tell(item: AppliedCommand | Reset): void {
+  emit(item: AppliedCommand | Reset): void {
     for (const watcher of [...this.#watchers]) watcher.push(item);
   }
 

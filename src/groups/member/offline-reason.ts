@@ -51,14 +51,14 @@ export function whyOffline(view: OfflineView): OfflineReason {
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
   if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
-  const founders = members + (isUnfit === true ? 0 : 1);
-  if (expect === 1 && founders === 1 && isSearching === true)
+  const initialMembers = members + (isUnfit === true ? 0 : 1);
+  if (expect === 1 && initialMembers === 1 && isSearching === true)
     return {
       code: "waiting",
       text: `group ${name} may already exist on another node, so this node waits for an answer from \`bootstrap\``,
     };
-  if (founders >= expect) return { code: "waiting", text: `group ${name} has enough members and is forming` };
-  const waits = `group ${name} is waiting for its initial members: ${founders} of ${expect} connected (\`expect\`)${refused}`;
+  if (initialMembers >= expect) return { code: "waiting", text: `group ${name} has enough members and is forming` };
+  const waits = `group ${name} is waiting for its initial members: ${initialMembers} of ${expect} connected (\`expect\`)${refused}`;
   if (isUnfit === true)
     return {
       code: "waiting",

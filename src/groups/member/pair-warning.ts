@@ -33,7 +33,7 @@ export class PairWarning {
   }
 
   /** Called once a second while `isPending`. */
-  look(raftNode: RaftNode | undefined): void {
+  refresh(raftNode: RaftNode | undefined): void {
     const { env, logger, group, expect } = this.#c;
     const nowUs = env.clock.monotonicUs();
     this.#sinceUs = raftNode !== undefined && this.#isPair(raftNode) ? (this.#sinceUs ?? nowUs) : undefined;

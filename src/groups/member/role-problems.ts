@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { Bonds } from "../peers/bonds.ts";
-import { type KeptApart, REFUSED_US } from "../peers/formation-blockers.ts";
+import { REFUSED_US, type RejectedMember } from "../peers/formation-blockers.ts";
 import type { GroupRoles } from "../peers/group-roles.ts";
 import { type GroupRole, RULE_BIT } from "../peers/group-rule.ts";
 import { GROUP_FEATURE } from "../peers/shared-links.ts";
@@ -44,21 +44,21 @@ export class RoleProblems {
   /** Why a rule keeps this member from the others. Undefined if none does. */
   get barrier(): string | undefined {
     const { roles, selfId, group, bonds, describe } = this.#o;
-    const own = roles.standingOf("member", selfId);
+    const own = roles.verdictOf("member", selfId);
     if (own.type === "refused") return this.#notAdmitted(own.reason);
     const [first] = bonds.keptApart;
     return first && whyApart(first, describe(first.peer), group);
   }
 
   /** Updates the problems. Called once a second. */
-  look(): void {
+  refresh(): void {
     const { roles, problems, selfId } = this.#o;
     if (roles.bits === 0 && !this.#hadRules) return;
     this.#hadRules = roles.bits !== 0;
-    const own = roles.ownStanding("member");
+    const own = roles.ownVerdict("member");
     if (own.type === "refused") problems.begin("refused", selfId, this.#notAdmitted(own.reason), QUIET);
     else problems.end("refused", selfId);
-    const [unfit, lax] = [new Map(this.#ofUnfitVoters()), new Map(this.#ofLaxVoters())];
+    const [unfit, lax] = [new Map(this.#ineligibleVoterProblems()), new Map(this.#laxVoterProblems())];
     for (const peer of this.#named) {
       if (!unfit.has(peer)) problems.end("unfit-voter", peer);
       if (!lax.has(peer)) problems.end("not-enforced", peer);
@@ -73,7 +73,7 @@ export class RoleProblems {
   }
 
   /** Ineligible voters that no member can replace. An observer knows too few members to detect this. */
-  #ofUnfitVoters(): readonly Found[] {
+  #ineligibleVoterProblems(): readonly Found[] {
     const { roles, group, selfId, describe, bonds } = this.#o;
     const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined || bonds.isObserver) return [];
@@ -82,16 +82,16 @@ export class RoleProblems {
       !voters.includes(bond.peer) && bond.status.incarnation === raftNode.incarnation && roles.mayVote(bond);
     if (bonds.all.some(isSpare) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
     return voters.flatMap((peer): Found[] => {
-      const standing = roles.standingOf("vote", peer);
-      if (standing.type !== "refused") return [];
+      const verdict = roles.verdictOf("vote", peer);
+      if (verdict.type !== "refused") return [];
       const who = peer === selfId ? "this node" : `voter ${describe(peer)}`;
-      const text = `${who} may not vote in group \`${group}\` (${standing.reason}), but remains a voter until it is replaced`;
+      const text = `${who} may not vote in group \`${group}\` (${verdict.reason}), but remains a voter until it is replaced`;
       return [[peer, `${text}: start a member that satisfies \`require.vote\`, or fix the rule or the ticket`]];
     });
   }
 
   /** Voters that would not enforce a rule of this node if they led. */
-  #ofLaxVoters(): readonly Found[] {
+  #laxVoterProblems(): readonly Found[] {
     const { roles, group, describe, bonds } = this.#o;
     return (this.#o.member.raftNode?.voters ?? []).flatMap((voter): Found[] => {
       const bond = bonds.get(peerOf(voter));
@@ -109,7 +109,7 @@ export class RoleProblems {
   }
 }
 
-function whyApart({ why, signatures, isStray }: KeptApart, who: string, group: string): string {
+function whyApart({ why, signatures, isStray }: RejectedMember, who: string, group: string): string {
   if (signatures !== undefined) {
     const fix =
       "use the same settings on both, or increase `version` and keep using the previous settings while `context.version` is lower";

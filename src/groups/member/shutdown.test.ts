@@ -21,7 +21,7 @@ it("who is told of the end finds the member closed, however it ends", async () =
           handOver: async () => {},
         } as unknown as ShutdownOptions["leaveProtocol"],
         storage: () => undefined,
-        onEnd: () => seen.push(shutdown.isUnderWay),
+        onEnd: () => seen.push(shutdown.isInFlight),
       });
       return shutdown;
     };

@@ -50,7 +50,7 @@ export class Shutdown {
   }
 
   /** The shutdown has started. */
-  get isUnderWay(): boolean {
+  get isInFlight(): boolean {
     return this.#isShutDown || this.#closing !== undefined;
   }
 

@@ -6,7 +6,7 @@ import type { Timing } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
-import { SilentVoters } from "./silent-voters.ts";
+import { UnresponsiveVoters } from "./silent-voters.ts";
 
 const BOB = "bob" as MemberId;
 const TIMING = { heartbeatIntervalMs: 150, electionTimeoutMs: 1_000, electionFactor: 1 } as Timing;
@@ -14,13 +14,13 @@ const TIMING = { heartbeatIntervalMs: 150, electionTimeoutMs: 1_000, electionFac
 /** The seconds in which a leader takes the voter for silent. @param answers - the seconds in which it answered */
 function silentSeconds(answers: readonly number[], until: number): readonly number[] {
   let second = 0;
-  const voters = new SilentVoters(clockOf({ monotonicUs: () => second * 1_000_000, wallMs: () => 0 }), TIMING);
+  const voters = new UnresponsiveVoters(clockOf({ monotonicUs: () => second * 1_000_000, wallMs: () => 0 }), TIMING);
   const found: number[] = [];
   for (; second <= until; second++) {
     const last = answers.filter((answer) => answer <= second).at(-1) ?? 0;
     const progress = () => [{ member: BOB, silentTicks: ((second - last) * 1_000) / TICK_MS }];
     const raftNode = { isLeader: true, voters: [BOB], driver: { raft: { progress } } } as unknown as RaftNode;
-    voters.look(raftNode, [{ member: BOB, link: { receivedBytes: 0 } } as Bond]);
+    voters.refresh(raftNode, [{ member: BOB, link: { receivedBytes: 0 } } as Bond]);
     if (voters.has(BOB)) found.push(second);
   }
   return found;

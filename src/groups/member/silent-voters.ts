@@ -14,7 +14,7 @@ const FORGETTING = 0.9;
 /** Without a leader, a member requests votes again within two election timeouts. A voter counts as unresponsive after two requests. */
 const ELECTION_TIMEOUTS_SILENT = 4;
 /** A longer gap between two checks means that this process was frozen or the group hibernated, which proves nothing about the others. */
-const LOOKS_MAX_US = 2_000_000;
+const CHECKS_MAX_US = 2_000_000;
 /** A connection that is still open this long after the last response has a live peer, because keep-alives would have closed it. */
 const KEPT_ALIVE_US = (2 * LIMITS.keepAliveIntervalMs + LIMITS.keepAliveTimeoutMs) * 1_000;
 
@@ -25,7 +25,7 @@ interface Heard {
   /** The longest recent gap between two responses. */
   readonly longestMs: number;
   /** The voter counts as unresponsive after this time. */
-  readonly patienceMs: number;
+  readonly graceMs: number;
   /** True if this member measured heartbeat responses as the leader. */
   readonly asLeader: boolean;
 }
@@ -36,13 +36,13 @@ interface Heard {
  * A leader uses heartbeat responses. Without a leader, a member that may lead requests votes, so any byte is a sign of
  * life. Other members expect no traffic from each other and detect nothing.
  */
-export class SilentVoters {
+export class UnresponsiveVoters {
   readonly #clock: Clock;
   readonly #timing: Timing;
   readonly #heard = new Map<MemberId, Heard>();
   /** Until when `isInDoubt` holds at most. */
   readonly #doubts = new Map<MemberId, number>();
-  #lookedUs = 0;
+  #checkedUs = 0;
 
   constructor(clock: Clock, timing: Timing) {
     this.#clock = clock;
@@ -51,7 +51,7 @@ export class SilentVoters {
 
   has(voter: MemberId): boolean {
     const heard = this.#heard.get(voter);
-    return heard !== undefined && this.#lookedUs - heard.atUs > heard.patienceMs * 1_000;
+    return heard !== undefined && this.#checkedUs - heard.atUs > heard.graceMs * 1_000;
   }
 
   /** True if the voter was unresponsive when this member's role changed, and has shown no sign of life since. */
@@ -60,11 +60,11 @@ export class SilentVoters {
   }
 
   /** Called at least once a second, unless the group hibernates. */
-  look(raftNode: RaftNode | undefined, bonds: readonly Bond[]): void {
+  refresh(raftNode: RaftNode | undefined, bonds: readonly Bond[]): void {
     const nowUs = this.#clock.monotonicUs();
-    const wasFrozen = nowUs - this.#lookedUs > LOOKS_MAX_US;
+    const wasFrozen = nowUs - this.#checkedUs > CHECKS_MAX_US;
     const wereSilent = [...this.#heard.keys()].filter((voter) => this.has(voter));
-    this.#lookedUs = nowUs;
+    this.#checkedUs = nowUs;
     const voters = bonds.filter(({ member }) => raftNode?.voters.includes(member) === true);
     for (const voter of this.#heard.keys())
       if (!voters.some(({ member }) => member === voter)) this.#heard.delete(voter);
@@ -77,20 +77,20 @@ export class SilentVoters {
       const before = this.#heard.get(member);
       const bytes = link.receivedBytes;
       const answer = progress.find((one) => one.member === member);
-      const wasSilent = wereSilent.includes(member);
-      if (before?.bytes !== bytes || (wasSilent && before.asLeader && answer !== undefined))
+      const wasUnresponsive = wereSilent.includes(member);
+      if (before?.bytes !== bytes || (wasUnresponsive && before.asLeader && answer !== undefined))
         this.#doubts.delete(member);
-      else if (wasSilent) this.#doubts.set(member, before.atUs + KEPT_ALIVE_US);
+      else if (wasUnresponsive) this.#doubts.set(member, before.atUs + KEPT_ALIVE_US);
       if (answer !== undefined) {
         const atUs = nowUs - answer.silentTicks * TICK_MS * 1_000;
         const gapMs = before === undefined || wasFrozen ? 0 : (atUs - before.atUs) / 1_000;
         const longestMs = Math.min(LONGEST_MS_MAX, Math.max(gapMs, (before?.longestMs ?? 0) * FORGETTING));
         const heartbeatsMs = HEARTBEATS_SILENT.count * heartbeatIntervalMs;
-        const patienceMs = Math.max(HEARTBEATS_SILENT.ms, heartbeatsMs, longestMs * SLOW_LINE_FACTOR);
-        this.#heard.set(member, { atUs, bytes, longestMs, patienceMs, asLeader: true });
+        const graceMs = Math.max(HEARTBEATS_SILENT.ms, heartbeatsMs, longestMs * SLOW_LINE_FACTOR);
+        this.#heard.set(member, { atUs, bytes, longestMs, graceMs, asLeader: true });
       } else if (wasFrozen || !isAsking || before?.bytes !== bytes) {
-        const patienceMs = ELECTION_TIMEOUTS_SILENT * electionTimeoutMs * electionFactor;
-        this.#heard.set(member, { atUs: nowUs, bytes, longestMs: 0, patienceMs, asLeader: false });
+        const graceMs = ELECTION_TIMEOUTS_SILENT * electionTimeoutMs * electionFactor;
+        this.#heard.set(member, { atUs: nowUs, bytes, longestMs: 0, graceMs, asLeader: false });
       }
     }
   }

@@ -48,7 +48,7 @@ async function hibernating(play: (rig: Rig) => Promise<void>): Promise<void> {
 
 test("`wake` makes the duties catch up even right after a `stir`, so that no new timeout is charged with the sleep", () =>
   hibernating(async ({ ticker, duties }) => {
-    ticker.stir();
+    ticker.markActive();
     ticker.wake();
     ok(duties.ms >= 20_000, `the duties last ran at ${duties.ms} ms`);
   }));

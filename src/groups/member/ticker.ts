@@ -80,28 +80,28 @@ export class Ticker implements Activity {
     this.#dutyTicks = 0;
     this.#isAsleep = false;
     this.#countedMs = this.#nowMs;
-    this.#arm(this.#countedMs + TICK_MS);
+    this.#setTimer(this.#countedMs + TICK_MS);
   }
 
   /** Marks the group as active, because something has changed. The duties catch up on the next tick. */
-  stir(): void {
+  markActive(): void {
     this.#o.member.raftNode?.hibernation.wake();
     this.#quietTicks = 0;
     if (!this.#isAsleep) return;
     this.#isAsleep = false;
     // Raft must count the sleep before the event, or it would shorten the random delay of an election, and followers would split the vote.
-    const count = this.#takeTicks();
+    const count = this.#countElapsedTicks();
     if (count > 0) this.#tickRaft(count);
-    const soonMs = this.#nowMs + this.#shortTurnMs;
-    if (soonMs < this.#dueMs) this.#arm(soonMs);
+    const soonMs = this.#nowMs + this.#activeIntervalMs;
+    if (soonMs < this.#dueMs) this.#setTimer(soonMs);
   }
 
-  /** Like `stir`, but the duties catch up first, so that a timeout that starts now is not charged with the sleep. Never call it during a Raft step. */
+  /** Like `markActive`, but the duties catch up first, so that a timeout that starts now is not charged with the sleep. Never call it during a Raft step. */
   wake(): void {
-    // After a `stir`, the duties are still behind until the next tick.
+    // After a `markActive`, the duties are still behind until the next tick.
     const behindTicks = this.#dutyTicks + (this.#isAsleep ? this.#uncountedTicks : 0);
-    if (behindTicks > this.#heartbeatTicks) this.#run(this.#isAsleep ? this.#takeTicks() : 0, true);
-    this.stir();
+    if (behindTicks > this.#heartbeatTicks) this.#run(this.#isAsleep ? this.#countElapsedTicks() : 0, true);
+    this.markActive();
   }
 
   /** Wakes a sleeping member that has become busy, whatever the cause. Safe during a Raft step. */
@@ -112,13 +112,13 @@ export class Ticker implements Activity {
   /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets an input. */
   catchUp(): void {
     if (!this.#isAsleep) return;
-    const count = this.#takeTicks();
+    const count = this.#countElapsedTicks();
     if (count > 0) this.#run(count, this.#countedMs >= this.#nextDutiesMs);
   }
 
   /** Moves the timer of a sleeping member, because a deadline may have changed. */
   plan(): void {
-    if (this.#isAsleep && this.#nowMs < this.#dueMs) this.#plan();
+    if (this.#isAsleep && this.#nowMs < this.#dueMs) this.#scheduleTick();
   }
 
   /** The leader was heard. Moving a timer is costly, so it stays unless it might fire before the next heartbeat. */
@@ -129,17 +129,17 @@ export class Ticker implements Activity {
   /** The lease has started or ended. An active member of a node with many groups may not tick before its next change. */
   onLease(): void {
     const atMs = this.#o.member.raftNode?.driver.leaseChangeMs ?? Number.POSITIVE_INFINITY;
-    if (atMs < this.#dueMs) this.#arm(atMs);
+    if (atMs < this.#dueMs) this.#setTimer(atMs);
   }
 
   /** The member started or stopped hibernating. Raft does not get the ticks in between, because it learns how long its peers were silent instead. */
   onHibernation(): void {
-    const count = this.#takeTicks();
+    const count = this.#countElapsedTicks();
     this.#dutyTicks += count;
     this.#quietTicks += count;
     this.#countedMs = Math.max(this.#countedMs, this.#nowMs - TICK_MS);
-    this.#planDuties();
-    this.#plan();
+    this.#scheduleDuties();
+    this.#scheduleTick();
   }
 
   get #isIdle(): boolean {
@@ -147,7 +147,7 @@ export class Ticker implements Activity {
   }
 
   /** The time between two turns of an active member. */
-  get #shortTurnMs(): number {
+  get #activeIntervalMs(): number {
     return TICK_MS * turnTicks(this.#o.groupCount(), this.#o.timing.heartbeatIntervalMs);
   }
 
@@ -162,7 +162,7 @@ export class Ticker implements Activity {
   get #dutiesIntervalMs(): number {
     const { member, compareEveryMs = Number.POSITIVE_INFINITY } = this.#o;
     // This member is waiting for other members or for its store.
-    if (member.raftNode === undefined) return DUTIES_MS.watching * Math.ceil(this.#shortTurnMs / TICK_MS / 2);
+    if (member.raftNode === undefined) return DUTIES_MS.watching * Math.ceil(this.#activeIntervalMs / TICK_MS / 2);
     const heartbeatMs = this.#heartbeatTicks * TICK_MS;
     if (!member.raftNode.isSteady) return heartbeatMs;
     const isWatching = this.#quietTicks < SETTLED_TICKS || member.isWatching;
@@ -180,53 +180,53 @@ export class Ticker implements Activity {
     }
     const lease = raftNode?.driver.leaseChangeMs ?? never;
     if (!this.#isAsleep) {
-      return { tick: this.#nowMs + this.#shortTurnMs, heartbeat: never, election: never, lease, duties: never };
+      return { tick: this.#nowMs + this.#activeIntervalMs, heartbeat: never, election: never, lease, duties: never };
     }
     const nowMs = Math.max(this.#nowMs, this.#countedMs);
     const heartbeatMs = this.#heartbeatTicks * TICK_MS;
     const heartbeat = raftNode?.sendsHeartbeats === true ? nextMultiple(nowMs, heartbeatMs) : never;
     const overdueMs = raftNode?.leaderOverdueMs ?? never;
-    const election = overdueMs > nowMs ? overdueMs : nowMs + this.#shortTurnMs;
+    const election = overdueMs > nowMs ? overdueMs : nowMs + this.#activeIntervalMs;
     // A member that heartbeats wake anyway runs its duties along with the next one.
     const slackMs = Math.min(heartbeat, election) === never ? 0 : 2 * heartbeatMs;
     return { tick: never, heartbeat, election, lease, duties: this.#nextDutiesMs + slackMs };
   }
 
-  #plan(): void {
+  #scheduleTick(): void {
     // The duties may have started work that needs ticks.
     if (!this.#isIdle) this.#o.member.raftNode?.hibernation.wake();
     const wasAsleep = this.#isAsleep;
     this.#isAsleep = this.#isIdle;
-    if (this.#isAsleep && !wasAsleep) this.#planDuties();
+    if (this.#isAsleep && !wasAsleep) this.#scheduleDuties();
     const { tick, heartbeat, election, lease, duties } = this.#deadlines;
     const atMs = Math.min(tick, heartbeat, election, lease, duties);
-    if (atMs !== this.#dueMs || this.#timer === undefined) this.#arm(atMs);
+    if (atMs !== this.#dueMs || this.#timer === undefined) this.#setTimer(atMs);
   }
 
-  #planDuties(): void {
+  #scheduleDuties(): void {
     this.#nextDutiesMs = nextMultiple(this.#lastDutiesMs, this.#dutiesIntervalMs);
   }
 
-  #arm(atMs: number): void {
+  #setTimer(atMs: number): void {
     const { scope, timers } = this.#o;
     this.#timer?.cancel();
     this.#dueMs = atMs;
     // The small term keeps a rounding error from adding a millisecond.
-    this.#timer = scope.after(Math.max(1, Math.ceil(atMs - this.#nowMs - 1e-6)), () => this.#turn(), timers);
+    this.#timer = scope.after(Math.max(1, Math.ceil(atMs - this.#nowMs - 1e-6)), () => this.#onTimer(), timers);
   }
 
-  #turn(): void {
+  #onTimer(): void {
     const count = Math.max(1, Math.round((this.#dueMs - this.#countedMs) / TICK_MS));
     this.#timer = undefined;
     // A timer may fire slightly early.
     this.#countedMs = Math.max(this.#nowMs, this.#dueMs);
     const isDue = this.#countedMs >= this.#nextDutiesMs || this.#o.member.raftNode?.hasSilentFollower === true;
     this.#run(count, !this.#isAsleep || isDue);
-    this.#plan();
+    this.#scheduleTick();
   }
 
   /** Counts the whole ticks that have elapsed between two turns. */
-  #takeTicks(): number {
+  #countElapsedTicks(): number {
     const count = Math.max(0, this.#uncountedTicks);
     this.#countedMs += count * TICK_MS;
     return count;
@@ -247,7 +247,7 @@ export class Ticker implements Activity {
       this.#dutyTicks = 0;
       this.#lastDutiesMs = this.#countedMs;
       this.#o.onDuties(dutyTicks, this.#isAsleep ? dutyTicks : Math.min(dutyTicks, this.#heartbeatTicks));
-      if (this.#isAsleep) this.#planDuties();
+      if (this.#isAsleep) this.#scheduleDuties();
     } catch (cause) {
       this.#o.onFailure(cause);
     }

@@ -49,7 +49,7 @@ export class VoterRemoval {
     const request: Request = { voter, answer: undefined, unanswered: new Map() };
     this.#requests.add(request);
     try {
-      await this.#insist(request, timeoutMs, signal);
+      await this.#requestUntilRemoved(request, timeoutMs, signal);
     } finally {
       this.#requests.delete(request);
     }
@@ -68,7 +68,7 @@ export class VoterRemoval {
     }
   }
 
-  async #insist(request: Request, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #requestUntilRemoved(request: Request, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#c.env;
     const endUs = clock.monotonicUs() + timeoutMs * 1_000;
     let wasAsked = false;
@@ -76,17 +76,17 @@ export class VoterRemoval {
       const leftMs = Math.max(0, (endUs - clock.monotonicUs()) / 1_000);
       // The response to a last-moment request would arrive too late, leaving its outcome unknown.
       const isWorthwhile = !isFinal(request.answer) && (!wasAsked || leftMs >= ASK_EVERY_MS);
-      if (isWorthwhile) wasAsked = this.#ask(request) || wasAsked;
+      if (isWorthwhile) wasAsked = this.#requestRemoval(request) || wasAsked;
       const isRefused = (): boolean => isFinal(request.answer) && request.unanswered.size === 0;
       const isOver = (): true | undefined => this.#isRemoved(request.voter) || isRefused() || undefined;
       await waitWithin(this.#c, Math.min(leftMs, ASK_EVERY_MS), signal, isOver);
       if (this.#isRemoved(request.voter)) return;
-      if (isRefused() || leftMs <= ASK_EVERY_MS) throw this.#failure(request, wasAsked);
+      if (isRefused() || leftMs <= ASK_EVERY_MS) throw this.#removalError(request, wasAsked);
     }
   }
 
   /** @returns false if there is no leader, or no connection with it @throws `remove-refused` */
-  #ask(request: Request): boolean {
+  #requestRemoval(request: Request): boolean {
     const raftNode = this.#member.raftNode;
     const leader = raftNode?.leader;
     if (raftNode === undefined || leader === undefined) return false;
@@ -109,7 +109,7 @@ export class VoterRemoval {
     return raft !== undefined && !raft.voters.includes(voter) && raft.status().configurationIndex <= raft.commit;
   }
 
-  #failure({ answer, unanswered }: Request, wasAsked: boolean): MosaikError {
+  #removalError({ answer, unanswered }: Request, wasAsked: boolean): MosaikError {
     if (answer !== undefined && answer.answer !== "due" && unanswered.size === 0)
       return answer.answer === "not-allowed"
         ? notAllowed(REMOVE, "it does not satisfy the leader's `require.write`")

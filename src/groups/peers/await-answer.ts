@@ -11,18 +11,18 @@ export interface AnswerWaitOptions {
 }
 
 /**
- * Calls `onSilence` when the peer has sent nothing for `silentMs`. The caller cancels the timer when the answer arrives.
+ * Calls `onTimeout` when the peer has sent nothing for `silentMs`. The caller cancels the timer when the answer arrives.
  * A partly received frame counts as activity, because on a slow link the answer is either that frame or queued behind it.
  */
 export function awaitAnswer({ link }: Bond, { scope, silentMs, onSilence }: AnswerWaitOptions): Timer {
   let { receivedBytes } = link;
   let leftMs = FRAME_MS_MAX;
-  const look = (): void => {
+  const check = (): void => {
     leftMs -= silentMs;
     if (leftMs <= 0 || !link.isMidFrame || link.receivedBytes === receivedBytes) return onSilence();
     receivedBytes = link.receivedBytes;
-    timer = scope.after(silentMs, look);
+    timer = scope.after(silentMs, check);
   };
-  let timer = scope.after(silentMs, look);
+  let timer = scope.after(silentMs, check);
   return { cancel: () => timer.cancel() };
 }

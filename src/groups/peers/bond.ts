@@ -91,7 +91,7 @@ export class Bond {
         }
         if (frame.type === "status") this.#onStatus(frame.status);
         if (frame.type === "machine") this.#machine = frame.support;
-        if (frame.type === "raft") this.noteHeard(false);
+        if (frame.type === "raft") this.recordHeard(false);
         handlers.onFrame(this, frame);
       },
       onDrain: () => handlers.onDrain(this),
@@ -109,7 +109,7 @@ export class Bond {
   }
 
   /** Records a Raft message from the peer. @param isShared - it came over the link of another group */
-  noteHeard(isShared: boolean): void {
+  recordHeard(isShared: boolean): void {
     this.unansweredShared = 0;
     this.#wasHeardShared = isShared;
   }

@@ -6,7 +6,7 @@ import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type Lin
 import { RELEASED_FORMAT } from "../log/versions.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
-import { FormationBlockers, type KeptApart, NO_GROUP_YET } from "./formation-blockers.ts";
+import { FormationBlockers, NO_GROUP_YET, type RejectedMember } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isSignatureRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
@@ -27,7 +27,7 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
 /** If a member has not evaluated `require` for this node yet, it is redialled this many times, with the usual back-off, before the dial counts as failed. */
-const RETRIES_JUDGING_MAX = 5;
+const RETRIES_EVALUATING_MAX = 5;
 /** A member that may still be connecting to its relays is dialed more often, because group formation waits for it. */
 const RETRY_RELAYED_MS = { firstMs: 100, maxMs: 1_000 };
 /** A member whose NAT has silently dropped its connections needs this long to notice, and to return to its relay. */
@@ -59,7 +59,7 @@ interface DialState {
   /** The dial replaces a relayed connection with a direct one. */
   isMove?: boolean;
   /** The peer answered the last dial, but had not evaluated `require` for this node yet. */
-  isJudging: boolean;
+  isEvaluating: boolean;
   /** Where to dial a peer that discovery has dropped. */
   lastAddresses?: readonly string[];
 }
@@ -70,7 +70,7 @@ const FIRST_DIAL: Readonly<DialState> = {
   timer: undefined,
   controller: undefined,
   wasTried: false,
-  isJudging: false,
+  isEvaluating: false,
 };
 
 export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
@@ -150,7 +150,7 @@ export class Bonds {
 
   /** Members to wait for before forming a group: those whose first dial is still pending, those that a relay may reach soon, and those in `keptApart`. */
   get awaited(): readonly PeerId[] {
-    const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
+    const ids = this.#observerPeers === undefined ? this.#wantedPeers() : [...this.#attempts.keys()];
     const isPending = (attempt: DialState | undefined): boolean =>
       attempt?.wasTried !== true || this.#awaitsRelay(attempt);
     const untried = ids.filter((id) => !this.#bonds.has(id) && isPending(this.#attempts.get(id)));
@@ -158,11 +158,11 @@ export class Bonds {
   }
 
   /** Members that may be serving the group, but that a `require` rule or a signature separates from this node. The most certain reasons come first. */
-  get keptApart(): readonly KeptApart[] {
+  get keptApart(): readonly RejectedMember[] {
     // No member dials an observer, so an observer would wait forever for a rejected member's hello.
-    const refused = this.#o.isObserver ? [] : this.#advertised("refused");
-    const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
-    const undecided = [...judging, ...this.#advertised("undecided")];
+    const refused = this.#o.isObserver ? [] : this.#advertisedPeers("refused");
+    const evaluating = [...this.#attempts].filter(([, { isEvaluating }]) => isEvaluating).map(([peer]) => peer);
+    const undecided = [...evaluating, ...this.#advertisedPeers("undecided")];
     const isAdvertised = (peer: PeerId): boolean =>
       this.#o.directory.get(peer)?.groups.includes(this.#o.group) === true;
     return [
@@ -188,7 +188,7 @@ export class Bonds {
   refresh(changed?: PeerId): void {
     if (this.#isClosed || this.#o.openings().count === 0) return;
     if (this.#observerPeers !== undefined) return this.#updateObserverPeers(this.#observerPeers);
-    const ids = new Set(this.#wanted());
+    const ids = new Set(this.#wantedPeers());
     for (const [peer, attempt] of [...this.#attempts]) {
       if (ids.has(peer)) continue;
       attempt.timer?.cancel();
@@ -196,13 +196,14 @@ export class Bonds {
       this.#attempts.delete(peer);
     }
     for (const peer of this.#bondedBefore) if (!ids.has(peer)) this.#bondedBefore.delete(peer);
-    for (const id of ids) this.#plan(id, id === changed);
+    for (const id of ids) this.#scheduleDial(id, id === changed);
   }
 
   /** Redials all pending members without back-off, because new secrets or rules may admit them. */
   retryAll(): void {
     if (this.#isClosed) return;
-    if (this.#observerPeers === undefined) for (const peer of [...this.#attempts.keys()]) this.#plan(peer, true);
+    if (this.#observerPeers === undefined)
+      for (const peer of [...this.#attempts.keys()]) this.#scheduleDial(peer, true);
     this.refresh();
   }
 
@@ -217,19 +218,19 @@ export class Bonds {
   probe(peer: PeerId, lastAddresses: readonly string[]): void {
     if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
       return;
-    this.#try(peer, 0, { ...FIRST_DIAL, lastAddresses });
+    this.#startAttempt(peer, 0, { ...FIRST_DIAL, lastAddresses });
   }
 
   /** Called when a peer has become directly reachable. A relayed connection to it keeps working until the new one replaces it. */
   moveToDirect(peer: PeerId): void {
     if (this.#isClosed || this.#bonds.get(peer)?.link.relay === undefined || this.#attempts.has(peer)) return;
-    this.#try(peer, this.#headStartMs(peer), { ...FIRST_DIAL, isMove: true });
+    this.#startAttempt(peer, this.#headStartMs(peer), { ...FIRST_DIAL, isMove: true });
   }
 
   /** Accepts or rejects an incoming link. The peer has already proved that it belongs to the network. @throws DecodeError */
   accept(hello: Hello, stream: ProvenLink): LinkDecision {
     const said = decodeHello(hello.payload);
-    const refusal = this.#refusal(said, stream, "dial", hello.sections);
+    const refusal = this.#rejectionFor(said, stream, "dial", hello.sections);
     const attempt = this.#attempts.get(stream.remoteId);
     if (refusal?.refuse === CLOSE.unknownPeer) {
       // An older version would immediately treat this member as absent, but it keeps retrying for a while if the store seems to be opening.
@@ -249,7 +250,7 @@ export class Bonds {
       return isStray ? { ...refusal, reason: refusal.reason + NO_GROUP_YET } : refusal;
     }
     const bond = this.#bonds.get(stream.remoteId);
-    if (this.#isCrowded(stream.remoteId, said.status)) return CROWDED;
+    if (this.#areObserverSlotsFull(stream.remoteId, said.status)) return CROWDED;
     if (this.#o.selfId < stream.remoteId) {
       const crossed = bond?.link.isInitiator === true && this.#ageMs(bond) < LIMITS.handshakeTimeoutMs;
       if (attempt?.controller !== undefined || crossed) {
@@ -261,16 +262,17 @@ export class Bonds {
 
   /** Called when a link that `accept` agreed to is up. */
   onLink(link: Link): void {
-    if (this.#isClosed) return turnAway(link, CLOSE.gracefulShutdown, "left");
+    if (this.#isClosed) return rejectLink(link, CLOSE.gracefulShutdown, "left");
     const hello = decodeHello(link.remotePayload);
     // Since the hello arrived, the peer may have been revoked, another connection may have shown that this store was replaced, or other observers may have
     // taken the last slots.
     const objection = this.#handshake.objectionTo(link.remoteId);
-    if (objection !== undefined) return turnAway(link, objection.refuse, objection.reason);
+    if (objection !== undefined) return rejectLink(link, objection.refuse, objection.reason);
     const doubt = this.#knownStores.refusalOf(link.remoteId, hello.status.storeId, hello.openings);
-    if (doubt !== undefined) return turnAway(link, CLOSE.groupStaleStore, doubt);
-    if (this.#isCrowded(link.remoteId, hello.status)) return turnAway(link, CROWDED.refuse, CROWDED.reason);
-    this.#adopt(link, hello);
+    if (doubt !== undefined) return rejectLink(link, CLOSE.groupStaleStore, doubt);
+    if (this.#areObserverSlotsFull(link.remoteId, hello.status))
+      return rejectLink(link, CROWDED.refuse, CROWDED.reason);
+    this.#adoptLink(link, hello);
   }
 
   /** Disconnects non-voters that cannot apply what the group has agreed on. */
@@ -296,7 +298,7 @@ export class Bonds {
   }
 
   /** The peers to connect to. A member without an incarnation also asks observers, which may remember a group whose voters are down. */
-  #wanted(): readonly PeerId[] {
+  #wantedPeers(): readonly PeerId[] {
     const { directory, group, selfId } = this.#o;
     const admitted = (id: UniqueId): PeerId[] =>
       directory
@@ -310,30 +312,30 @@ export class Bonds {
     return [...members, ...later, ...observers.filter((id) => id < selfId)].slice(0, members.length + WITNESSES);
   }
 
-  #advertised(standing: "undecided" | "refused"): readonly PeerId[] {
+  #advertisedPeers(verdict: "undecided" | "refused"): readonly PeerId[] {
     const { roles, directory, group } = this.#o;
     if (!roles.has("member")) return [];
     return directory
       .inGroup(group)
       .map(({ id }) => id)
-      .filter((id) => roles.standingOf("member", id).type === standing);
+      .filter((id) => roles.verdictOf("member", id).type === verdict);
   }
 
   #isAdmitted(peer: PeerId): boolean {
-    return this.#o.roles.standingOf("member", peer).type === "admitted";
+    return this.#o.roles.verdictOf("member", peer).type === "admitted";
   }
 
-  #updateObserverPeers(acquaintances: ObserverPeers): void {
-    const superfluous = acquaintances.nextToClose();
+  #updateObserverPeers(knownPeers: ObserverPeers): void {
+    const superfluous = knownPeers.nextToClose();
     if (superfluous !== undefined) void superfluous.close(CLOSE.success, "no longer needed");
-    for (let peer = acquaintances.next(); peer !== undefined; peer = acquaintances.next()) this.#try(peer, 0);
+    for (let peer = knownPeers.next(); peer !== undefined; peer = knownPeers.next()) this.#startAttempt(peer, 0);
   }
 
   /**
    * True if no slot is free for another observer. A leader has extra slots for observers that follow it, because they connect only when they have something to
    * send.
    */
-  #isCrowded(peer: PeerId, { leader, isEligible }: MemberStatus): boolean {
+  #areObserverSlotsFull(peer: PeerId, { leader, isEligible }: MemberStatus): boolean {
     const { selfId } = this.#o;
     if (isEligible || this.#bonds.has(peer)) return false;
     const isLeader = this.#o.status().leader === selfId;
@@ -342,21 +344,21 @@ export class Bonds {
     return this.all.filter(({ status }) => !status.isEligible).length >= max;
   }
 
-  #try(peer: PeerId, delayMs: number, attempt: DialState = { ...FIRST_DIAL }): void {
+  #startAttempt(peer: PeerId, delayMs: number, attempt: DialState = { ...FIRST_DIAL }): void {
     this.#attempts.set(peer, attempt);
-    this.#arm(peer, attempt, delayMs);
+    this.#setTimer(peer, attempt, delayMs);
   }
 
-  #plan(peer: PeerId, atOnce: boolean): void {
+  #scheduleDial(peer: PeerId, atOnce: boolean): void {
     if (this.#bonds.has(peer) || peer === this.#o.selfId) return;
     const attempt = this.#attempts.get(peer);
     if (attempt === undefined) {
       if (this.#attempts.size + this.#bonds.size >= LIMITS.bondsMax) return;
-      this.#try(peer, this.#headStartMs(peer));
+      this.#startAttempt(peer, this.#headStartMs(peer));
     } else if (atOnce && attempt.controller === undefined && attempt.failures + attempt.absences > 0) {
       attempt.failures = 0;
       attempt.absences = 0;
-      this.#arm(peer, attempt, this.#headStartMs(peer));
+      this.#setTimer(peer, attempt, this.#headStartMs(peer));
     }
   }
 
@@ -366,7 +368,7 @@ export class Bonds {
     if (attempt === undefined || !this.#isDialling(peer)) return;
     attempt.controller?.abort();
     attempt.controller = undefined;
-    this.#arm(peer, attempt, DIALLING_WAITS_MS);
+    this.#setTimer(peer, attempt, DIALLING_WAITS_MS);
   }
 
   /** How long the peer gets to dial first. */
@@ -386,13 +388,13 @@ export class Bonds {
     return env.clock.monotonicUs() - sharedLinks.lastDialledUs(peer) < DIALLING_WAITS_MS * 1_000;
   }
 
-  #arm(peer: PeerId, attempt: DialState, delayMs: number): void {
+  #setTimer(peer: PeerId, attempt: DialState, delayMs: number): void {
     attempt.timer?.cancel();
     attempt.timer = this.#o.scope.after(delayMs, () => this.#o.scope.spawn(() => this.#dial(peer, attempt)));
   }
 
   async #dial(peer: PeerId, attempt: DialState): Promise<void> {
-    if (this.#isDialling(peer)) return this.#arm(peer, attempt, DIALLING_WAITS_MS);
+    if (this.#isDialling(peer)) return this.#setTimer(peer, attempt, DIALLING_WAITS_MS);
     const { lastAddresses } = attempt;
     const entry = this.#o.directory.get(peer) ?? (lastAddresses && { addresses: lastAddresses, groups: [] });
     if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
@@ -432,7 +434,7 @@ export class Bonds {
         error instanceof LinkRefused && dialled && this.#handshake.canRetryProof(dialled, error.close);
       attempt.mayBeRelayed =
         error instanceof DialError && (!knewOfRelays || this.#mayReachSoon(peer, attempt, startUs, error));
-      if (canRetryProof === true) this.#arm(peer, attempt, 0);
+      if (canRetryProof === true) this.#setTimer(peer, attempt, 0);
       else if (attempt.isMove === true && this.#bonds.has(peer)) this.#attempts.delete(peer);
       else this.#onDialFailed(peer, attempt, error);
     }
@@ -441,8 +443,8 @@ export class Bonds {
   #onDialled(link: Link): void {
     try {
       const hello = decodeHello(link.remotePayload);
-      const refusal = this.#refusal(hello, link, "accept", link.remoteSections);
-      if (refusal === undefined && !this.#isClosed) return this.#adopt(link, hello);
+      const refusal = this.#rejectionFor(hello, link, "accept", link.remoteSections);
+      if (refusal === undefined && !this.#isClosed) return this.#adoptLink(link, hello);
       void link.close(refusal?.refuse ?? CLOSE.cancelled, refusal?.reason ?? "closing");
       if (refusal !== undefined) throw new LinkRefused({ code: refusal.refuse, reason: refusal.reason, by: "us" });
     } catch (error) {
@@ -453,18 +455,18 @@ export class Bonds {
 
   #onDialFailed(peer: PeerId, attempt: DialState, error: DialError | LinkRefused | DecodeError): void {
     const code = error instanceof LinkRefused ? error.close.code : undefined;
-    attempt.isJudging = code === CLOSE.unknownPeer;
+    attempt.isEvaluating = code === CLOSE.unknownPeer;
     // The peer may lack this node's entry, which its rule needs.
-    if (attempt.isJudging) this.#o.directory.introduce(peer);
+    if (attempt.isEvaluating) this.#o.directory.introduce(peer);
     if (code === CLOSE.groupNotFound && ++attempt.absences <= RETRIES_OPENING_MAX)
       return this.#backOff(peer, attempt, attempt.absences, RETRY_OPENING_MS);
-    if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
+    if (attempt.isEvaluating && ++attempt.absences <= RETRIES_EVALUATING_MAX)
       return this.#backOff(peer, attempt, attempt.absences);
     attempt.failures++;
     // A member whose dial crossed ours is alive and may be serving the group, so group formation keeps waiting.
     attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
-    if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
+    if (this.#observerPeers !== undefined) this.#abandonPeer(peer, error, this.#observerPeers);
     else this.#backOff(peer, attempt, attempt.failures, this.#awaitsRelay(attempt) ? RETRY_RELAYED_MS : RETRY_MS);
     this.#o.handlers.onAttempted(peer, error);
   }
@@ -483,14 +485,14 @@ export class Bonds {
   }
 
   /** An observer does not retry a failed peer, because any other will do. */
-  #giveUp(peer: PeerId, error: Error, acquaintances: ObserverPeers): void {
+  #abandonPeer(peer: PeerId, error: Error, knownPeers: ObserverPeers): void {
     this.#attempts.delete(peer);
-    acquaintances.onFailed(peer, error instanceof LinkRefused && error.close.code === CLOSE.groupCrowded);
+    knownPeers.onFailed(peer, error instanceof LinkRefused && error.close.code === CLOSE.groupCrowded);
     this.refresh();
   }
 
   #backOff(peer: PeerId, attempt: DialState, failures: number, bounds = RETRY_MS): void {
-    this.#arm(peer, attempt, backoffMs(failures, bounds, this.#o.env.random));
+    this.#setTimer(peer, attempt, backoffMs(failures, bounds, this.#o.env.random));
   }
 
   #onRefused(peer: PeerId, close: LinkClose): void {
@@ -507,7 +509,7 @@ export class Bonds {
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }
 
-  #adopt(link: Link, hello: BondHello): void {
+  #adoptLink(link: Link, hello: BondHello): void {
     const previous = this.#bonds.get(link.remoteId);
     const attempt = this.#attempts.get(link.remoteId);
     attempt?.timer?.cancel();
@@ -542,7 +544,7 @@ export class Bonds {
         if (frame.type === "beat") return sharedLinks.onBeat(from, frame);
         if (frame.type === "secret-proofs") return this.secrets.onProofs(from, frame.proofs);
         if (frame.type === "status") this.#knownStores.remember(from.peer, frame.status.storeId);
-        if (frame.type === "machine" && from.status.isEligible) this.memberVersions.note(from.peer, frame.support);
+        if (frame.type === "machine" && from.status.isEligible) this.memberVersions.record(from.peer, frame.support);
         this.#o.handlers.onFrame(from, frame);
       },
       onDrain: (from) => this.#o.handlers.onDrain(from),
@@ -565,7 +567,12 @@ export class Bonds {
   }
 
   /** @param side - the side that sent the hello */
-  #refusal(hello: BondHello, stream: ProvenLink, side: HelloSide, sections?: HelloSections): BondRefusal | undefined {
+  #rejectionFor(
+    hello: BondHello,
+    stream: ProvenLink,
+    side: HelloSide,
+    sections?: HelloSections,
+  ): BondRefusal | undefined {
     if (this.#isClosed || hello.group !== this.#o.group)
       return { refuse: CLOSE.groupNotFound, reason: "not in this group" };
     if (!this.#bonds.has(stream.remoteId) && this.#bonds.size >= LIMITS.bondsMax)
@@ -585,7 +592,7 @@ export class Bonds {
 /** Sends this member's status to all connected members when it changes. Progress alone is sent at most once a second. */
 export class StatusSender {
   readonly #bonds: () => Bonds;
-  #told: MemberStatus | undefined;
+  #reported: MemberStatus | undefined;
 
   constructor(bonds: () => Bonds) {
     this.#bonds = bonds;
@@ -593,19 +600,19 @@ export class StatusSender {
 
   /** Sends the status if anything but the progress has changed. */
   sendChanges(status: MemberStatus): void {
-    if (this.#told !== undefined && isSameStatus(status, this.#told)) return;
-    this.#told = status;
+    if (this.#reported !== undefined && isSameStatus(status, this.#reported)) return;
+    this.#reported = status;
     for (const bond of this.#bonds().all) bond.send({ type: "status", status });
   }
 
   /** Called once per second. Sends the status if anything has changed. */
   sendProgress(status: MemberStatus): void {
-    if (this.#told !== undefined && !isSameProgress(status, this.#told)) this.#told = undefined;
+    if (this.#reported !== undefined && !isSameProgress(status, this.#reported)) this.#reported = undefined;
     this.sendChanges(status);
   }
 }
 
-function turnAway(link: Link, code: number, reason: string): void {
+function rejectLink(link: Link, code: number, reason: string): void {
   link.start({ onFrame: () => {}, onClose: () => {} });
   void link.close(code, reason);
 }

@@ -7,7 +7,7 @@ export const REFUSED_US = 60_000_000;
 /** Appended to the rejection reason if the rejecting member has no incarnation. Versions 0.1.0 and 0.2.0 never send it, and only log it. */
 export const NO_GROUP_YET = " (its group has not formed)";
 
-export interface KeptApart {
+export interface RejectedMember {
   readonly peer: PeerId;
   /**
    * - `refusing`: the member's `require` recently rejected this node, or their signatures differ.
@@ -38,26 +38,28 @@ export class FormationBlockers {
   }
 
   /** @param refused - the advertised members that this node rejects */
-  keptApart(refused: readonly PeerId[], isAdvertised: (peer: PeerId) => boolean): readonly KeptApart[] {
-    const strays = this.#recent(this.#straysUs).filter((peer) => isAdvertised(peer) && !this.#refusingUs.has(peer));
-    const heard = new Set(this.#recent(this.#heardUs));
+  keptApart(refused: readonly PeerId[], isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
+    const strays = this.#recentPeers(this.#straysUs).filter(
+      (peer) => isAdvertised(peer) && !this.#refusingUs.has(peer),
+    );
+    const heard = new Set(this.#recentPeers(this.#heardUs));
     return [
       ...this.#withOtherSignature(isAdvertised),
-      ...this.#recent(this.#refusingUs).map((peer): KeptApart => ({ peer, why: "refusing" })),
-      ...strays.map((peer): KeptApart => ({ peer, why: "refusing", isStray: true })),
-      ...this.#recent(this.#servingUs).map((peer): KeptApart => ({ peer, why: "serving" })),
-      ...refused.filter((peer) => !heard.has(peer)).map((peer): KeptApart => ({ peer, why: "unheard" })),
+      ...this.#recentPeers(this.#refusingUs).map((peer): RejectedMember => ({ peer, why: "refusing" })),
+      ...strays.map((peer): RejectedMember => ({ peer, why: "refusing", isStray: true })),
+      ...this.#recentPeers(this.#servingUs).map((peer): RejectedMember => ({ peer, why: "serving" })),
+      ...refused.filter((peer) => !heard.has(peer)).map((peer): RejectedMember => ({ peer, why: "unheard" })),
     ];
   }
 
   onRefusedBy(peer: PeerId, reason: string): void {
-    this.#note(reason.endsWith(NO_GROUP_YET) ? this.#straysUs : this.#refusingUs, peer);
+    this.#recordPeer(reason.endsWith(NO_GROUP_YET) ? this.#straysUs : this.#refusingUs, peer);
   }
 
   /** Called with the hello of a member that this node rejects. @param isOpen - its incarnation accepts commands */
   onRefusedHello(peer: PeerId, isOpen: boolean): void {
-    this.#note(this.#heardUs, peer);
-    if (isOpen) this.#note(this.#servingUs, peer);
+    this.#recordPeer(this.#heardUs, peer);
+    if (isOpen) this.#recordPeer(this.#servingUs, peer);
   }
 
   /** Called when either side rejects the other's signature. @param isStray - the peer has no incarnation */
@@ -76,8 +78,8 @@ export class FormationBlockers {
     this.#heardUs.delete(peer);
   }
 
-  #withOtherSignature(isAdvertised: (peer: PeerId) => boolean): readonly KeptApart[] {
-    const apart: KeptApart[] = [];
+  #withOtherSignature(isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
+    const apart: RejectedMember[] = [];
     for (const [peer, { atUs, text, isStray }] of this.#signatures) {
       if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#signatures.delete(peer);
       else if (!isStray || isAdvertised(peer)) apart.push({ peer, why: "refusing", isStray, signatures: text });
@@ -85,11 +87,11 @@ export class FormationBlockers {
     return apart;
   }
 
-  #note(timesUs: Map<PeerId, number>, peer: PeerId): void {
+  #recordPeer(timesUs: Map<PeerId, number>, peer: PeerId): void {
     if (timesUs.has(peer) || timesUs.size < LIMITS.bondsMax) timesUs.set(peer, this.#clock.monotonicUs());
   }
 
-  #recent(timesUs: Map<PeerId, number>): readonly PeerId[] {
+  #recentPeers(timesUs: Map<PeerId, number>): readonly PeerId[] {
     if (timesUs.size === 0) return [];
     const nowUs = this.#clock.monotonicUs();
     for (const [peer, atUs] of timesUs) if (nowUs - atUs > REFUSED_US) timesUs.delete(peer);

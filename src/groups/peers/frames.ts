@@ -27,7 +27,7 @@ import { readStatus, writeStatus } from "./status.ts";
 export const RELEASED_KIND_MAX = 47;
 
 /** Maximum lost members that a frame lists or a member remembers. */
-export const LOST_TOLD_MAX = 256;
+export const LOST_REPORTED_MAX = 256;
 
 /** Maximum members listed in a `commands-unsupported` frame. */
 export const UNSUPPORTED_MEMBERS_MAX = 16;
@@ -138,7 +138,7 @@ export const BOND_FRAMES = {
   /** Sent by the leader of `term`. `isVacant` is true if the receiver could get a vote, or if the number of voters is about to grow. */
   vacancy: extensible(55, { term: number, isVacant: bool }),
   /** Lists members with in-memory stores whose processes have exited. */
-  lost: extensible(56, { members: field.list(member, LOST_TOLD_MAX) }),
+  lost: extensible(56, { members: field.list(member, LOST_REPORTED_MAX) }),
 
   // Agreeing on which commands failed.
 

@@ -3,14 +3,14 @@ import {
   type Credentials,
   isRestrictive,
   type PeerDirectory,
+  type PeerVerdict,
   type RuleWatch,
-  type Standing,
 } from "../../discovery/index.ts";
 import { type MosaikError, mosaikError, type ProblemReporter } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type CheckedRule, GROUP_ROLES, type GroupRole, RULE_BIT } from "./group-rule.ts";
 
-const CLOSED: Standing = Object.freeze({ type: "undecided", reason: "this node has left the group" });
+const CLOSED: PeerVerdict = Object.freeze({ type: "undecided", reason: "this node has left the group" });
 const OPTIONS: Readonly<Record<GroupRole, string>> = {
   member: "`require`",
   write: "`require.write`",
@@ -74,26 +74,26 @@ export class GroupRoles {
   }
 
   /** Whether a peer, or this node, has a role. */
-  standingOf(role: GroupRole, peer: PeerId): Standing {
+  verdictOf(role: GroupRole, peer: PeerId): PeerVerdict {
     if (this.#bits === 0) return ADMITTED;
     if (this.#isClosed) return CLOSED;
-    const member = this.#watches.member?.standingOf(peer) ?? ADMITTED;
+    const member = this.#watches.member?.verdictOf(peer) ?? ADMITTED;
     if (role === "member" || member.type === "refused") return member;
-    const own = this.#watches[role]?.standingOf(peer) ?? ADMITTED;
+    const own = this.#watches[role]?.verdictOf(peer) ?? ADMITTED;
     return own.type === "admitted" ? member : own;
   }
 
-  ownStanding(role: GroupRole): Standing {
-    return this.standingOf(role, this.#o.selfId);
+  ownVerdict(role: GroupRole): PeerVerdict {
+    return this.verdictOf(role, this.#o.selfId);
   }
 
   admits(role: GroupRole, peer: PeerId): boolean {
-    return this.standingOf(role, peer).type === "admitted";
+    return this.verdictOf(role, peer).type === "admitted";
   }
 
   /** False while a validator is undecided. */
   refuses(role: GroupRole, peer: PeerId): boolean {
-    return this.standingOf(role, peer).type === "refused";
+    return this.verdictOf(role, peer).type === "refused";
   }
 
   /** True if both the member's own rule and this node's rule allow it to form the group or vote. */
@@ -102,12 +102,12 @@ export class GroupRoles {
   }
 
   /** Whether a peer may remove a voter or transfer leadership. Writers may, and so may voters, which control both anyway. */
-  standingToManage(peer: PeerId, isVoter: boolean): Standing {
-    return isVoter ? ADMITTED : this.standingOf("write", peer);
+  managementVerdict(peer: PeerId, isVoter: boolean): PeerVerdict {
+    return isVoter ? ADMITTED : this.verdictOf("write", peer);
   }
 
   /** Whether an inspection client, which has no discovery entry, may see what members see. */
-  decide(shown: Credentials): Standing | Promise<Standing> {
+  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict> {
     if (!this.has("member")) return ADMITTED;
     if (this.#isClosed) return CLOSED;
     return this.#watches.member?.decide(shown) ?? ADMITTED;
@@ -115,18 +115,18 @@ export class GroupRoles {
 
   /** Asks the validators about a peer ahead of time, so that its first command does not wait for them. */
   prepare(peer: PeerId): void {
-    this.standingOf("write", peer);
-    this.standingOf("vote", peer);
+    this.verdictOf("write", peer);
+    this.verdictOf("vote", peer);
   }
 
   /** @throws `not-allowed` if this node is denied the role. An undecided node passes */
   assertOwn(role: GroupRole, action: string): void {
-    const standing = this.ownStanding(role);
-    if (standing.type === "refused") throw notAllowed(action, standing.reason);
+    const verdict = this.ownVerdict(role);
+    if (verdict.type === "refused") throw notAllowed(action, verdict.reason);
   }
 
   /**
-   * Replaces the rule, or evaluates the same one again. Resolves within `LIMITS.judgeMsMax`.
+   * Replaces the rule, or evaluates the same one again. Resolves within `LIMITS.evaluateMsMax`.
    *
    * @param holders - the peers that currently have each role. They keep it until the new rule has decided
    */

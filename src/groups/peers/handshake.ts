@@ -41,7 +41,7 @@ export interface BondHandshakeOptions {
   readonly machine: BondHello["machine"];
   /** What this member can apply. */
   readonly support: Support;
-  readonly roles: Pick<GroupRoles, "has" | "standingOf">;
+  readonly roles: Pick<GroupRoles, "has" | "verdictOf">;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly directory: Pick<PeerDirectory, "get">;
@@ -133,11 +133,11 @@ export class BondHandshake {
 
   /** Why `require` rejects this peer, temporarily or permanently, or undefined if it is admitted. The rule's reason is not sent to the peer. */
   objectionTo(peer: PeerId): BondRefusal | undefined {
-    const standing = this.#o.roles.standingOf("member", peer);
-    if (standing.type === "admitted") return undefined;
-    if (standing.type === "undecided")
+    const verdict = this.#o.roles.verdictOf("member", peer);
+    if (verdict.type === "admitted") return undefined;
+    if (verdict.type === "undecided")
       return { refuse: CLOSE.unknownPeer, reason: "`require` has not been evaluated for this node yet" };
-    this.report(peer, CLOSE.groupNotAllowed, `this node's \`require\` rule rejects it: ${standing.reason}`);
+    this.report(peer, CLOSE.groupNotAllowed, `this node's \`require\` rule rejects it: ${verdict.reason}`);
     return { refuse: CLOSE.groupNotAllowed, reason: "its `require` rule rejects this node" };
   }
 

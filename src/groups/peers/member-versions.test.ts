@@ -24,34 +24,34 @@ describe("what peers were seen with", () => {
 
   it("a lack ends when its peer says more, or is gone; a newcomer that never lacked anything changes nothing", () => {
     const { clock, versions } = bench();
-    versions.note(peer("ada"), support(1, 1));
-    versions.note(peer("bob"), support(2, 1));
+    versions.record(peer("ada"), support(1, 1));
+    versions.record(peer("bob"), support(2, 1));
     clock.ms = 100;
-    versions.note(peer("ada"), support(2, 2));
+    versions.record(peer("ada"), support(2, 2));
     clock.ms = 200;
     versions.onGone(peer("bob"));
     clock.ms = 300;
-    versions.note(peer("cyd"), support(2, 2));
+    versions.record(peer("cyd"), support(2, 2));
     deepEqual([versions.settlesInMs("format", 2), versions.settlesInMs("version", 2)], [800, 900]);
     deepEqual(versions.lastOf(peer("bob")), support(2, 1), "known although it is gone");
   });
 
   it("a peer that was never seen counts as down after a while", () => {
     const { clock, versions } = bench();
-    equal(versions.hasLooked, false);
+    equal(versions.hasChecked, false);
     clock.ms = 3_000;
-    equal(versions.hasLooked, true);
+    equal(versions.hasChecked, true);
   });
 
   it("is bounded, whatever peers report", () => {
     const { clock, versions } = bench();
-    for (let i = 0; i <= LIMITS.bondsMax; i++) versions.note(peer(`peer ${i}`), support(1, 1));
+    for (let i = 0; i <= LIMITS.bondsMax; i++) versions.record(peer(`peer ${i}`), support(1, 1));
     equal(versions.lastOf(peer("peer 0")), undefined);
     deepEqual(versions.lastOf(peer("peer 1")), support(1, 1));
     clock.ms = 500;
     versions.onGone(peer("peer 1"));
     equal(versions.settlesInMs("version", 2), 1_000);
-    for (let i = 0; i < 1_000; i++) versions.note(peer("eve"), support(1, 1_000 + i));
+    for (let i = 0; i < 1_000; i++) versions.record(peer("eve"), support(1, 1_000 + i));
     equal(versions.settlesInMs("version", 2), 500, "the oldest level is forgotten");
   });
 });

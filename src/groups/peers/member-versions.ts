@@ -34,12 +34,12 @@ export class MemberVersions {
   }
 
   /** Discovery has run long enough that any peer not seen yet is down or unreachable. */
-  get hasLooked(): boolean {
+  get hasChecked(): boolean {
     return this.#nowUs() - this.#sinceUs >= FIND_MS * 1_000;
   }
 
   /** Records what a peer can apply. */
-  note(peer: PeerId, support: Support): void {
+  record(peer: PeerId, support: Support): void {
     this.onGone(peer);
     this.#last.delete(peer);
     this.#last.set(peer, support);

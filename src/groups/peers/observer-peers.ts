@@ -16,7 +16,7 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** The connection to the leader is closed after being idle this long. */
 const IDLE_US = 10_000_000;
 /** Maximum failed peers remembered. */
-const SHUNNED_MAX = 1_024;
+const AVOIDED_MAX = 1_024;
 
 /** The id under which observers advertise a group. It differs from the group's own id, so that members do not dial thousands of observers. */
 export function observersOf(group: UniqueId): UniqueId {
@@ -75,7 +75,7 @@ export class ObserverPeers {
     const mayVisit = isCrowded && this.#visited !== peer;
     const untilUs = this.#nowUs() + 1_000 * backoffMs(failures, mayVisit ? CROWDED_MS : RETRY_MS, this.#o.env.random);
     if (this.#visited === peer) this.#visited = undefined;
-    if (this.#failedPeers.size >= SHUNNED_MAX) this.#failedPeers.clear();
+    if (this.#failedPeers.size >= AVOIDED_MAX) this.#failedPeers.clear();
     this.#failedPeers.set(peer, { untilUs, failures, mayVisit });
   }
 
@@ -84,7 +84,7 @@ export class ObserverPeers {
     const bonds = this.#o.bonds();
     const trying = this.#o.trying();
     const isKnown = (peer: PeerId): boolean => trying.has(peer) || bonds.some((bond) => bond.peer === peer);
-    const leader = this.#isVisiting ? this.#leader?.peer : undefined;
+    const leader = this.#needsLeaderLink ? this.#leader?.peer : undefined;
     if (leader !== undefined && !isKnown(leader) && (this.#isFree(leader) || this.#failedPeers.get(leader)?.mayVisit)) {
       this.#visited = leader;
       return leader;
@@ -100,10 +100,10 @@ export class ObserverPeers {
       peer !== own.leader && peer !== this.#o.selfId && !isKnown(peer) && this.#isFree(peer);
     const members = this.#idsIn(this.#o.group).filter(isOpenTo);
     const isAsking = [...trying].some((peer) => this.#isMember(peer));
-    if (needsVoter && !isAsking && members.length > 0) return this.#pick(members);
+    if (needsVoter && !isAsking && members.length > 0) return this.#pickRandom(members);
     if (chosen >= WANTED && hasWay) return undefined;
     const all = [...members, ...this.#idsIn(observersOf(this.#o.group)).filter(isOpenTo)];
-    return this.#pick(all);
+    return this.#pickRandom(all);
   }
 
   /** The next connection to close, or undefined if all may stay. */
@@ -112,7 +112,7 @@ export class ObserverPeers {
     const own = this.#o.status();
     const nowUs = this.#nowUs();
     const leader = bonds.find(({ peer }) => peer === own.leader);
-    const isIdle = leader !== undefined && !this.#isVisiting && nowUs - leader.sinceUs > IDLE_US;
+    const isIdle = leader !== undefined && !this.#needsLeaderLink && nowUs - leader.sinceUs > IDLE_US;
     // An observer at a distance above 1 fetches its entries from a member other than the leader.
     if (isIdle && (own.distance > 1 || bonds.some((bond) => bond !== leader && isVoterFor(bond.status, own))))
       return leader;
@@ -120,10 +120,10 @@ export class ObserverPeers {
     const isStuck = chosen.length >= WANTED_MAX && !bonds.some((bond) => leadsToVoter(bond.status, own));
     if (!isStuck || nowUs - this.#exchangedUs < EXCHANGE_US) return undefined;
     this.#exchangedUs = nowUs;
-    return this.#pick(chosen);
+    return this.#pickRandom(chosen);
   }
 
-  get #isVisiting(): boolean {
+  get #needsLeaderLink(): boolean {
     return this.#leader !== undefined && this.#nowUs() - this.#leader.wantedUs <= IDLE_US;
   }
 
@@ -135,7 +135,7 @@ export class ObserverPeers {
     return this.#o.directory.get(peer)?.groups.includes(this.#o.group) === true;
   }
 
-  #pick<T>(items: readonly T[]): T | undefined {
+  #pickRandom<T>(items: readonly T[]): T | undefined {
     return items.length > 0 ? items[this.#o.env.random.below(items.length)] : undefined;
   }
 

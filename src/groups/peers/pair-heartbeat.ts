@@ -1,5 +1,5 @@
 import { type Env, LIMITS, type Timer } from "../../env/index.ts";
-import { PairRest } from "../../raft/index.ts";
+import { HibernationHeartbeat } from "../../raft/index.ts";
 import type { BeatFrame, SeatOffer } from "./beat-frame.ts";
 import type { Bond } from "./bond.ts";
 
@@ -19,7 +19,7 @@ export interface Sleeper {
   wake(): void;
 }
 
-/** A member's side of a seat. See `PairRest`. Times are on the monotonic clock. */
+/** A member's side of a seat. See `HibernationHeartbeat`. Times are on the monotonic clock. */
 export interface Seat {
   /** When the peer was last known to hold the seat. */
   heardMs(): number;
@@ -41,12 +41,12 @@ export interface PairHeartbeatOptions {
 }
 
 /**
- * Gives `PairRest` a timer and a link. In each interval one node sends a beat and the other replies, whichever of them leads the groups, because each beat
+ * Gives `HibernationHeartbeat` a timer and a link. In each interval one node sends a beat and the other replies, whichever of them leads the groups, because each beat
  * echoes the last one that went the other way. No work is done per group.
  */
 export class PairHeartbeat {
   readonly #o: PairHeartbeatOptions;
-  readonly #rest: PairRest<SeatOffer, Sleeper>;
+  readonly #rest: HibernationHeartbeat<SeatOffer, Sleeper>;
   /** The number of seats for each interval. */
   readonly #intervals = new Map<number, number>();
   /** The shortest of them. It outlasts the last seat, whose end the peer must still learn of. */
@@ -61,7 +61,7 @@ export class PairHeartbeat {
   constructor(options: PairHeartbeatOptions) {
     this.#o = options;
     const { random } = options.env;
-    this.#rest = new PairRest({
+    this.#rest = new HibernationHeartbeat({
       drawId: () => 1 + random.uint32() + 2 ** 32 * random.below(2 ** 16),
       onOffer: (offer, seat) => options.onOffer(offer, (sleeper) => this.#followedSeat(seat, sleeper)),
       onEnd: (sleeper) => sleeper.wake(),
@@ -76,10 +76,10 @@ export class PairHeartbeat {
   /** Asks the peer's member to hibernate. If it declines, `sleeper` is woken. */
   offer(offer: SeatOffer, sleeper: Sleeper): Seat {
     const offeredMs = this.#nowMs;
-    this.#count(sleeper, 1);
+    this.#countInterval(sleeper, 1);
     const rest = this.#rest;
     const seat = rest.offer(offer, sleeper);
-    if (!this.#hasNewOffers) this.#arm(0);
+    if (!this.#hasNewOffers) this.#setTimer(0);
     this.#hasNewOffers = true;
     return {
       // Beats from a peer that does not hear this node are not replies.
@@ -87,7 +87,7 @@ export class PairHeartbeat {
       confirmedMs: () => rest.confirmedMs(seat),
       end: () => {
         rest.release(seat);
-        this.#count(sleeper, -1);
+        this.#countInterval(sleeper, -1);
       },
     };
   }
@@ -101,7 +101,7 @@ export class PairHeartbeat {
       this.#send(nowMs, false);
     }
     // A reply can carry an offer too, and its seat needs a timer to notice silence.
-    if (this.#timer === undefined || (frame.wantsReply && !this.#hasNewOffers)) this.#plan(nowMs);
+    if (this.#timer === undefined || (frame.wantsReply && !this.#hasNewOffers)) this.#scheduleNextBeat(nowMs);
   }
 
   /** The last link to the peer has closed. */
@@ -114,29 +114,29 @@ export class PairHeartbeat {
     return this.#o.env.clock.monotonicMs();
   }
 
-  get #silentAtMs(): number {
+  get #timeoutAtMs(): number {
     return Math.max(this.#graceMs, this.#rest.session.echoed.ms + SILENT_BEATS * this.#intervalMs);
   }
 
   #followedSeat(seat: number, sleeper: Sleeper): Seat {
     const offeredMs = this.#nowMs;
-    this.#count(sleeper, 1);
+    this.#countInterval(sleeper, 1);
     return {
       heardMs: () => Math.max(offeredMs, this.#rest.session.heardMs),
       confirmedMs: () => Number.NEGATIVE_INFINITY,
       end: () => {
         this.#rest.leave(seat);
-        this.#count(sleeper, -1);
+        this.#countInterval(sleeper, -1);
       },
     };
   }
 
-  #count({ intervalMs }: Sleeper, change: 1 | -1): void {
+  #countInterval({ intervalMs }: Sleeper, change: 1 | -1): void {
     const intervals = this.#intervals;
     const graceMs = this.#nowMs + SILENT_BEATS * intervalMs;
     if (intervals.size === 0) this.#graceMs = graceMs;
     // Other leaders rely on being woken before their leases end, so their deadline must not move.
-    else if (intervalMs < this.#intervalMs) this.#graceMs = Math.min(graceMs, this.#silentAtMs);
+    else if (intervalMs < this.#intervalMs) this.#graceMs = Math.min(graceMs, this.#timeoutAtMs);
     const count = (intervals.get(intervalMs) ?? 0) + change;
     if (count > 0) intervals.set(intervalMs, count);
     else intervals.delete(intervalMs);
@@ -149,10 +149,10 @@ export class PairHeartbeat {
     const isRetry = this.#isReplyDue && !this.#hasNewOffers;
     this.#hasNewOffers = false;
     if (!this.#rest.needsBeats) return;
-    if (nowMs + EARLY_MS >= this.#silentAtMs) return this.#rest.reset();
+    if (nowMs + EARLY_MS >= this.#timeoutAtMs) return this.#rest.reset();
     this.#send(nowMs, true, isRetry ? this.#bond : undefined);
     this.#isReplyDue = true;
-    this.#plan(nowMs);
+    this.#scheduleNextBeat(nowMs);
   }
 
   #send(nowMs: number, wantsReply: boolean, failed?: Bond): void {
@@ -163,16 +163,16 @@ export class PairHeartbeat {
   }
 
   /** Sets the timer after a beat was sent. The node with the leaders sends first, or the lower one if both have some. */
-  #plan(nowMs: number): void {
+  #scheduleNextBeat(nowMs: number): void {
     const { led, followed } = this.#rest.session;
     if (!this.#rest.needsBeats) return;
     const intervalMs = this.#intervalMs;
     const isFirst = led.size > 0 && (followed.size === 0 || this.#o.isLower);
     const delayMs = isFirst ? intervalMs + EARLY_MS - ((nowMs + EARLY_MS) % intervalMs) : BACKUP_BEATS * intervalMs;
-    this.#arm(Math.max(0, Math.min(delayMs, this.#silentAtMs - nowMs)));
+    this.#setTimer(Math.max(0, Math.min(delayMs, this.#timeoutAtMs - nowMs)));
   }
 
-  #arm(delayMs: number): void {
+  #setTimer(delayMs: number): void {
     this.#timer?.cancel();
     this.#timer = this.#o.timers.after(delayMs, () => this.#onTimer());
   }

@@ -28,7 +28,7 @@ class FakeBond {
     this.sent.push(frame);
     return true;
   }
-  noteHeard(isShared: boolean): void {
+  recordHeard(isShared: boolean): void {
     this.unansweredShared = 0;
     this.wasHeardShared = isShared;
   }
@@ -109,7 +109,7 @@ test("after two heartbeats without an answer the group's own link is taken: the 
   const locks = share(links, LOCKS);
   const send = (): boolean => links.send(LOCKS, locks as unknown as Bond, HEARTBEAT);
   deepEqual([send(), send(), send(), send()], [true, true, false, false]);
-  locks.noteHeard(false);
+  locks.recordHeard(false);
   equal(send(), true);
 });
 
@@ -121,7 +121,7 @@ test("an answer takes the way that the question took", () => {
   equal(answer(), false);
   links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
   equal(answer(), true);
-  locks.noteHeard(false);
+  locks.recordHeard(false);
   equal(answer(), false);
 });
 

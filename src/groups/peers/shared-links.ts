@@ -159,7 +159,7 @@ export class SharedLinks {
     const { unansweredShared, wasHeardShared } = bond;
     const isAnswer = messages.every(({ type }) => type === "append-reply");
     if (isAnswer ? !wasHeardShared : unansweredShared >= UNANSWERED_MAX) return false;
-    const shared = this.#restingWith(bond.peer);
+    const shared = this.#hibernatingWith(bond.peer);
     if (shared === undefined || shared.group === group) return false;
     if (!isAnswer) bond.unansweredShared++;
     shared.bond.send({ type: "shared-raft", group, binding, messages });
@@ -170,7 +170,7 @@ export class SharedLinks {
   deliver(peer: PeerId, { group, binding, messages }: BondFrame & { readonly type: "shared-raft" }): void {
     const shared = this.#byPeer.get(peer)?.get(group);
     if (shared?.bond.isOpen !== true) return;
-    shared.bond.noteHeard(true);
+    shared.bond.recordHeard(true);
     try {
       shared.onFrame({ type: "raft", binding, messages });
     } catch (cause) {
@@ -188,7 +188,7 @@ export class SharedLinks {
     return (able.find(mayShare) ?? able[0])?.bond;
   }
 
-  #restingWith(peer: PeerId): SharedBond | undefined {
+  #hibernatingWith(peer: PeerId): SharedBond | undefined {
     for (const shared of this.#byPeer.get(peer)?.values() ?? []) if (mayShare(shared)) return shared;
     return undefined;
   }

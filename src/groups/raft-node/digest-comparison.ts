@@ -108,7 +108,7 @@ export class DigestComparison {
     if (finding === undefined || this.#tick - finding.sinceTick < WAIT_TICKS) return;
     if (this.#awaitsSlowVoter(finding)) return;
     this.#finding = undefined;
-    this.#judge(finding.digests);
+    this.#findDivergedMembers(finding.digests);
   }
 
   /** True while no majority agrees on a state, and a voter may still be computing its digest. */
@@ -117,7 +117,7 @@ export class DigestComparison {
     if (own?.tookMs === undefined) return false;
     if (this.#tick - sinceTick >= WAIT_TICKS + (SLOWER_FACTOR * own.tookMs) / TICK_MS) return false;
     const voters = this.#voters();
-    const votes = this.#sidesOf(own).map((side) => side.filter((peer) => voters.includes(peer)).length);
+    const votes = this.#groupByDigest(own).map((side) => side.filter((peer) => voters.includes(peer)).length);
     return Math.max(...votes) * 2 <= voters.length && votes.reduce((sum, count) => sum + count) < voters.length;
   }
 
@@ -130,7 +130,7 @@ export class DigestComparison {
         const own = this.#own.at(digest);
         if (own === undefined && !this.#own.isPast(digest)) break;
         left--;
-        if (own !== undefined && own.digest !== digest.digest && !this.#isQuiet(report, own)) this.#note(own);
+        if (own !== undefined && own.digest !== digest.digest && !this.#isQuiet(report, own)) this.#recordMismatch(own);
       }
       report.compared = report.digests.count - left;
     }
@@ -141,19 +141,19 @@ export class DigestComparison {
     return Math.max(quietUntilTick, this.#quietUntilTick) > this.#tick;
   }
 
-  #note(own: OwnDigest): void {
+  #recordMismatch(own: OwnDigest): void {
     this.#finding ??= { digests: [], sinceTick: this.#tick };
     const { digests } = this.#finding;
     if (digests.length < POSITIONS_MAX && !digests.includes(own)) digests.push(own);
   }
 
-  #judge(digests: readonly OwnDigest[]): void {
+  #findDivergedMembers(digests: readonly OwnDigest[]): void {
     const voters = new Set(this.#voters());
     const votesOf = (side: readonly PeerId[]): number => side.filter((peer) => voters.has(peer)).length;
     // A member that has just started lacks the earlier results. Its later ones may complete the majority.
     let sides: PeerId[][] = [];
     for (const digest of digests) {
-      const found = this.#sidesOf(digest).sort((a, b) => votesOf(b) - votesOf(a));
+      const found = this.#groupByDigest(digest).sort((a, b) => votesOf(b) - votesOf(a));
       if (found.length > 1 && votesOf(found[0] ?? []) > votesOf(sides[0] ?? [])) sides = found;
     }
     const isState = digests.some((digest) => digest.isState);
@@ -167,8 +167,8 @@ export class DigestComparison {
     this.#isStateAwaited ||= isOpen;
     this.#isStateOpen = isState && isOpen;
     if (isKnown) return;
-    if (hasMajority) for (const peer of largest) this.#silence(peer, 0);
-    for (const peer of (hasMajority ? others : sides).flat()) this.#silence(peer, this.#tick + QUIET_TICKS);
+    if (hasMajority) for (const peer of largest) this.#muteReports(peer, 0);
+    for (const peer of (hasMajority ? others : sides).flat()) this.#muteReports(peer, this.#tick + QUIET_TICKS);
     this.#onDifference({
       positions: digests.map(({ position }) => position),
       commands: [...new Set(digests.map(({ name }) => name))],
@@ -180,7 +180,7 @@ export class DigestComparison {
   }
 
   /** Groups the members by their digest at a position. */
-  #sidesOf(own: OwnDigest): PeerId[][] {
+  #groupByDigest(own: OwnDigest): PeerId[][] {
     const sides = new Map<number, PeerId[]>([[own.digest, [this.#self]]]);
     for (const [peer, report] of this.#reports) {
       const digest = report.digests.at(own)?.digest;
@@ -192,7 +192,7 @@ export class DigestComparison {
     return [...sides.values()];
   }
 
-  #silence(peer: PeerId, untilTick: number): void {
+  #muteReports(peer: PeerId, untilTick: number): void {
     const report = this.#reports.get(peer);
     if (report !== undefined) report.quietUntilTick = untilTick;
     if (peer === this.#self) this.#quietUntilTick = untilTick;

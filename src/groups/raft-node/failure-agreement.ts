@@ -28,7 +28,7 @@ import { ANSWER_TICKS, OutcomeQuestions } from "./outcome-questions.ts";
 /** The caller of a command may have applied it and already received the result. If it is disconnected, the leader waits this long for it. */
 const OWNER_TICKS = 2_000 / TICK_MS;
 /** A member asks the leader if no entry records its failed commands within this time. */
-const LONELY_TICKS = 100 / TICK_MS;
+const DISCONNECTED_TICKS = 100 / TICK_MS;
 /** The leader logs how far commands have taken effect: after a pause of `idle`, and every `busy` while commands keep coming. */
 const APPLIED_TICKS = { idle: 50 / TICK_MS, busy: 1_000 / TICK_MS } as const;
 /** Failures further ahead of the local log than this are ignored. This member would receive a snapshot long before that. */
@@ -95,12 +95,12 @@ export class FailureAgreement {
   #term: Term = 0;
   #isLeader = false;
   /** Resumes the replica. Set while others report the failure of a command that a previous process may have applied. */
-  #goOn: (() => void) | undefined;
+  #proceed: (() => void) | undefined;
   #tick = 0;
   /** Commands up to here took effect, except those recorded as failed. */
   #effectiveUpTo: Index;
   /** The last applied command, as last observed by this member and as recorded in its log. */
-  readonly #applied = { position: 0, index: 0, tick: 0, toldIndex: 0, toldTick: 0 };
+  readonly #applied = { position: 0, index: 0, tick: 0, reportedIndex: 0, reportedTick: 0 };
   /**
    * Up to this index the state came from another member, where all of it was agreed. A local snapshot may include the effect of a command that the others later
    * skipped.
@@ -114,7 +114,7 @@ export class FailureAgreement {
     this.#outcomeAnswers = new OutcomeAnswers({ ...options, hadEffect: (place) => this.#hadEffect(place) });
     this.#questions = new OutcomeQuestions({
       ask: (bond, request, failures) => this.#ask(bond, request, failures),
-      onAgreed: (failures) => this.#agree(failures),
+      onAgreed: (failures) => this.#confirmFailures(failures),
       onApplied: (failure) => options.onOverruled(failure),
     });
   }
@@ -122,7 +122,7 @@ export class FailureAgreement {
   /** True if no command up to this position failed here that may have taken effect elsewhere. */
   isSure(upTo = Number.POSITIVE_INFINITY): boolean {
     for (const failure of this.#open.values())
-      if (failure.position <= upTo && this.#o.failures.of(failure)?.standing !== "certain") return false;
+      if (failure.position <= upTo && this.#o.failures.of(failure)?.certainty !== "certain") return false;
     return true;
   }
 
@@ -140,10 +140,10 @@ export class FailureAgreement {
 
   /** Called before the replica receives committed entries, because it must know their failed commands first. */
   beforeApply(entries: readonly Entry[]): void {
-    for (const { bond, frame } of this.#unproven.splice(0)) this.#hear(bond, frame);
+    for (const { bond, frame } of this.#unproven.splice(0)) this.#validateClaim(bond, frame);
     for (const entry of entries) for (const place of failuresIn(entry)) this.#onRecorded(place);
     this.#onApplied(appliedIn(entries));
-    this.#lookAtTerm(entries.at(-1)?.term);
+    this.#restartOnNewTerm(entries.at(-1)?.term);
     const { replica, context } = this.#o;
     // The leader applies its entries before announcing the commit. Version 0.1.0 members do not understand failure reports.
     const isReleased = context.bonds.all.some(({ machine }) => machine?.format === RELEASED_FORMAT);
@@ -174,11 +174,11 @@ export class FailureAgreement {
       this.#open.set(keyOf(failure), failure);
       heldResults.begin(failure);
       if (this.#isWrong(failure)) {
-        this.#onWorseCode(failure);
+        this.#onFaultyBuild(failure);
         continue;
       }
       if (this.#isFirst(failure)) failures.add(failure, "certain");
-      if (this.#isLeader && failures.of(failure)?.standing === "certain") this.#first.push(failure);
+      if (this.#isLeader && failures.of(failure)?.certainty === "certain") this.#first.push(failure);
     }
   }
 
@@ -186,7 +186,7 @@ export class FailureAgreement {
     if (index <= this.#effectiveUpTo) return;
     this.#effectiveUpTo = index;
     const wrong = [...this.#open.values()].find((failure) => this.#isWrong(failure));
-    if (wrong !== undefined) this.#onWorseCode(wrong);
+    if (wrong !== undefined) this.#onFaultyBuild(wrong);
   }
 
   /** True if a command threw here but took effect elsewhere. A command recorded as failed was not run. */
@@ -201,7 +201,7 @@ export class FailureAgreement {
   }
 
   /** The command's effect stands. Another member may have a state that includes it. */
-  #onWorseCode(failure: OpenFailure): void {
+  #onFaultyBuild(failure: OpenFailure): void {
     failure.askAtTick = Number.POSITIVE_INFINITY;
     this.#o.onWorseCode(failure);
   }
@@ -211,15 +211,15 @@ export class FailureAgreement {
     const { failures } = this.#o;
     if (failures.of(place) === undefined || !this.#isFirst(place)) return;
     failures.add(place, "certain");
-    for (const bond of this.#fellows) this.#send(bond, [place], this.#term, []);
+    for (const bond of this.#connectedMembers) this.#send(bond, [place], this.#term, []);
   }
 
   /** Called after entries are applied and before the commit is announced, so that the others learn first which commands failed. */
   update(): void {
-    this.#lookAtTerm();
+    this.#restartOnNewTerm();
     this.#outcomeAnswers.update();
     if (!this.#isLeader || this.#open.size === 0) return;
-    this.#tellFirst();
+    this.#sendNewFailures();
     // A member that is copying another's state knows only that a command took effect.
     if (!this.#o.isSound()) return;
     const due = [...this.#open.values()].filter(({ askAtTick }) => askAtTick <= this.#tick);
@@ -241,7 +241,7 @@ export class FailureAgreement {
     this.#givenUpTo = index;
     for (const [key, failure] of this.#open) if (failure.index <= index) this.#open.delete(key);
     this.#o.failures.onRestored(index);
-    this.#goOn = undefined;
+    this.#proceed = undefined;
     this.#o.heldResults.clear();
     this.#settle();
   }
@@ -254,22 +254,22 @@ export class FailureAgreement {
   /** A member connected. It may have forgotten earlier reports. */
   onBond(bond: Bond): void {
     if (!this.#isLeader) return;
-    this.#tellSure(bond, bond.status.index);
+    this.#sendKnownFailures(bond, bond.status.index);
     if (this.#isAsked(bond)) this.#questions.onBond(bond);
   }
 
   /** Called before this peer learns that entries after `after`, up to `upTo`, are committed. This member need not be the leader. */
-  tell(bond: Bond, after: Index, upTo: Index): void {
+  sendFailures(bond: Bond, after: Index, upTo: Index): void {
     const { failures } = this.#o;
-    const doubtful = failures.between(after, upTo).filter((place) => failures.of(place)?.standing === "doubtful");
+    const doubtful = failures.between(after, upTo).filter((place) => failures.of(place)?.certainty === "doubtful");
     this.#send(bond, doubtful, 0, []);
-    this.#tellSure(bond, after, upTo);
+    this.#sendKnownFailures(bond, after, upTo);
   }
 
   onFrame(bond: Bond, frame: OutcomeFrame & { type: "failures" | "outcomes-ask" | "outcomes" }): void {
     if (frame.incarnation !== this.#o.incarnation) return;
     if (frame.type === "outcomes") return this.#questions.onAnswer(bond, frame.request, frame.applied);
-    this.#hear(bond, frame);
+    this.#validateClaim(bond, frame);
     if (frame.type !== "outcomes-ask") return;
     // Ignore questions from non-voters about uncommitted commands, because they would crowd out questions from voters.
     const { last } = this.#o.driver.raft;
@@ -278,8 +278,8 @@ export class FailureAgreement {
   }
 
   /** Validates a claim. A non-voter must not be able to make other members' commands fail. */
-  #hear(bond: Bond, frame: Claim): void {
-    if (this.#isTrusted(bond)) return this.#heed(frame);
+  #validateClaim(bond: Bond, frame: Claim): void {
+    if (this.#isTrusted(bond)) return this.#applyClaim(frame);
     const { replica } = this.#o;
     const mayCount = frame.type === "failures" || frame.leadsIn > 0;
     const isNews = mayCount && frame.failed.some(({ index }) => index > replica.index);
@@ -292,14 +292,14 @@ export class FailureAgreement {
     return voters.includes(member) || leader === member || source() === peer;
   }
 
-  #heed(frame: Claim): void {
+  #applyClaim(frame: Claim): void {
     const { failures } = this.#o;
     const term = Math.max(this.#term, 1);
     if (frame.type === "outcomes-ask") {
-      for (const place of frame.failed) this.#believe(place, frame.leadsIn >= term ? "doubtful" : undefined);
+      for (const place of frame.failed) this.#acceptFailure(place, frame.leadsIn >= term ? "doubtful" : undefined);
       return;
     }
-    for (const place of frame.failed) this.#believe(place, frame.certainIn >= term ? "certain" : "doubtful");
+    for (const place of frame.failed) this.#acceptFailure(place, frame.certainIn >= term ? "certain" : "doubtful");
     for (const { cause, ...place } of frame.thrown) if (failures.has(place)) failures.add(place, "doubtful", { cause });
   }
 
@@ -335,7 +335,7 @@ export class FailureAgreement {
   }
 
   /** Called before this member stops, so that its log records how far commands took effect. */
-  noteApplied(): void {
+  recordApplied(): void {
     this.#applied.tick = Number.NEGATIVE_INFINITY;
     const { position, index } = this.#o.replica;
     if (position !== this.#applied.position) Object.assign(this.#applied, { position, index });
@@ -343,16 +343,16 @@ export class FailureAgreement {
   }
 
   get #isAppliedDue(): boolean {
-    const { index, tick, toldIndex, toldTick } = this.#applied;
-    const isTime = this.#tick - tick >= APPLIED_TICKS.idle || this.#tick - toldTick >= APPLIED_TICKS.busy;
-    return isTime && this.#isLeader && Math.min(index, this.#firstOpen - 1) > toldIndex && this.#o.isSound();
+    const { index, tick, reportedIndex, reportedTick } = this.#applied;
+    const isTime = this.#tick - tick >= APPLIED_TICKS.idle || this.#tick - reportedTick >= APPLIED_TICKS.busy;
+    return isTime && this.#isLeader && Math.min(index, this.#firstOpen - 1) > reportedIndex && this.#o.isSound();
   }
 
   #takeApplied(): Index {
     const { replica } = this.#o;
-    this.#applied.toldTick = this.#tick;
+    this.#applied.reportedTick = this.#tick;
     const index = Math.min(replica.index, this.#firstOpen - 1);
-    this.#applied.toldIndex = index;
+    this.#applied.reportedIndex = index;
     return index;
   }
 
@@ -361,7 +361,7 @@ export class FailureAgreement {
     return Number.POSITIVE_INFINITY;
   }
 
-  get #fellows(): readonly Bond[] {
+  get #connectedMembers(): readonly Bond[] {
     const { context, incarnation } = this.#o;
     return context.bonds.all.filter(({ status }) => status.incarnation === incarnation);
   }
@@ -373,7 +373,7 @@ export class FailureAgreement {
   }
 
   /** Restarts the agreement in a new term. */
-  #lookAtTerm(ofEntry: Term = 0): void {
+  #restartOnNewTerm(ofEntry: Term = 0): void {
     const { driver, failures } = this.#o;
     const { raft, isLeader } = driver;
     const term = Math.max(raft.term, ofEntry);
@@ -386,12 +386,12 @@ export class FailureAgreement {
     failures.onLeaderChange();
     this.askAgain();
     if (!isLeader) return;
-    this.#heedLog();
-    for (const bond of this.#fellows) this.#tellSure(bond, bond.status.index);
+    this.#applyLoggedFailures();
+    for (const bond of this.#connectedMembers) this.#sendKnownFailures(bond, bond.status.index);
   }
 
   /** Commands that the uncommitted log already records need no further questions. They only wait for the commit. */
-  #heedLog(): void {
+  #applyLoggedFailures(): void {
     const { driver, failures, replica } = this.#o;
     const { raft } = driver;
     for (const entry of raft.entriesFrom(raft.commit + 1, raft.last.index, Number.MAX_SAFE_INTEGER)) {
@@ -405,12 +405,12 @@ export class FailureAgreement {
     }
   }
 
-  #tellFirst(): void {
+  #sendNewFailures(): void {
     const first = this.#first;
     if (first.length === 0) return;
     this.#first = [];
     for (const failure of first) failure.askAtTick = Number.POSITIVE_INFINITY;
-    for (const bond of this.#fellows) this.#send(bond, first, this.#term, this.#thrownFor(bond, first));
+    for (const bond of this.#connectedMembers) this.#send(bond, first, this.#term, this.#errorsFor(bond, first));
     this.#propose(first);
   }
 
@@ -423,9 +423,9 @@ export class FailureAgreement {
   }
 
   /** Sends a member all known failures, even recorded ones, because it receives the log in pieces and must not apply a command before learning that it failed. */
-  #tellSure(bond: Bond, after: Index, upTo: Index = Number.MAX_SAFE_INTEGER): void {
+  #sendKnownFailures(bond: Bond, after: Index, upTo: Index = Number.MAX_SAFE_INTEGER): void {
     const { failures } = this.#o;
-    const sure = failures.between(after, upTo).filter((place) => failures.of(place)?.standing !== "doubtful");
+    const sure = failures.between(after, upTo).filter((place) => failures.of(place)?.certainty !== "doubtful");
     this.#send(bond, sure, this.#term, []);
   }
 
@@ -440,25 +440,25 @@ export class FailureAgreement {
     }
   }
 
-  #thrownFor(bond: Bond, failures: readonly OpenFailure[]): readonly ThrownCommand[] {
-    const own = failures.filter((failure) => this.#ownerOf(failure) === bond.peer);
+  #errorsFor(bond: Bond, failures: readonly OpenFailure[]): readonly ThrownCommand[] {
+    const own = failures.filter((failure) => this.#callerOf(failure) === bond.peer);
     return own.flatMap(thrownOf);
   }
 
   /** True for voters, and for the callers of open failures. `#askAll` asks the same ones. */
   #isAsked({ peer, member }: Bond): boolean {
     if (this.#o.driver.raft.voters.includes(member)) return true;
-    return [...this.#open.values()].some((failure) => this.#ownerOf(failure) === peer);
+    return [...this.#open.values()].some((failure) => this.#callerOf(failure) === peer);
   }
 
   /** The leader asks the voters and the callers of these commands. */
   #askAll(failures: readonly OpenFailure[]): void {
     const { voters } = this.#o.driver.raft;
-    const owners = new Set(failures.map((failure) => this.#ownerOf(failure)));
+    const owners = new Set(failures.map((failure) => this.#callerOf(failure)));
     for (const failure of failures) failure.askAtTick = Number.POSITIVE_INFINITY;
     this.#questions.begin(
       failures,
-      this.#fellows.filter(({ peer, member }) => voters.includes(member) || owners.has(peer)),
+      this.#connectedMembers.filter(({ peer, member }) => voters.includes(member) || owners.has(peer)),
     );
   }
 
@@ -466,21 +466,21 @@ export class FailureAgreement {
   #askLeader(): void {
     const { context, driver, failures } = this.#o;
     const due = [...this.#open.values()].filter((failure) => {
-      const isCertain = failures.of(failure)?.standing === "certain";
-      const sinceTick = failure.sinceTick + (isCertain ? LONELY_TICKS : 0);
+      const isCertain = failures.of(failure)?.certainty === "certain";
+      const sinceTick = failure.sinceTick + (isCertain ? DISCONNECTED_TICKS : 0);
       return sinceTick <= this.#tick && failure.askAtTick <= this.#tick;
     });
     if (due.length === 0) return;
     const { leader } = driver.raft;
     const bond = leader === undefined ? undefined : context.bonds.get(peerOf(leader));
-    const asked = bond === undefined ? this.#fellows.filter(({ status }) => status.role === "voter") : [bond];
+    const asked = bond === undefined ? this.#connectedMembers.filter(({ status }) => status.role === "voter") : [bond];
     for (const failure of due) failure.askAtTick = this.#tick + ANSWER_TICKS;
     this.#questions.begin(due.slice(0, PLACES_MAX), asked);
   }
 
   #ask(bond: Bond, request: number, failures: readonly OpenFailure[]): void {
     const { incarnation, storedLast } = this.#o;
-    this.#send(bond, [], 0, this.#thrownFor(bond, failures));
+    this.#send(bond, [], 0, this.#errorsFor(bond, failures));
     // A previous process may have applied the command with a different build, so the others must try it themselves.
     const isOurs = failures.every(({ index, thrown }) => index > storedLast || thrown === undefined);
     const leadsIn = this.#isLeader && isOurs ? this.#term : 0;
@@ -488,22 +488,22 @@ export class FailureAgreement {
   }
 
   /** No connected member applied these commands. Only a leader may conclude that they failed. */
-  #agree(failures: readonly OpenFailure[]): void {
+  #confirmFailures(failures: readonly OpenFailure[]): void {
     if (!this.#isLeader) return;
     const open = failures.filter((failure) => this.#open.has(keyOf(failure)));
-    const isReady = (failure: OpenFailure): boolean => !this.#isOwnerAway(failure);
+    const isReady = (failure: OpenFailure): boolean => !this.#isCallerDisconnected(failure);
     for (const failure of open) if (!isReady(failure)) failure.askAtTick = this.#tick + ANSWER_TICKS;
     this.#propose(open.filter(isReady));
   }
 
-  #isOwnerAway(failure: OpenFailure): boolean {
-    const owner = this.#ownerOf(failure);
+  #isCallerDisconnected(failure: OpenFailure): boolean {
+    const owner = this.#callerOf(failure);
     const { bonds, selfId } = this.#o.context;
     if (owner === undefined || owner === selfId || bonds.get(owner) !== undefined) return false;
     return this.#tick - failure.sinceTick < OWNER_TICKS;
   }
 
-  #ownerOf({ session }: OpenFailure): PeerId | undefined {
+  #callerOf({ session }: OpenFailure): PeerId | undefined {
     return this.#o.replica.sessions.ownerOf(session);
   }
 
@@ -513,24 +513,25 @@ export class FailureAgreement {
    *
    * @param standing - undefined if the claim decides nothing
    */
-  #believe(place: CommandPlace, standing: "doubtful" | "certain" | undefined): void {
+  #acceptFailure(place: CommandPlace, verdict: "doubtful" | "certain" | undefined): void {
     const { failures, replica, storedLast, driver } = this.#o;
     if (!failures.has(place)) {
       if (place.index <= replica.index || place.index > driver.raft.last.index + AHEAD_MAX) return;
-      if (standing === undefined || (standing === "doubtful" && place.index <= storedLast)) return this.#wait();
+      if (verdict === undefined || (verdict === "doubtful" && place.index <= storedLast))
+        return this.#pauseUntilCommit();
     }
-    if (standing !== undefined) failures.add(place, standing);
+    if (verdict !== undefined) failures.add(place, verdict);
   }
 
   /** Pauses the replica until an entry of this term is committed. Until then, a log that records the command as failed may win, and answers would be wrong. */
-  #wait(): void {
+  #pauseUntilCommit(): void {
     const { raft } = this.#o.driver;
-    if (raft.termAt(raft.commit) !== raft.term) this.#goOn ??= this.#o.hold();
+    if (raft.termAt(raft.commit) !== raft.term) this.#proceed ??= this.#o.hold();
   }
 
   #resume(): void {
-    this.#goOn?.();
-    this.#goOn = undefined;
+    this.#proceed?.();
+    this.#proceed = undefined;
   }
 
   #onRecorded(place: CommandPlace): void {

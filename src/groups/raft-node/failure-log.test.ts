@@ -13,7 +13,7 @@ it("says each name at once, then once a minute with the number of times", () => 
   const log = new FailureLog({ ...silentLogger, warn }, "shop");
   let position = 0;
   const fail = (command: string): void => {
-    log.note({ index: 1, ordinal: 0, position: ++position, command, thrown: { cause: new Error("no buyer") } });
+    log.record({ index: 1, ordinal: 0, position: ++position, command, thrown: { cause: new Error("no buyer") } });
   };
   const wait = (ms: number): void => {
     for (let tick = 0; tick < ms / TICK_MS; tick++) log.tick(1);

@@ -4,7 +4,7 @@ import type { FailedCommand } from "../replica/replica.ts";
 
 const REST_TICKS = 60_000 / TICK_MS;
 
-interface Told {
+interface LoggedFailures {
   readonly sinceTick: number;
   /** Failures since the last warning. */
   times: number;
@@ -18,7 +18,7 @@ interface Told {
 export class FailureLog {
   readonly #logger: Logger;
   readonly #group: string;
-  readonly #told = new Map<string, Told>();
+  readonly #reported = new Map<string, LoggedFailures>();
   #tick = 0;
 
   constructor(logger: Logger, group: string) {
@@ -26,25 +26,25 @@ export class FailureLog {
     this.#group = group;
   }
 
-  note(failure: FailedCommand): void {
-    const told = this.#told.get(failure.command);
-    if (told === undefined) return this.#tell(failure, 1);
-    told.times++;
-    told.last = failure;
+  record(failure: FailedCommand): void {
+    const reported = this.#reported.get(failure.command);
+    if (reported === undefined) return this.#logFailures(failure, 1);
+    reported.times++;
+    reported.last = failure;
   }
 
   tick(count: number): void {
     this.#tick += count;
-    for (const [command, { sinceTick, times, last }] of this.#told) {
+    for (const [command, { sinceTick, times, last }] of this.#reported) {
       if (this.#tick - sinceTick < REST_TICKS) continue;
-      this.#told.delete(command);
-      if (times > 0) this.#tell(last, times);
+      this.#reported.delete(command);
+      if (times > 0) this.#logFailures(last, times);
     }
   }
 
-  #tell(last: FailedCommand, times: number): void {
+  #logFailures(last: FailedCommand, times: number): void {
     const { command, position, thrown } = last;
-    this.#told.set(command, { sinceTick: this.#tick, times: 0, last });
+    this.#reported.set(command, { sinceTick: this.#tick, times: 0, last });
     this.#logger.warn(
       { group: this.#group, command, times, position, cause: thrown?.cause },
       "a command threw, so it had no effect and its caller received the error. Other commands are not affected",

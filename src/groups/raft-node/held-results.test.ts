@@ -8,7 +8,7 @@ type Place = { index: number; ordinal: number };
 it("what comes after a failed command is told once the log names it, in the order of the log", () => {
   const told: string[] = [];
   const heldResults = new HeldResults();
-  const tell = (text: string): void => heldResults.tell(() => told.push(text));
+  const tell = (text: string): void => heldResults.deliver(() => told.push(text));
   tell("1");
   heldResults.begin(a);
   tell("2");
@@ -30,9 +30,9 @@ it("what was held is not told once another state is there", () => {
   const told: string[] = [];
   const heldResults = new HeldResults();
   heldResults.begin(a);
-  heldResults.tell(() => told.push("1"));
+  heldResults.deliver(() => told.push("1"));
   heldResults.clear();
-  heldResults.tell(() => told.push("2"));
+  heldResults.deliver(() => told.push("2"));
   heldResults.end(a);
   deepEqual(told, ["2"]);
 });

@@ -35,9 +35,9 @@ export class HeldResults {
   }
 
   /** Delivers a result, immediately if no failure is pending. */
-  tell(tell: () => void): void {
-    if (this.isEmpty) tell();
-    else this.#queue.push(tell);
+  deliver(deliver: () => void): void {
+    if (this.isEmpty) deliver();
+    else this.#queue.push(deliver);
   }
 
   /** The state was replaced. Its session table shows what happened to the commands. */

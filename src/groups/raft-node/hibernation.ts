@@ -67,7 +67,7 @@ export class Hibernation implements Sleeper {
       const { binding } = bond.raftFrame(self, incarnation, []);
       seats.set(bond.member, heartbeat.offer({ group: context.groupId, binding, last: driver.raft.last }, this));
     }
-    this.#sleep(seats);
+    this.#hibernate(seats);
   }
 
   /** The leader asks this member to hibernate. @returns undefined if it declines */
@@ -76,7 +76,7 @@ export class Hibernation implements Sleeper {
     const { leader, term, last } = driver.raft;
     if (!bond.isOpen || !bond.isBound(offer, self, incarnation) || leader !== bond.member) return undefined;
     if (term !== offer.last.term || last.index !== offer.last.index || !this.#isQuiet) return undefined;
-    this.#sleep(new Map([[leader, seatFor(this)]]));
+    this.#hibernate(new Map([[leader, seatFor(this)]]));
     return this;
   }
 
@@ -113,7 +113,7 @@ export class Hibernation implements Sleeper {
     return this.#c.env.clock.monotonicUs() / 1_000;
   }
 
-  #sleep(seats: ReadonlyMap<MemberId, Seat>): void {
+  #hibernate(seats: ReadonlyMap<MemberId, Seat>): void {
     this.#seats = seats;
     this.#node.driver.hibernate(this);
     this.#c.ticker.onHibernation();

@@ -27,7 +27,7 @@ interface Inquiry<F> {
 /** Asks several members whether commands took effect on them. */
 export class OutcomeQuestions<F extends FailedCommand> {
   readonly #o: OutcomeQuestionsOptions<F>;
-  readonly #underWay = new Map<number, Inquiry<F>>();
+  readonly #inFlight = new Map<number, Inquiry<F>>();
   /** 0.1.0 members that are stuck at a position. Most have halted, so later questions do not wait for them. */
   readonly #stuck = new Map<Bond, number>();
   #lastRequest = 0;
@@ -39,56 +39,57 @@ export class OutcomeQuestions<F extends FailedCommand> {
 
   begin(failures: readonly F[], asked: readonly Bond[]): void {
     const request = ++this.#lastRequest;
-    this.#underWay.set(request, { failures, waitingFor: new Map() });
+    this.#inFlight.set(request, { failures, waitingFor: new Map() });
     for (const bond of asked) this.#ask(bond, request);
-    this.#look(request);
+    this.#finishIfAnswered(request);
   }
 
   onAnswer(bond: Bond, request: number, applied: readonly CommandPlace[]): void {
-    const inquiry = this.#underWay.get(request);
+    const inquiry = this.#inFlight.get(request);
     if (inquiry?.waitingFor.delete(bond) !== true) return;
     const took = inquiry.failures.find((failure) => applied.some((place) => isSame(place, failure)));
-    if (took === undefined) return this.#look(request);
-    this.#underWay.delete(request);
+    if (took === undefined) return this.#finishIfAnswered(request);
+    this.#inFlight.delete(request);
     this.#o.onApplied(took);
   }
 
   /** Asks a member that just connected. It may have answered before and forgotten. */
   onBond(bond: Bond): void {
-    for (const request of this.#underWay.keys()) this.#ask(bond, request);
+    for (const request of this.#inFlight.keys()) this.#ask(bond, request);
   }
 
   onBondDown(bond: Bond): void {
     this.#stuck.delete(bond);
-    for (const [request, { waitingFor }] of [...this.#underWay]) if (waitingFor.delete(bond)) this.#look(request);
+    for (const [request, { waitingFor }] of [...this.#inFlight])
+      if (waitingFor.delete(bond)) this.#finishIfAnswered(request);
   }
 
   tick(count: number): void {
     this.#tick += count;
-    for (const request of [...this.#underWay.keys()]) this.#look(request);
+    for (const request of [...this.#inFlight.keys()]) this.#finishIfAnswered(request);
   }
 
   clear(): void {
-    this.#underWay.clear();
+    this.#inFlight.clear();
   }
 
   #ask(bond: Bond, request: number): void {
-    const inquiry = this.#underWay.get(request);
+    const inquiry = this.#inFlight.get(request);
     if (inquiry === undefined) return;
     inquiry.waitingFor.set(bond, this.#tick);
     this.#o.ask(bond, request, inquiry.failures);
   }
 
   /** Concludes a question once all members have answered or timed out. */
-  #look(request: number): void {
-    const inquiry = this.#underWay.get(request);
+  #finishIfAnswered(request: number): void {
+    const inquiry = this.#inFlight.get(request);
     if (inquiry === undefined) return;
     const { failures, waitingFor } = inquiry;
     for (const [bond, sinceTick] of waitingFor) {
       const isReleased = bond.machine?.format === RELEASED_FORMAT;
       const applied = isReleased && failures.find(({ position }) => bond.status.position >= position);
       if (applied) {
-        this.#underWay.delete(request);
+        this.#inFlight.delete(request);
         return this.#o.onApplied(applied);
       }
       const ticks = isReleased ? RELEASED_ANSWER_TICKS : ANSWER_TICKS;
@@ -98,7 +99,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
       if (isReleased) this.#stuck.set(bond, position);
     }
     if (waitingFor.size > 0) return;
-    this.#underWay.delete(request);
+    this.#inFlight.delete(request);
     this.#o.onAgreed(failures);
   }
 }

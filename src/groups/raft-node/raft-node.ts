@@ -24,7 +24,7 @@ import { AuthorCheck } from "../leader/author-check.ts";
 import { CommandCheck, type CommandsAnswer } from "../leader/command-check.ts";
 import { DelayedAppends } from "../leader/delayed-appends.ts";
 import { GroupClock } from "../leader/group-clock.ts";
-import { LastResortLead } from "../leader/last-resort-lead.ts";
+import { LastResortCampaign } from "../leader/last-resort-lead.ts";
 import { LeadOffer } from "../leader/lead-offer.ts";
 import { LeaderDuties } from "../leader/leader-duties.ts";
 import { votersTarget } from "../leader/membership.ts";
@@ -65,15 +65,15 @@ export class RaftNode {
   readonly #logServer: LogServer;
   readonly #leaderHints: LeaderHints;
   readonly #leadOffer: LeadOffer;
-  readonly #lastResortLead: LastResortLead;
+  readonly #lastResortLead: LastResortCampaign;
   readonly #source: MonitorSource;
   /** For each peer, the connection and store that Raft knows. */
   readonly #linked = new Map<PeerId, { readonly bond: Bond; readonly member: MemberId }>();
   /** This member has caught up with the leader of this term once it applied `index`. */
   #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
-  #toldCommit: Index = 0;
+  #reportedCommit: Index = 0;
   #ticksUnheard = 0;
-  #toldLast: Index = 0;
+  #reportedLast: Index = 0;
   /** The view at the end of the last step. */
   #view: MemberView | undefined;
   /** Bytes received from the leader as of the last check. */
@@ -136,7 +136,7 @@ export class RaftNode {
     });
     this.#fetcher = this.#makeFetcher();
     this.hibernation = new Hibernation(context, this);
-    this.#lastResortLead = new LastResortLead(context.timing);
+    this.#lastResortLead = new LastResortCampaign(context.timing);
     this.#leadOffer = new LeadOffer({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
     if (!this.replica.isOpen) this.#findOpenEntry();
     this.#wasOpen = this.isOpen;
@@ -216,7 +216,7 @@ export class RaftNode {
 
   get term(): Term {
     const { term } = this.driver.raft;
-    return this.role === "voter" ? term : Math.max(term, this.#leaderHints.hearsay?.term ?? 0);
+    return this.role === "voter" ? term : Math.max(term, this.#leaderHints.reportedLeader?.term ?? 0);
   }
 
   /** What is added to `term` for the application. The incarnation has it before the replica has applied anything. */
@@ -232,7 +232,7 @@ export class RaftNode {
   get leader(): PeerId | undefined {
     const { leader } = this.driver.raft;
     if (leader !== undefined) return peerOf(leader);
-    return this.role === "voter" ? undefined : this.#leaderHints.hearsay?.leader;
+    return this.role === "voter" ? undefined : this.#leaderHints.reportedLeader?.leader;
   }
 
   /** The number of hops from a voter, along the members that fetch entries from each other. */
@@ -394,7 +394,7 @@ export class RaftNode {
         this.#runner.onFrame(bond, frame);
         break;
       case "transfer":
-        if (this.authors.standingToManage(bond.peer).type === "admitted") this.duties.onTransferRequest(frame, bond);
+        if (this.authors.managementVerdict(bond.peer).type === "admitted") this.duties.onTransferRequest(frame, bond);
         break;
       case "remove-voter":
         this.#onRemoveVoter(bond, frame.voter);
@@ -409,7 +409,7 @@ export class RaftNode {
 
   /** A member connected, or reported a new status. */
   onBond(bond: Bond): void {
-    this.duties.noteStatus(bond);
+    this.duties.recordStatus(bond);
     const known = this.#linked.get(bond.peer);
     const isOurs = bond.status.incarnation === this.incarnation;
     if (isOurs && (known?.bond !== bond || known.member !== bond.member)) {
@@ -440,8 +440,8 @@ export class RaftNode {
   }
 
   /** Makes the leader log how far commands took effect, because the next start needs to know. Resolves once that is written. */
-  async noteApplied(): Promise<void> {
-    this.#runner.noteApplied();
+  async recordApplied(): Promise<void> {
+    this.#runner.recordApplied();
     // The driver appends at the end of this event-loop tick.
     await Promise.resolve();
     await this.driver.written().catch(() => undefined);
@@ -460,13 +460,13 @@ export class RaftNode {
     this.duties.tick(seenCount);
     this.#runner.tick(count);
     this.#offerToLead(seenCount);
-    this.#takeCare(seenCount);
+    this.#campaignAsLastResort(seenCount);
   }
 
-  #takeCare(count: number): void {
-    const isForsaken = this.role === "voter" && this.driver.raft.leader === undefined && this.replica.isOpen;
+  #campaignAsLastResort(count: number): void {
+    const isLeaderless = this.role === "voter" && this.driver.raft.leader === undefined && this.replica.isOpen;
     const { incarnation } = this;
-    if (this.#lastResortLead.isDue(count, { isForsaken, incarnation, others: this.#c.bonds.all }))
+    if (this.#lastResortLead.isDue(count, { isLeaderless, incarnation, others: this.#c.bonds.all }))
       this.driver.campaign(true);
   }
 
@@ -557,7 +557,7 @@ export class RaftNode {
         onStep: (hasTicked) => this.#onStep(hasTicked),
         needsEveryStep: () => this.duties.isWaiting,
         takeDrafts: (firstIndex) => this.#takeDrafts(firstIndex),
-        onRoom: () => this.#c.diskSpace.note(this, driver.refusal),
+        onRoom: () => this.#c.diskSpace.record(this, driver.refusal),
         onStorageFailure: (cause) => this.#c.onStorageFailure(cause),
         onBug: (cause) => this.#c.onStop(cause),
       },
@@ -582,7 +582,7 @@ export class RaftNode {
       committed: () => ({ index: raft.commit, term: raft.termAt(raft.commit) ?? 0 }),
       termAt: (index) => raft.termAt(index),
       onSnapshotNeeded: (index) => this.#runner.snapshots.want(index),
-      onLearnt: (prev, entries, commit) => this.driver.enqueue({ type: "learn", prev, entries, commit }),
+      onLearned: (prev, entries, commit) => this.driver.enqueue({ type: "learn", prev, entries, commit }),
     });
   }
 
@@ -650,10 +650,10 @@ export class RaftNode {
   #onGroupTime(bond: Bond, { incarnation, timeMs, stamp }: BondFrame & { type: "group-time" }): void {
     // A time in the log can never be revoked, so only voters are trusted.
     if (incarnation !== this.incarnation || !this.voters.includes(bond.member)) return;
-    if (stamp !== undefined) return this.#clock.note(stamp, timeMs);
+    if (stamp !== undefined) return this.#clock.record(stamp, timeMs);
     // Version 0.2.0 does not report what it counts from, so its time is safe only if it is the one that grants the leases.
     const { isServing, term } = bond.status;
-    if (isServing && term >= this.term) this.#clock.note({ term: this.#clock.stamp.term, timeMs }, timeMs);
+    if (isServing && term >= this.term) this.#clock.record({ term: this.#clock.stamp.term, timeMs }, timeMs);
   }
 
   /** A member has one session at a time. It may open another once the last one has ended. */
@@ -668,13 +668,13 @@ export class RaftNode {
 
   /** True if this leader accepts the member's request. Notifies the member of a rejection. */
   #mayWrite(bond: Bond, batches?: readonly NumberedBatch[]): boolean {
-    const verdict = this.authors.judge(bond.peer, batches);
+    const verdict = this.authors.authorize(bond.peer, batches);
     if (typeof verdict === "object") bond.send(verdict);
     return verdict === "allowed";
   }
 
   #onRemoveVoter(bond: Bond, voter: MemberId): void {
-    const { type } = this.authors.standingToManage(bond.peer);
+    const { type } = this.authors.managementVerdict(bond.peer);
     if (type === "undecided" || !this.isLeader) return;
     const answer = type === "refused" ? ({ answer: "not-allowed", waitMs: 0 } as const) : this.duties.writeOff(voter);
     if (answer !== undefined) bond.send({ type: "remove-voter-reply", voter, ...answer });
@@ -693,14 +693,14 @@ export class RaftNode {
     const { raft } = this.driver;
     if (!this.replica.isOpen) this.#findOpenEntry();
     this.duties.update();
-    const hasCommitted = raft.commit > this.#toldCommit;
+    const hasCommitted = raft.commit > this.#reportedCommit;
     if (hasCommitted) {
-      this.#toldCommit = raft.commit;
+      this.#reportedCommit = raft.commit;
       this.#logServer.onCommit();
     }
     const last = raft.last.index;
-    const hasMoved = hasCommitted || last !== this.#toldLast;
-    this.#toldLast = last;
+    const hasMoved = hasCommitted || last !== this.#reportedLast;
+    this.#reportedLast = last;
     if (hasMoved) this.#followLog();
     const view = viewOf(this);
     const hasChanged = this.#view === undefined || !isSameView(view, this.#view);

@@ -67,7 +67,7 @@ export async function replayStore(
     if (replica.damage !== undefined) load = -1;
     else if (log !== undefined && last !== undefined && last.index >= from) {
       assertNoneLost(unrecorded[0], log);
-      const doubtful = unrecorded.filter((command) => failures.of(command)?.standing !== "certain");
+      const doubtful = unrecorded.filter((command) => failures.of(command)?.certainty !== "certain");
       return { log, replica, last, inDoubt: [...log.entries.flatMap(doubtsIn), ...doubtful] };
     }
   }

@@ -143,7 +143,7 @@ export class ReplicaComparison {
     if (!isPeriodOver(this.#tick, count, REPORT_TICKS)) return;
     if (!isLeader) return this.#report();
     this.#differences.compare();
-    this.#lookAtState();
+    this.#compareStateIfDue();
   }
 
   get hasDrafts(): boolean {
@@ -178,7 +178,7 @@ export class ReplicaComparison {
     if (digests.length > 0) bond?.send({ type: "digests", incarnation, repairs: this.#repairs, digests });
   }
 
-  #lookAtState(): void {
+  #compareStateIfDue(): void {
     const { context, replica } = this.#o;
     const everyTicks = (context.compareEveryMs ?? STATE_EVERY_MS) / TICK_MS;
     if (this.#tick - this.#stateTick < everyTicks || replica.position === this.#statePosition) return;

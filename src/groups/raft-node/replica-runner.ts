@@ -67,7 +67,7 @@ export class ReplicaRunner {
   /** A command that an earlier build had applied, and for which this build throws. */
   #lost: FailedCommand | undefined;
   /** No other member could provide a state. */
-  #isHopeless = false;
+  #isUnrepairable = false;
   /** Consecutive failed disk reads. */
   #refusals = 0;
   /** Resumes the replica after its damaged state is rebuilt. */
@@ -112,8 +112,8 @@ export class ReplicaRunner {
       source: options.source,
       isSound: () => this.isSound,
       hold: () => this.#applier.pause(),
-      onRecorded: (failure) => this.#log.note(failure),
-      onWorseCode: (failure) => this.#onWorseCode(failure),
+      onRecorded: (failure) => this.#log.record(failure),
+      onWorseCode: (failure) => this.#onFaultyBuild(failure),
       onOverruled: (failure) => this.#onOverruled(failure),
       onDifference: ({ index }) =>
         this.#onDifference(`a command in entry ${index} threw on some members but not on others`),
@@ -136,7 +136,7 @@ export class ReplicaRunner {
       replica: this.replica,
       scope: context.scope,
       snapshotter: this.snapshots.snapshotter,
-      turns: context.figures.turns,
+      turns: context.stats.turns,
       onApplied: (entry) => {
         this.comparison.onApplied(entry);
         context.probe?.onApply(probeSource, entry, this.replica.position);
@@ -170,7 +170,7 @@ export class ReplicaRunner {
         this.onRestored(place, state);
         this.#storedFrom = storedFrom;
       },
-      onHopeless: () => this.#goOn(),
+      onUnrepairable: () => this.#continueWithoutRepair(),
     });
   }
 
@@ -184,22 +184,22 @@ export class ReplicaRunner {
         this.comparison.onBatch(batch);
         // Nearly all batches take this path, so it avoids allocating a closure.
         if (heldResults.isEmpty && batch.failed === undefined) proposer.onBatch(batch);
-        else heldResults.tell(() => proposer.onBatch(this.#withThrown(batch)));
+        else heldResults.deliver(() => proposer.onBatch(this.#withRemoteErrors(batch)));
       },
       onRepeats: (repeats) => {
         this.comparison.onRepeats(repeats);
-        heldResults.tell(() => proposer.onRepeats(repeats));
+        heldResults.deliver(() => proposer.onRepeats(repeats));
       },
       onBatchesUnshared: () => this.#o.context.logger.warn({ group: this.#o.context.name }, BATCHES_UNSHARED),
       isAwaited: (session, number) => proposer.isAwaited(session, number),
-      onCommand: (command) => heldResults.tell(() => events.onCommand?.(command)),
-      onSession: (key, session) => heldResults.tell(() => proposer.onSession(key, session)),
-      onSessionEnd: (session, last) => heldResults.tell(() => proposer.onSessionEnd(session, last)),
+      onCommand: (command) => heldResults.deliver(() => events.onCommand?.(command)),
+      onSession: (key, session) => heldResults.deliver(() => proposer.onSession(key, session)),
+      onSessionEnd: (session, last) => heldResults.deliver(() => proposer.onSessionEnd(session, last)),
     };
   }
 
   /** Adds the errors of commands that threw on another member, and were skipped here. */
-  #withThrown(batch: AppliedBatch): AppliedBatch {
+  #withRemoteErrors(batch: AppliedBatch): AppliedBatch {
     if (batch.failed === undefined) return batch;
     const { failures } = this;
     const outcomes = batch.outcomes.map((outcome) => {
@@ -213,7 +213,7 @@ export class ReplicaRunner {
 
   /** The state can answer queries, and may be sent to others. */
   get isSound(): boolean {
-    return this.replica.failure === undefined && this.replica.damage === undefined && !this.#repair.isUnderWay;
+    return this.replica.failure === undefined && this.replica.damage === undefined && !this.#repair.isInFlight;
   }
 
   /**
@@ -237,7 +237,7 @@ export class ReplicaRunner {
     this.#agreement.onRestored(place.index);
     this.#storedFrom = place.index;
     this.#lost = undefined;
-    this.#isHopeless = false;
+    this.#isUnrepairable = false;
     this.#repair.onRestored();
     this.comparison.onRestored();
     this.#applier.restore(place, state);
@@ -277,8 +277,8 @@ export class ReplicaRunner {
     this.#agreement.onBond(bond);
   }
 
-  noteApplied(): void {
-    this.#agreement.noteApplied();
+  recordApplied(): void {
+    this.#agreement.recordApplied();
   }
 
   /** Called before messages are sent. */
@@ -288,7 +288,7 @@ export class ReplicaRunner {
 
   /** Called before this peer learns that entries are committed, because it must first learn which commands failed. */
   onServing(bond: Bond, after: Index, upTo: Index): void {
-    this.#agreement.tell(bond, after, upTo);
+    this.#agreement.sendFailures(bond, after, upTo);
   }
 
   onBondDown(bond: Bond): void {
@@ -308,7 +308,7 @@ export class ReplicaRunner {
     this.#repair.tick(count);
     this.comparison.tick(count);
     this.snapshots.tick();
-    const place = this.snapshots.snapshotter.isOverdue ? this.#soundPlace() : undefined;
+    const place = this.snapshots.snapshotter.isOverdue ? this.#snapshotPosition() : undefined;
     if (place !== undefined) this.#applier.takeOverdueSnapshot(place);
   }
 
@@ -320,12 +320,12 @@ export class ReplicaRunner {
   }
 
   #onSnapshotWanted(from: Index): void {
-    const place = this.#soundPlace();
+    const place = this.#snapshotPosition();
     if (place !== undefined) this.#applier.takeSnapshot(from, place);
   }
 
   /** The log position of the state, if a snapshot of it may be taken. */
-  #soundPlace(): LogPosition | undefined {
+  #snapshotPosition(): LogPosition | undefined {
     const { index } = this.replica;
     const term = this.#o.driver.raft.termAt(index);
     return this.isSound && term !== undefined ? { index, term } : undefined;
@@ -372,8 +372,8 @@ export class ReplicaRunner {
   }
 
   /** Continues with the current state, because no member can provide another. It answers nothing while that state is in doubt. */
-  #goOn(): void {
-    this.#isHopeless = true;
+  #continueWithoutRepair(): void {
+    this.#isUnrepairable = true;
     if (this.#lost !== undefined) return this.#haltFor(this.#lost);
     this.#o.context.logger.warn(
       { group: this.#o.context.name },
@@ -385,7 +385,7 @@ export class ReplicaRunner {
   }
 
   /** This build throws for a command that an earlier one had applied, for example after a deploy that must be rolled back. */
-  #onWorseCode(failure: FailedCommand): void {
+  #onFaultyBuild(failure: FailedCommand): void {
     const { context, driver } = this.#o;
     this.#lost ??= failure;
     const isAlone = driver.raft.voters.length === 1 && context.bonds.all.length === 0;
@@ -395,7 +395,7 @@ export class ReplicaRunner {
 
   #onOverruled(failure: FailedCommand): void {
     // Others know of the effect, but no member has a state that includes it.
-    if (this.#isHopeless) this.#haltFor(failure);
+    if (this.#isUnrepairable) this.#haltFor(failure);
     else this.#onDifference(`a command in entry ${failure.index} threw on some members but not on others`);
   }
 
@@ -408,7 +408,7 @@ export class ReplicaRunner {
   /** Handles a wrong local state. @param sources - the members with the correct state. Default: any member */
   #onDifference(reason: string, sources?: ReadonlySet<PeerId>): void {
     const { context } = this.#o;
-    if (this.#repair.isUnderWay || this.replica.failure !== undefined) return;
+    if (this.#repair.isInFlight || this.replica.failure !== undefined) return;
     const fields = { group: context.name, index: this.replica.index, reason };
     if (!this.replica.canTransferState) {
       const cause = new Error(

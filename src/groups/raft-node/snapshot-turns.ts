@@ -14,7 +14,7 @@ const UNREPORTED_BYTES_PER_MS = 50_000;
 /** A voter that never finishes must not keep the others from compacting their logs. */
 const WAIT_MS_MAX = 60_000;
 
-export interface SnapshotTurnsOptions {
+export interface SnapshotStaggerOptions {
   readonly env: Env;
   readonly scope: Scope;
   readonly self: MemberId;
@@ -30,11 +30,11 @@ export interface SnapshotTurnsOptions {
  * Lets the voters write a snapshot in turn, so that a majority is free for commands. Each reports in its status whether it is writing, and starts once
  * few enough others have been writing for a delay that grows with its rank. This is only a courtesy: if two overlap, nothing but latency suffers.
  */
-export class SnapshotTurns implements WritingTurns {
-  readonly #o: SnapshotTurnsOptions;
+export class SnapshotStagger implements WritingTurns {
+  readonly #o: SnapshotStaggerOptions;
   #isWriting = false;
 
-  constructor(options: SnapshotTurnsOptions) {
+  constructor(options: SnapshotStaggerOptions) {
     this.#o = options;
   }
 
@@ -44,7 +44,7 @@ export class SnapshotTurns implements WritingTurns {
 
   isNeeded(bytes: number): boolean {
     const { self, voters, bytesMin = TURN_BYTES_MIN } = this.#o;
-    return bytes >= bytesMin && voters().includes(self) && this.#others.length > 0;
+    return bytes >= bytesMin && voters().includes(self) && this.#connectedVoters.length > 0;
   }
 
   async begin(bytes: number, isUrgent: () => boolean): Promise<void> {
@@ -54,7 +54,7 @@ export class SnapshotTurns implements WritingTurns {
     // The first check waits too, because the caller is in the middle of applying entries.
     for (let pauseMs = 0; await nextTurn(scope, pauseMs); pauseMs = CHECK_EVERY_MS) {
       if (isUrgent() || this.#nowMs - startMs >= WAIT_MS_MAX) break;
-      const others = this.#others;
+      const others = this.#connectedVoters;
       const isEarly = this.#nowMs - startMs < bytes / UNREPORTED_BYTES_PER_MS;
       const writers = others.filter(({ status }) => status.isWritingSnapshot ?? isEarly).length;
       const rank = others.filter(({ member }) => member < self).length;
@@ -69,7 +69,7 @@ export class SnapshotTurns implements WritingTurns {
   }
 
   /** The other voters that are connected. */
-  get #others(): readonly Pick<Bond, "member" | "status">[] {
+  get #connectedVoters(): readonly Pick<Bond, "member" | "status">[] {
     const voters = this.#o.voters();
     return this.#o.bonds().filter(({ member }) => voters.includes(member));
   }

@@ -13,12 +13,12 @@ import type { Bond } from "../peers/bond.ts";
 import type { SnapshotFrame, SyncFrame } from "../peers/frames.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Snapshotter } from "../replica/snapshotter.ts";
-import { SnapshotTurns } from "./snapshot-turns.ts";
+import { SnapshotStagger } from "./snapshot-turns.ts";
 
 /** Takes snapshots of this member's state, sends them to others, and fetches one if this member needs it. */
 export class Snapshots {
   readonly snapshotter: Snapshotter;
-  readonly turns: SnapshotTurns;
+  readonly turns: SnapshotStagger;
   readonly #server: SnapshotServer;
   readonly #fetcher: SnapshotFetcher;
   readonly #provider: SyncProvider;
@@ -49,7 +49,7 @@ export class Snapshots {
     };
     const common = { ...options, env: context.env, scope: context.scope, onFailure };
     this.#server = new SnapshotServer(common);
-    this.turns = new SnapshotTurns({
+    this.turns = new SnapshotStagger({
       ...common,
       voters: () => driver.raft.voters,
       bonds: () => context.bonds.all,

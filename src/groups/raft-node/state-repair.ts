@@ -15,7 +15,7 @@ const ASK_TICKS = 1_000 / TICK_MS;
 /** The first repair starts immediately. Each further one within this time waits twice as long as the last, from a second up to a minute. */
 const CALM_TICKS = 600_000 / TICK_MS;
 /** A repair is abandoned after this long without a source, because the member with the correct state may be gone permanently. */
-const HOPELESS_TICKS = 30_000 / TICK_MS;
+const UNREPAIRABLE_TICKS = 30_000 / TICK_MS;
 const WAIT_TICKS = { first: 1_000 / TICK_MS, max: 60_000 / TICK_MS } as const;
 
 export interface StateRepairOptions
@@ -28,7 +28,7 @@ export interface StateRepairOptions
   /** Replaces the state. @param storedFrom - stored snapshots before this index hold the previous one */
   readonly replace: (place: SnapshotMark, state: ReplicaState, storedFrom: Index) => void;
   /** No member provided a state. The repair has stopped, and may be restarted. */
-  readonly onHopeless: () => void;
+  readonly onUnrepairable: () => void;
 }
 
 /**
@@ -38,7 +38,7 @@ export interface StateRepairOptions
 export class StateRepair {
   readonly #o: StateRepairOptions;
   readonly #fetcher: SnapshotFetcher;
-  #isUnderWay = false;
+  #isInFlight = false;
   /** The members with the correct state. Undefined if all others have it. */
   #sources: ReadonlySet<PeerId> | undefined;
   #tick = 0;
@@ -48,7 +48,7 @@ export class StateRepair {
   #firstAskTick = 0;
   /** The last tick at which a source was possible: no member had been asked yet or was connected, or one was sending its state. */
   #hopefulTick = 0;
-  #goOn: (() => void) | undefined;
+  #proceed: (() => void) | undefined;
 
   constructor(options: StateRepairOptions) {
     this.#o = options;
@@ -63,32 +63,32 @@ export class StateRepair {
     });
   }
 
-  get isUnderWay(): boolean {
-    return this.#isUnderWay;
+  get isInFlight(): boolean {
+    return this.#isInFlight;
   }
 
   /** Pauses the replica and fetches another state. @param sources - the members with the correct state. Default: all */
   begin(sources?: ReadonlySet<PeerId>): void {
-    if (this.#isUnderWay) return;
+    if (this.#isInFlight) return;
     this.#sources = sources;
-    this.#isUnderWay = true;
-    this.#goOn = this.#o.applier.pause();
+    this.#isInFlight = true;
+    this.#proceed = this.#o.applier.pause();
     this.#hopefulTick = this.#tick;
     const isCalm = this.#tick - this.#lastTick > CALM_TICKS;
     this.#waitTicks = isCalm ? 0 : Math.min(Math.max(2 * this.#waitTicks, WAIT_TICKS.first), WAIT_TICKS.max);
     this.#lastTick = this.#tick;
     this.#askAtTick = this.#tick + this.#waitTicks;
     this.#firstAskTick = this.#askAtTick;
-    this.#ask();
+    this.#requestSnapshots();
   }
 
   tick(count: number): void {
     this.#tick += count;
-    if (!this.#isUnderWay) return;
+    if (!this.#isInFlight) return;
     if (this.#fetcher.isFetching || !this.#isAsking) this.#hopefulTick = this.#tick;
-    const isHopeless = this.#sources === undefined && this.#tick - this.#hopefulTick > HOPELESS_TICKS;
-    if (isHopeless) this.#giveUp();
-    else this.#ask();
+    const isUnrepairable = this.#sources === undefined && this.#tick - this.#hopefulTick > UNREPAIRABLE_TICKS;
+    if (isUnrepairable) this.#abandonRepair();
+    else this.#requestSnapshots();
   }
 
   onFrame(bond: Bond, frame: SnapshotFrame): void {
@@ -102,7 +102,7 @@ export class StateRepair {
 
   /** The state was replaced, by this repair or because Raft needed a snapshot. */
   onRestored(): void {
-    this.#isUnderWay = false;
+    this.#isInFlight = false;
     this.#fetcher.stop();
   }
 
@@ -110,10 +110,10 @@ export class StateRepair {
     this.#fetcher.stop();
   }
 
-  #giveUp(): void {
+  #abandonRepair(): void {
     this.onRestored();
-    this.#goOn?.();
-    this.#o.onHopeless();
+    this.#proceed?.();
+    this.#o.onUnrepairable();
   }
 
   get #bonds(): readonly Bond[] {
@@ -130,7 +130,7 @@ export class StateRepair {
   }
 
   /** Asks members to take a snapshot now, because their last one may be older than this state. */
-  #ask(): void {
+  #requestSnapshots(): void {
     if (this.#tick < this.#askAtTick) return;
     this.#askAtTick = this.#tick + ASK_TICKS;
     const { incarnation, replica } = this.#o;
@@ -143,7 +143,7 @@ export class StateRepair {
 
   #onFetched({ mark, state }: FetchedSnapshot): void {
     const { applier, driver, storage } = this.#o;
-    if (!this.#isUnderWay) return;
+    if (!this.#isInFlight) return;
     // The stored snapshot does not lead to the new state, so neither a rebuild nor the next start may use it.
     const from = Math.max(mark.index, (storage.snapshot?.index ?? 0) + 1);
     this.#o.replace(mark, state, from);

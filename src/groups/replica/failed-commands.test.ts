@@ -9,9 +9,9 @@ it("what is known of a failure only grows, but for what a leader alone was sure 
   equal(failures.of(at(5)), undefined);
   failures.add(at(5), "certain");
   failures.add(at(5), "doubtful");
-  equal(failures.of(at(5))?.standing, "certain");
+  equal(failures.of(at(5))?.certainty, "certain");
   failures.onLeaderChange();
-  equal(failures.of(at(5))?.standing, "doubtful");
+  equal(failures.of(at(5))?.certainty, "doubtful");
   failures.add(at(5), "recorded");
   failures.onLeaderChange();
   equal(failures.isRecorded(at(5)), true);
@@ -29,7 +29,7 @@ it("the first cause stays, through all that comes after, until its caller was to
   equal(failures.of(at(5))?.thrown?.cause, cause);
   deepEqual(failures.of(at(5, 1))?.thrown, { cause: undefined });
   failures.forgetThrown(at(5));
-  deepEqual(failures.of(at(5)), { standing: "recorded" });
+  deepEqual(failures.of(at(5)), { certainty: "recorded" });
 });
 
 it("gives the places in a part of the log, however long that is", () => {

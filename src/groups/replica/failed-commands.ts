@@ -14,15 +14,15 @@ export type FailureCertainty = "doubtful" | "certain" | "recorded";
 
 /** What this member knows of a failed command. Most commands share one of three such objects, because a client may repeat a bad request thousands of times. */
 interface Failure {
-  readonly standing: FailureCertainty;
+  readonly certainty: FailureCertainty;
   /** What the command threw, for its caller on this node. */
   readonly thrown?: Thrown;
 }
 
 const SHARED_FAILURES: Readonly<Record<FailureCertainty, Failure>> = {
-  doubtful: { standing: "doubtful" },
-  certain: { standing: "certain" },
-  recorded: { standing: "recorded" },
+  doubtful: { certainty: "doubtful" },
+  certain: { certainty: "certain" },
+  recorded: { certainty: "recorded" },
 };
 const CERTAINTIES: readonly FailureCertainty[] = ["doubtful", "certain", "recorded"];
 
@@ -65,24 +65,27 @@ export class FailedCommands {
   }
 
   isRecorded(place: CommandPlace): boolean {
-    return this.of(place)?.standing === "recorded";
+    return this.of(place)?.certainty === "recorded";
   }
 
   /** Records a failure, whether local or reported by another member. This never lowers the certainty of a known failure. */
-  add(place: CommandPlace, standing: FailureCertainty, thrown?: Thrown): void {
+  add(place: CommandPlace, certainty: FailureCertainty, thrown?: Thrown): void {
     const known = this.of(place);
-    const rank = Math.max(CERTAINTIES.indexOf(standing), known === undefined ? 0 : CERTAINTIES.indexOf(known.standing));
+    const rank = Math.max(
+      CERTAINTIES.indexOf(certainty),
+      known === undefined ? 0 : CERTAINTIES.indexOf(known.certainty),
+    );
     const highest = CERTAINTIES[rank] as FailureCertainty;
     const cause = known?.thrown ?? thrown;
-    this.#set(place, cause === undefined ? SHARED_FAILURES[highest] : { standing: highest, thrown: cause });
+    this.#set(place, cause === undefined ? SHARED_FAILURES[highest] : { certainty: highest, thrown: cause });
   }
 
   /** Called when the leader changes. Another leader may get another result, so certain failures become doubtful. */
   onLeaderChange(): void {
     for (const failures of this.#byEntry.values()) {
-      for (const [ordinal, { standing, thrown }] of failures) {
-        if (standing !== "certain") continue;
-        failures.set(ordinal, thrown === undefined ? SHARED_FAILURES.doubtful : { standing: "doubtful", thrown });
+      for (const [ordinal, { certainty, thrown }] of failures) {
+        if (certainty !== "certain") continue;
+        failures.set(ordinal, thrown === undefined ? SHARED_FAILURES.doubtful : { certainty: "doubtful", thrown });
       }
     }
   }
@@ -90,7 +93,7 @@ export class FailedCommands {
   /** Drops the error of a command, once its caller has it. */
   forgetThrown(place: CommandPlace): void {
     const known = this.of(place);
-    if (known !== undefined) this.#set(place, SHARED_FAILURES[known.standing]);
+    if (known !== undefined) this.#set(place, SHARED_FAILURES[known.certainty]);
   }
 
   /**
@@ -127,7 +130,7 @@ export class FailedCommands {
   onRestored(upTo: Index): void {
     for (const [index, failures] of this.#byEntry) {
       if (index > upTo) continue;
-      for (const [ordinal, { standing }] of failures) if (standing !== "recorded") failures.delete(ordinal);
+      for (const [ordinal, { certainty }] of failures) if (certainty !== "recorded") failures.delete(ordinal);
       if (failures.size === 0) this.#byEntry.delete(index);
     }
   }

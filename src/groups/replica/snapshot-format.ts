@@ -188,18 +188,18 @@ export class SnapshotDecoder {
       this.#isOwn = false;
       return;
     }
-    if (!this.#isOwn || this.#buffer.length - this.#to < bytes.length) this.#move(bytes.length);
+    if (!this.#isOwn || this.#buffer.length - this.#to < bytes.length) this.#growBuffer(bytes.length);
     this.#buffer.set(bytes, this.#to);
     this.#to += bytes.length;
   }
 
   /** Decodes one part, or a few sessions. @returns false if no complete part is left @throws DecodeError */
   decodeNext(): boolean {
-    if (this.#reading !== undefined) return this.#readOn(this.#reading);
+    if (this.#reading !== undefined) return this.#continueReading(this.#reading);
     const rest = this.#buffer.subarray(this.#from, this.#to);
     const length = partLength(rest);
     if (length === undefined || rest.length < length.total) {
-      if (!this.#isOwn) this.#move(0);
+      if (!this.#isOwn) this.#growBuffer(0);
       return false;
     }
     this.#from += length.total;
@@ -208,7 +208,7 @@ export class SnapshotDecoder {
   }
 
   /** Moves the pending bytes to a new buffer with space for `more` bytes. */
-  #move(more: number): void {
+  #growBuffer(more: number): void {
     const waiting = this.#buffer.subarray(this.#from, this.#to);
     this.#buffer = new Uint8Array(2 * waiting.length + more);
     this.#buffer.set(waiting);
@@ -226,7 +226,7 @@ export class SnapshotDecoder {
     return { ...this.#facts, sessions, chunks: this.#chunks };
   }
 
-  #readOn(reading: Iterator<void, SessionTable, void>): true {
+  #continueReading(reading: Iterator<void, SessionTable, void>): true {
     const step = reading.next();
     if (step.done !== true) return true;
     this.#table = step.value;

@@ -26,7 +26,7 @@ const RETRY_AFTER_US = 60_000_000;
 /** The delay after the disk rejected a snapshot. */
 const RETRY_WRITE_AFTER_US = 1_000_000;
 
-/** Implemented by `SnapshotTurns`. */
+/** Implemented by `SnapshotStagger`. */
 export interface WritingTurns {
   /** True if a snapshot of about this size must wait for its turn. */
   isNeeded(bytes: number): boolean;
@@ -111,24 +111,24 @@ export class Snapshotter {
       isDue = true;
     } else if (this.#bytes >= LIMITS.snapshotEveryBytes) {
       this.#bytes = 0;
-      if (++this.#batches % this.#stride(LIMITS.snapshotEveryBytes) === 0) isDue = true;
+      if (++this.#batches % this.#intervalFactor(LIMITS.snapshotEveryBytes) === 0) isDue = true;
     }
     // The log has grown by a whole interval meanwhile.
-    if (isDue) this.#hurry();
-    return isDue && this.#mayTake;
+    if (isDue) this.#markUrgent();
+    return isDue && this.#maySnapshot;
   }
 
-  #hurry(): void {
+  #markUrgent(): void {
     if (this.#build !== undefined) this.#build.isUrgent = true;
   }
 
   #endsInterval(index: Index): boolean {
     const every = this.#everyEntries;
-    return index % every === 0 && (index / every) % this.#stride(every * ENTRY_OVERHEAD_BYTES) === 0;
+    return index % every === 0 && (index / every) % this.#intervalFactor(every * ENTRY_OVERHEAD_BYTES) === 0;
   }
 
   /** How many stretches of log of this size lie between snapshots. It is a power of two, so members whose last snapshots differ meet again. */
-  #stride(logBytes: number): number {
+  #intervalFactor(logBytes: number): number {
     const { everyEntries, storage } = this.#o;
     if (everyEntries !== undefined) return 1;
     const wantedBytes = LOG_SHARE * (storage.snapshot?.bytes ?? 0);
@@ -145,7 +145,7 @@ export class Snapshotter {
 
   /** The state shrank while no snapshot could be taken, and now one can. */
   get isOverdue(): boolean {
-    return this.#hasShrunk && this.#mayTake;
+    return this.#hasShrunk && this.#maySnapshot;
   }
 
   /** True if `isDue` may ask for a snapshot at this index. @param moreBytes - the size of the entries up to it that are not applied yet */
@@ -166,8 +166,8 @@ export class Snapshotter {
     const { replica, storage } = this.#o;
     if ((storage.snapshot?.index ?? 0) >= index) return false;
     this.#wanted = index;
-    this.#hurry();
-    return replica.index >= index && this.#mayTake;
+    this.#markUrgent();
+    return replica.index >= index && this.#maySnapshot;
   }
 
   /** A snapshot is being taken, or one is needed but delayed or waiting for disk space. */
@@ -175,7 +175,7 @@ export class Snapshotter {
     return this.#isSaving || this.#wanted !== undefined || this.#hasShrunk;
   }
 
-  get #mayTake(): boolean {
+  get #maySnapshot(): boolean {
     if (this.#o.keepsLog?.() === true) return false;
     return !this.#isSaving && this.#o.replica.hasSnapshots && this.#nowUs() >= this.#restUntilUs;
   }
@@ -193,7 +193,7 @@ export class Snapshotter {
     this.#build = build;
     this.#isSaving = true;
     this.#wanted = undefined;
-    build.turn = this.#beginTurn(build);
+    build.turn = this.#acquireWriteSlot(build);
     const create = (): Promise<SnapshotWriter> => this.#createWriter({ index, term, configuration }, pieces);
     const writer = build.turn?.then(create) ?? create();
     writer.catch(() => undefined);
@@ -208,7 +208,7 @@ export class Snapshotter {
       } catch (cause) {
         build.isUrgent = true;
         this.#onFailed(cause);
-        if (isWanted) this.#wantAgain(index);
+        if (isWanted) this.#retryLater(index);
         await writer.then((opened) => opened.discard()).catch(() => undefined);
       } finally {
         this.#o.turns?.end();
@@ -219,7 +219,7 @@ export class Snapshotter {
     if (replica.capturesState) resume();
   }
 
-  #beginTurn(build: Build): Promise<void> | undefined {
+  #acquireWriteSlot(build: Build): Promise<void> | undefined {
     const { turns, storage, replica } = this.#o;
     const bytes = Math.max(replica.stateBytes, storage.snapshot?.bytes ?? 0);
     // Only the writing to disk can wait if the state must be encoded immediately.
@@ -288,7 +288,7 @@ export class Snapshotter {
       this.#onRefused(cause);
       return false;
     } finally {
-      this.#rest(REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs));
+      this.#pauseFor(REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs));
       if (!build.isCancelled) resume?.();
     }
     out.end();
@@ -330,20 +330,20 @@ export class Snapshotter {
   }
 
   /** Called when the disk rejected a snapshot that another member still needs. */
-  #wantAgain(index: Index): void {
+  #retryLater(index: Index): void {
     this.#wanted ??= index;
-    this.#rest(RETRY_WRITE_AFTER_US);
+    this.#pauseFor(RETRY_WRITE_AFTER_US);
   }
 
   #onRefused(cause: unknown): void {
-    this.#rest(RETRY_AFTER_US);
+    this.#pauseFor(RETRY_AFTER_US);
     if (this.#isRefused) return;
     this.#isRefused = true;
     const message = "the state cannot be encoded, so no snapshots are taken and the log keeps growing";
     this.#o.logger.warn({ cause }, message);
   }
 
-  #rest(us: number): void {
+  #pauseFor(us: number): void {
     this.#restUntilUs = Math.max(this.#restUntilUs, this.#nowUs() + us);
   }
 

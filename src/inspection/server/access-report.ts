@@ -30,11 +30,11 @@ export class SecretHistory {
   constructor(endpoint: SecretsOfEndpoint, selfId: PeerId) {
     this.#endpoint = endpoint;
     this.#selfId = selfId;
-    this.note();
+    this.record();
   }
 
   /** Looks at the secrets of the endpoint. */
-  note(): void {
+  record(): void {
     const { secrets } = this.#endpoint;
     if (secrets === this.#secrets) return;
     this.#generation++;
@@ -47,37 +47,37 @@ export class SecretHistory {
   }
 
   /** Nothing in the report is computed from a secret. Undefined unless the node has several secrets. */
-  report(visitor: PeerId): RotationReport | undefined {
-    this.note();
+  report(inspector: PeerId): RotationReport | undefined {
+    this.record();
     const [first = 0, ...others] = this.#generations;
     if (others.length === 0) return undefined;
     const newest = Math.max(...others);
     return {
       secrets: this.#secrets.length,
       first: first === newest ? "unknown" : first > newest ? "new" : "old",
-      isFirstProved: !this.#endpoint.peersWithoutFirstSecret.includes(visitor),
+      isFirstProved: !this.#endpoint.peersWithoutFirstSecret.includes(inspector),
       peersWithoutFirst: peersWithoutFirstSecret(this.#endpoint).slice(0, LISTED_MAX),
     };
   }
 }
 
-export type ReportedAdmission = Pick<NetworkGate, "isRequired" | "standingOf" | "hidden">;
+export type ReportedAdmission = Pick<NetworkGate, "isRequired" | "verdictOf" | "hidden">;
 
 /** Undefined without a rule. */
 export function reportAdmission(admission: ReportedAdmission): AdmissionReport | undefined {
   if (!admission.isRequired) return undefined;
   const notAdmitted = admission.hidden.slice(0, LISTED_MAX).map(({ id, name }) => {
-    const standing = admission.standingOf(id);
+    const verdict = admission.verdictOf(id);
     const reason =
-      standing === undefined || standing.type === "admitted" ? "it has not been validated yet" : standing.reason;
-    return { id, name, isUndecided: standing?.type !== "refused", reason };
+      verdict === undefined || verdict.type === "admitted" ? "it has not been validated yet" : verdict.reason;
+    return { id, name, isUndecided: verdict?.type !== "refused", reason };
   });
   return { notAdmitted };
 }
 
 /** By what this node admits a peer. Undefined if it does not, or has no rule. */
 export function admittedBy(admission: ReportedAdmission, id: PeerId): PeerReport["admitted"] {
-  const standing = admission.standingOf(id);
-  if (standing?.type !== "admitted") return undefined;
-  return { by: standing.by, untilMs: Number.isFinite(standing.untilMs) ? standing.untilMs : undefined };
+  const verdict = admission.verdictOf(id);
+  if (verdict?.type !== "admitted") return undefined;
+  return { by: verdict.by, untilMs: Number.isFinite(verdict.untilMs) ? verdict.untilMs : undefined };
 }

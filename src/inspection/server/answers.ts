@@ -38,22 +38,32 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
   const streamHistory = new StreamHistory();
   const secretHistory = new SecretHistory(endpoint, node.directory.selfId);
   scope.everyAligned(LIMITS.historyIntervalMs, () => {
-    history.note(groups.members);
-    streamHistory.note(streams);
-    secretHistory.note();
+    history.record(groups.members);
+    streamHistory.record(streams);
+    secretHistory.record();
   });
   const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection request failed because of a bug");
-  const tell = (topic: number, since: number, visitor: PeerId): object | undefined =>
-    answerOn(topic, since, visitor, { ...node, history, streamHistory, secretHistory, links: endpoint.links });
+  const report = (topic: number, since: number, inspector: PeerId): object | undefined =>
+    answerOn(topic, since, inspector, { ...node, history, streamHistory, secretHistory, links: endpoint.links });
   const needsProof = (): boolean => endpoint.secrets.length > 0 || node.requiresTicket();
   const read: InspectionServerOptions["read"] = (link, request, signal) => readFor(link, request, node, signal);
-  new InspectionServer({ clock, scope, admission, problems, needsProof, onBug, tell, read, relay }).offer(endpoint);
+  new InspectionServer({
+    clock,
+    scope,
+    admission,
+    problems,
+    needsProof,
+    onBug,
+    documentFor: report,
+    read,
+    relay,
+  }).offer(endpoint);
 }
 
-function answerOn(topic: number, since: number, visitor: PeerId, node: Answering): object | undefined {
+function answerOn(topic: number, since: number, inspector: PeerId, node: Answering): object | undefined {
   switch (topic) {
     case TOPIC.report:
-      return reportOf(node, visitor);
+      return reportOf(node, inspector);
     case TOPIC.inspect:
       return inspectionOf(node);
     case TOPIC.metrics:

@@ -16,14 +16,14 @@ import {
   REFUSAL,
   type ReadRequest,
 } from "../frames.ts";
-import { ReadRefusal, type VisitorLink } from "./read-answer.ts";
-import { credentialsOf, NOT_LOCAL, VisitorGate, type VisitorGateOptions } from "./visitor-gate.ts";
+import { type InspectorLink, ReadRefusal } from "./read-answer.ts";
+import { credentialsOf, InspectorGate, type InspectorGateOptions, NOT_LOCAL } from "./visitor-gate.ts";
 
-export interface InspectionServerOptions extends VisitorGateOptions {
+export interface InspectionServerOptions extends InspectorGateOptions {
   /** The document on a topic, as plain JSON. Undefined for an unknown topic. */
-  readonly tell: (topic: number, since: number, visitor: PeerId) => object | undefined;
+  readonly documentFor: (topic: number, since: number, inspector: PeerId) => object | undefined;
   /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
-  readonly read: (visitor: VisitorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
+  readonly read: (inspector: InspectorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
   /** Undefined unless this node is a relay. */
   readonly relay?: Pick<RelayServer, "openCircuit" | "carries"> | undefined;
   /** Called if `tell` throws. That is a bug, but the node keeps running. */
@@ -42,18 +42,18 @@ const PAUSE_FACTOR = 10;
  */
 export class InspectionServer {
   readonly #o: InspectionServerOptions;
-  readonly #gate: VisitorGate;
+  readonly #gate: InspectorGate;
   /** Only admitted clients, so unauthenticated peers cannot evict them. Least recently active first. */
-  readonly #visitors = new Set<Link>();
+  readonly #inspectors = new Set<Link>();
 
   constructor(options: InspectionServerOptions) {
     this.#o = options;
-    this.#gate = new VisitorGate(options);
+    this.#gate = new InspectorGate(options);
   }
 
   /** The number of open links of admitted visitors. */
   get size(): number {
-    return this.#visitors.size;
+    return this.#inspectors.size;
   }
 
   /** Registers the protocol. Must be called before the endpoint listens. */
@@ -63,7 +63,7 @@ export class InspectionServer {
       versionMin: 1,
       versionMax: 1,
       features: 0,
-      judgesItself: true,
+      evaluatesItself: true,
       accept: (_hello, { remoteAddress }) => {
         if (this.#o.scope.isClosed)
           return { refuse: CLOSE.gracefulShutdown, reason: "this peer is leaving the network" };
@@ -76,32 +76,36 @@ export class InspectionServer {
 
   #receive(link: Link): void {
     const isHeld = this.#gate.hold(link);
-    const visitor = new Visitor(link, this.#o, { gate: this.#gate, isHeld, onActive: () => this.#seat(link) });
+    const inspector = new InspectorSession(link, this.#o, {
+      gate: this.#gate,
+      isHeld,
+      onActive: () => this.#markActive(link),
+    });
     link.start({
-      onFrame: (kind, payload) => visitor.onFrame(kind, payload),
-      onDrain: () => visitor.onDrain(),
+      onFrame: (kind, payload) => inspector.onFrame(kind, payload),
+      onDrain: () => inspector.onDrain(),
       onClose: () => {
-        visitor.end();
+        inspector.end();
         this.#gate.release(link);
-        this.#visitors.delete(link);
+        this.#inspectors.delete(link);
       },
     });
-    if (!isHeld) this.#seat(link);
+    if (!isHeld) this.#markActive(link);
   }
 
   /** Makes a visitor the latest one that was active. */
-  #seat(link: Link): void {
-    this.#visitors.delete(link);
-    this.#visitors.add(link);
-    const [silent] = this.#visitors;
-    if (this.#visitors.size <= LIMITS.visitorsMax || silent === undefined) return;
-    this.#visitors.delete(silent);
+  #markActive(link: Link): void {
+    this.#inspectors.delete(link);
+    this.#inspectors.add(link);
+    const [silent] = this.#inspectors;
+    if (this.#inspectors.size <= LIMITS.inspectorsMax || silent === undefined) return;
+    this.#inspectors.delete(silent);
     void silent.close(CLOSE.overloaded, "too many inspection clients");
   }
 }
 
 interface Entry {
-  readonly gate: VisitorGate;
+  readonly gate: InspectorGate;
   /** The client must be validated before its first response. */
   readonly isHeld: boolean;
   /** Called before each answer. */
@@ -109,13 +113,13 @@ interface Entry {
 }
 
 /** One link of a visitor. */
-class Visitor {
+class InspectorSession {
   readonly #link: Link;
   readonly #o: InspectionServerOptions;
   readonly #entry: Entry;
   #shown: Credentials;
   /** The rule has admitted the visitor on this link, or there was no rule. */
-  #isJudged: boolean;
+  #isEvaluated: boolean;
   /** Tickets arrived after the last request. Further ones are rejected, so the request rate limit also bounds validation work. */
   #hasShown = false;
   #idle: Timer | undefined;
@@ -131,8 +135,8 @@ class Visitor {
     this.#o = options;
     this.#entry = entry;
     this.#shown = credentialsOf(link);
-    this.#isJudged = !entry.isHeld;
-    this.#wait();
+    this.#isEvaluated = !entry.isHeld;
+    this.#restartIdleTimer();
   }
 
   /** @throws DecodeError */
@@ -144,8 +148,8 @@ class Visitor {
     const question = decodeQuestion(payload);
     this.#hasShown = false;
     // A client without tickets starts with a request. A rule that requires no ticket may admit it.
-    if (this.#isJudged) this.#onQuestion(question);
-    else this.#judge(() => this.#onQuestion(question));
+    if (this.#isEvaluated) this.#onQuestion(question);
+    else this.#authorize(() => this.#onQuestion(question));
   }
 
   /** @throws DecodeError */
@@ -153,12 +157,12 @@ class Visitor {
     if (this.#hasShown) throw new DecodeError("received tickets twice without a request in between");
     this.#hasShown = true;
     this.#shown = credentialsOf(this.#link, decodeShown(payload));
-    this.#judge(() => this.#entry.onActive());
+    this.#authorize(() => this.#entry.onActive());
   }
 
   /** Circuits are not questions: a client needs many concurrently, and the relay has its own limits for them. @throws DecodeError */
   #onCircuit(target: PeerId): void {
-    if (!this.#isJudged) throw new DecodeError("received a request for a circuit before admission");
+    if (!this.#isEvaluated) throw new DecodeError("received a request for a circuit before admission");
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#isSlow = !this.#link.send(
       INSPECTION_FRAME.grant,
@@ -179,36 +183,36 @@ class Visitor {
   }
 
   /** Pauses the link until the rule has decided. */
-  #judge(onAdmitted: () => void): void {
+  #authorize(onAdmitted: () => void): void {
     this.#link.pause();
-    this.#isJudged = false;
+    this.#isEvaluated = false;
     this.#o.scope.spawn(async () => {
-      if (!(await this.#entry.gate.judge(this.#link, this.#shown))) return;
-      this.#isJudged = true;
+      if (!(await this.#entry.gate.authorize(this.#link, this.#shown))) return;
+      this.#isEvaluated = true;
       onAdmitted();
-      this.#goOn();
+      this.#resumeReading();
     });
   }
 
   #onQuestion({ id, topic, since, read }: Question): void {
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#entry.onActive();
-    this.#wait();
+    this.#restartIdleTimer();
     if (read !== undefined) return this.#read(id, read);
     this.#link.pause();
     const { clock } = this.#o;
     const sinceUs = clock.monotonicUs();
     this.#answer(id, topic, since);
-    this.#rest(clock.monotonicUs() - sinceUs);
+    this.#throttle(clock.monotonicUs() - sinceUs);
   }
 
   /** Reads no question for a while. @param busyUs - how long the node worked for the last answer */
-  #rest(busyUs: number): void {
+  #throttle(busyUs: number): void {
     this.#link.pause();
-    const ms = Math.max(LIMITS.visitorIntervalMs, (PAUSE_FACTOR * busyUs) / 1_000);
+    const ms = Math.max(LIMITS.inspectorIntervalMs, (PAUSE_FACTOR * busyUs) / 1_000);
     this.#pause = this.#o.scope.after(ms, () => {
       this.#pause = undefined;
-      this.#goOn();
+      this.#resumeReading();
     });
   }
 
@@ -228,7 +232,7 @@ class Visitor {
           busyUs += clock.monotonicUs() - sinceUs;
           await this.#untilRead(signal);
           // A slow line is not idle.
-          this.#wait();
+          this.#restartIdleTimer();
           sinceUs = clock.monotonicUs();
         }
         for (const piece of encodeAnswer(id, NOTHING)) this.#send(piece);
@@ -239,7 +243,7 @@ class Visitor {
         this.#refuse(id, code, message);
       }
       this.#reading = undefined;
-      this.#rest(busyUs);
+      this.#throttle(busyUs);
     });
   }
 
@@ -254,7 +258,7 @@ class Visitor {
   }
 
   #answer(id: number, topic: number, since: number): void {
-    const text = this.#documentOn(topic, since);
+    const text = this.#documentFor(topic, since);
     if (text === undefined) return this.#refuse(id, REFUSAL.noAnswer, `cannot answer topic ${topic}`);
     if (text.length > LIMITS.inspectionAnswerBytesMax) {
       return this.#refuse(id, REFUSAL.tooLarge, `the response is too large (${text.length} bytes)`);
@@ -269,7 +273,7 @@ class Visitor {
   onDrain(): void {
     this.#isSlow = false;
     this.#onRead();
-    this.#goOn();
+    this.#resumeReading();
   }
 
   end(): void {
@@ -278,9 +282,9 @@ class Visitor {
     this.#pause?.cancel();
   }
 
-  #documentOn(topic: number, since: number): Uint8Array | undefined {
+  #documentFor(topic: number, since: number): Uint8Array | undefined {
     try {
-      const document = this.#o.tell(topic, since, this.#link.remoteId);
+      const document = this.#o.documentFor(topic, since, this.#link.remoteId);
       return document === undefined ? undefined : Buffer.from(JSON.stringify(document));
     } catch (cause) {
       this.#o.onBug(cause);
@@ -292,15 +296,15 @@ class Visitor {
     this.#link.send(INSPECTION_FRAME.refused, INSPECTION_FRAMES.refused.encode({ id, code, reason }));
   }
 
-  #goOn(): void {
-    if (this.#isJudged && this.#pause === undefined && !this.#isSlow) this.#link.resume();
+  #resumeReading(): void {
+    if (this.#isEvaluated && this.#pause === undefined && !this.#isSlow) this.#link.resume();
   }
 
-  #wait(): void {
+  #restartIdleTimer(): void {
     this.#idle?.cancel();
-    this.#idle = this.#o.scope.after(LIMITS.visitorIdleMs, () => {
+    this.#idle = this.#o.scope.after(LIMITS.inspectorIdleMs, () => {
       // The target of a circuit has its own idle timeout.
-      if (this.#o.relay?.carries(this.#link) === true) this.#wait();
+      if (this.#o.relay?.carries(this.#link) === true) this.#restartIdleTimer();
       else void this.#link.close(CLOSE.success, "idle timeout");
     });
   }

@@ -47,7 +47,7 @@ export interface ReadableNode {
 }
 
 /** The link that a proof is bound to, and what the visitor has shown on it. */
-export interface VisitorLink {
+export interface InspectorLink {
   readonly link: Pick<Link, "remoteId" | "exportKey">;
   readonly shown: Credentials;
 }
@@ -55,7 +55,7 @@ export interface VisitorLink {
 /** A text of JSON that fits in one answer, with room for its last part. */
 const TEXT_MAX = LIMITS.inspectionAnswerBytesMax - 1_024;
 /** The timeout for a group's rule. A client allows three seconds for the whole read. */
-const JUDGE_MS = 1_500;
+const EVALUATE_MS = 1_500;
 /** Parts have about this size, so that each takes a fraction of a millisecond. */
 const PART_BYTES = LIMITS.inspectionPieceBytes / 2;
 
@@ -66,7 +66,7 @@ const PART_BYTES = LIMITS.inspectionPieceBytes / 2;
  * @throws ReadRefusal; the reason of `signal`
  */
 export async function readFor(
-  { link, shown }: VisitorLink,
+  { link, shown }: InspectorLink,
   { group, proof, ...request }: ReadRequest,
   node: ReadableNode,
   signal: AbortSignal,
@@ -96,7 +96,7 @@ export async function readFor(
 
 /** Peers need the same tickets to join the group. @throws ReadRefusal, which reveals nothing about the rule */
 async function checkAdmitted(joined: JoinedMember, shown: Credentials, node: ReadableNode): Promise<void> {
-  const { type } = await decideOn(() => joined.decide(shown), node, JUDGE_MS);
+  const { type } = await decideOn(() => joined.decide(shown), node, EVALUATE_MS);
   if (type === "refused") throw new ReadRefusal(REFUSAL.notAdmitted, "the group does not admit this peer");
   if (type === "undecided") throw new ReadRefusal(REFUSAL.notCurrent, "the group cannot validate tickets right now");
 }

@@ -3,7 +3,7 @@ import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env
 import { type GroupRegistry, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
 import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { RelayServer } from "../../relay/index.ts";
-import type { ServiceFigures, ServiceRegistry } from "../../services/index.ts";
+import type { ServiceRegistry, ServiceStats } from "../../services/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { History } from "../history.ts";
 import type {
@@ -55,13 +55,13 @@ export interface ReportedNode {
   readonly history: History;
   readonly streams: ReportedStreams;
   readonly streamHistory: StreamHistory;
-  readonly services: Pick<ServiceRegistry, "figuresOfEach">;
+  readonly services: Pick<ServiceRegistry, "statsOfEach">;
   /** A collection group's statistics, listing at most `listedMax` collections and locks. Undefined for other groups. */
   readonly collections: (group: UniqueId, listedMax: number) => CollectionsNumbers | undefined;
 }
 
 /** The report of this node for visitors: its own state, and the groups and peers that it sees. */
-export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
+export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
   const { clock, directory, groups, problems } = node;
   const members = groups.members;
   for (const { member } of members) member.updateProblems();
@@ -86,9 +86,9 @@ export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
     groups: members.map((joined) => reportGroup(joined, node)),
     peers: reportPeers(node),
     admission: reportAdmission(node.admission),
-    rotation: node.secretHistory.report(visitor),
+    rotation: node.secretHistory.report(inspector),
     ...node.streamHistory.report(node.streams),
-    ...reportServices(node.services.figuresOfEach),
+    ...reportServices(node.services.statsOfEach),
   };
 }
 
@@ -100,8 +100,8 @@ function reportProblem(
   const id = idOfName(network, group);
   // The message would reveal the group's name.
   const hidden = `group ${UniqueId.short(id)}, which only its members may see, has a problem`;
-  const told = isSecret ? `${hidden} (\`${code}\`): \`status()\` on a member has the details` : message;
-  return { code, key: isSecret ? "" : key, group: id, message: told, sinceMs };
+  const reported = isSecret ? `${hidden} (\`${code}\`): \`status()\` on a member has the details` : message;
+  return { code, key: isSecret ? "" : key, group: id, message: reported, sinceMs };
 }
 
 /** A group as visitors may see it. */
@@ -167,19 +167,17 @@ function reportPeers({ directory, knownVoters, groups, admission, relay, links }
 }
 
 /** The services of this node, once for each role that it has in them. */
-function reportServices(
-  figuresOfEach: ReadonlyMap<string, ServiceFigures>,
-): Pick<NodeReport, "services" | "serviceCount"> {
+function reportServices(statsOfEach: ReadonlyMap<string, ServiceStats>): Pick<NodeReport, "services" | "serviceCount"> {
   const all: ServiceReport[] = [];
-  for (const [name, figures] of figuresOfEach) {
-    const { servers, clients, running, sent, waiting } = figures;
+  for (const [name, stats] of statsOfEach) {
+    const { servers, clients, running, sent, waiting } = stats;
     if (servers.length > 0) {
-      const { handled: calls, handledFailed: failed } = figures;
+      const { handled: calls, handledFailed: failed } = stats;
       all.push({ name, role: "server", calls, failed, inFlight: running, queued: 0 });
     }
     if (clients.length > 0) {
-      const failed = UNANSWERED.reduce((total, code) => total + (figures.callErrors.get(code) ?? 0), 0);
-      all.push({ name, role: "caller", calls: figures.calls, failed, inFlight: sent, queued: waiting });
+      const failed = UNANSWERED.reduce((total, code) => total + (stats.callErrors.get(code) ?? 0), 0);
+      all.push({ name, role: "caller", calls: stats.calls, failed, inFlight: sent, queued: waiting });
     }
   }
   return { services: all.slice(0, SERVICES_MAX), serviceCount: all.length };

@@ -8,7 +8,7 @@ export interface ReportedStreams {
     readonly role: "producer" | "consumer";
     readonly channels: readonly (Counts & { readonly peer: { readonly id: PeerId }; readonly queued: number })[];
   }[];
-  readonly figuresOfEach: ReadonlyMap<string, Readonly<Record<"itemsSent" | "itemsDropped" | "itemsReceived", number>>>;
+  readonly statsOfEach: ReadonlyMap<string, Readonly<Record<"itemsSent" | "itemsDropped" | "itemsReceived", number>>>;
 }
 
 /** Values that went over a link, and values that its consumer missed. */
@@ -27,7 +27,7 @@ interface Stream {
 /** A share covers this many samples, one per `LIMITS.historyIntervalMs`: half a minute. */
 const NOTES_MAX = 6;
 /** Peers of all streams that one note remembers. */
-const NOTED_PEERS_MAX = 4_096;
+const RECORDED_PEERS_MAX = 4_096;
 const STREAMS_MAX = 64;
 const PEERS_MAX = 32;
 const NONE: Counts = { items: 0, missed: 0 };
@@ -38,11 +38,11 @@ export class StreamHistory {
   readonly #notes: ReadonlyMap<string, Counts>[] = [];
 
   /** Called every `LIMITS.historyIntervalMs`. */
-  note(streams: ReportedStreams): void {
+  record(streams: ReportedStreams): void {
     const counts = new Map<string, Counts>();
     for (const stream of joined(streams)) {
       for (const [id, { items, missed }] of stream.peers) {
-        if (counts.size < NOTED_PEERS_MAX) counts.set(keyOf(stream, id), { items, missed });
+        if (counts.size < RECORDED_PEERS_MAX) counts.set(keyOf(stream, id), { items, missed });
       }
     }
     this.#notes.push(counts);
@@ -52,37 +52,37 @@ export class StreamHistory {
   /** The streams of this moment, for a report. */
   report(streams: ReportedStreams): { readonly streams: readonly StreamReport[]; readonly streamCount: number } {
     const all = joined(streams);
-    const figures = streams.figuresOfEach;
+    const stats = streams.statsOfEach;
     const listed = all.slice(0, STREAMS_MAX).map((stream): StreamReport => {
       const { name, role, peers } = stream;
-      const told = [...peers].map(([id, { items: values, missed, queued }]): StreamPeerReport => {
+      const reported = [...peers].map(([id, { items: values, missed, queued }]): StreamPeerReport => {
         return { id, values, missed, queued, share: this.#shareOf(keyOf(stream, id), { items: values, missed }) };
       });
-      const { itemsSent, itemsDropped, itemsReceived } = figures.get(name) ?? NO_FIGURES;
+      const { itemsSent, itemsDropped, itemsReceived } = stats.get(name) ?? NO_STATS;
       const isProducer = role === "producer";
       return {
         name,
         role,
         values: isProducer ? itemsSent : itemsReceived,
-        missed: isProducer ? itemsDropped : told.reduce((sum, { missed }) => sum + missed, 0),
+        missed: isProducer ? itemsDropped : reported.reduce((sum, { missed }) => sum + missed, 0),
         peerCount: peers.size,
-        peers: told.sort(slowestFirst).slice(0, PEERS_MAX),
+        peers: reported.sort(slowestFirst).slice(0, PEERS_MAX),
       };
     });
     return { streams: listed, streamCount: all.length };
   }
 
   #shareOf(key: string, { items, missed }: Counts): number | undefined {
-    const noted = this.#notes[0]?.get(key) ?? NONE;
+    const recorded = this.#notes[0]?.get(key) ?? NONE;
     // A peer that came back has a new link, which counts from 0 on.
-    const before = noted.items > items || noted.missed > missed ? NONE : noted;
+    const before = recorded.items > items || recorded.missed > missed ? NONE : recorded;
     const got = items - before.items;
     const all = got + missed - before.missed;
     return all === 0 ? undefined : got / all;
   }
 }
 
-const NO_FIGURES = { itemsSent: 0, itemsDropped: 0, itemsReceived: 0 };
+const NO_STATS = { itemsSent: 0, itemsDropped: 0, itemsReceived: 0 };
 
 function joined({ channelsOfEach }: ReportedStreams): readonly Stream[] {
   const streams = new Map<string, Stream>();

@@ -1,17 +1,17 @@
-import { bareCredentials, type Credentials, type NetworkGate, type Standing } from "../../discovery/index.ts";
+import { bareCredentials, type Credentials, type NetworkGate, type PeerVerdict } from "../../discovery/index.ts";
 import { type Clock, LIMITS, type ProblemReporter, type Scope } from "../../env/index.ts";
 import { isLoopbackAddress, RefusedPeers } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { ShownTickets } from "../frames.ts";
 
 /** Who may inspect a node. `network.update` can change this, so it is read for each link and each request. */
-export interface VisitorPolicy {
+export interface InspectorPolicy {
   readonly admission: Pick<NetworkGate, "isRequired" | "admits" | "decide">;
   /** True if a secret or a ticket is required. Tags and `where` do not count, because a client can claim anything about itself. */
   readonly needsProof: () => boolean;
 }
 
-export interface VisitorGateOptions extends VisitorPolicy {
+export interface InspectorGateOptions extends InspectorPolicy {
   readonly clock: Clock;
   readonly scope: Scope;
   readonly problems: ProblemReporter;
@@ -22,7 +22,7 @@ const UNDECIDED = { waitsMs: 3_000, againMs: 250 };
 /** The limit on links awaiting admission. The oldest is evicted, so idle unauthenticated peers cannot lock others out. */
 export const WAITING_MAX = 64;
 /** A visitor that is sent away gets this long to read the reason. */
-const FAREWELL_MS = 500;
+const GOODBYE_MS = 500;
 
 export const NOT_LOCAL = {
   code: CLOSE.unknownPeer,
@@ -33,13 +33,13 @@ const REFUSED = { code: CLOSE.notAdmitted, reason: "this peer is not admitted" }
 const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet; try again later" } as const;
 
 /** Applies the network's `require` to visitors. The endpoint cuts the links of a visitor whose admission ends. */
-export class VisitorGate {
-  readonly #o: VisitorGateOptions;
+export class InspectorGate {
+  readonly #o: InspectorGateOptions;
   readonly #refusals: RefusedPeers;
   /** The oldest comes first. Each has the function that ends its deadline. */
   readonly #waiting = new Map<Link, () => void>();
 
-  constructor(options: VisitorGateOptions) {
+  constructor(options: InspectorGateOptions) {
     this.#o = options;
     this.#refusals = new RefusedPeers(options.clock, options.problems, "admission/visitor/");
   }
@@ -49,12 +49,12 @@ export class VisitorGate {
     return this.#o.needsProof() || isLoopbackAddress(address);
   }
 
-  /** Holds a new link until `judge` admits it. Returns false if there is no rule to wait for. */
+  /** Holds a new link until `authorize` admits it. Returns false if there is no rule to wait for. */
   hold(link: Link): boolean {
     if (!this.#o.admission.isRequired) return false;
     const [oldest] = this.#waiting.keys();
-    if (oldest !== undefined && this.#waiting.size >= WAITING_MAX) this.#sendAway(oldest, NOT_YET);
-    const deadline = this.#o.scope.after(LIMITS.handshakeTimeoutMs, () => this.#sendAway(link, NOT_YET));
+    if (oldest !== undefined && this.#waiting.size >= WAITING_MAX) this.#rejectLink(oldest, NOT_YET);
+    const deadline = this.#o.scope.after(LIMITS.handshakeTimeoutMs, () => this.#rejectLink(link, NOT_YET));
     this.#waiting.set(link, () => deadline.cancel());
     return true;
   }
@@ -65,24 +65,24 @@ export class VisitorGate {
   }
 
   /** Asks the rule. Closes the link unless the visitor is admitted. Rejects only if the node closes. */
-  async judge(link: Link, shown: Credentials): Promise<boolean> {
-    const standing = await decideOn(() => this.#o.admission.decide(shown), this.#o);
-    if (standing.type === "refused") this.#report(link, standing.reason);
-    if (standing.type !== "admitted") this.#sendAway(link, standing.type === "refused" ? REFUSED : NOT_YET);
+  async authorize(link: Link, shown: Credentials): Promise<boolean> {
+    const verdict = await decideOn(() => this.#o.admission.decide(shown), this.#o);
+    if (verdict.type === "refused") this.#report(link, verdict.reason);
+    if (verdict.type !== "admitted") this.#rejectLink(link, verdict.type === "refused" ? REFUSED : NOT_YET);
     this.release(link);
     return link.isOpen;
   }
 
   /** Checks a client before each response, and closes the link if it is no longer admitted. */
   lets(link: Link): boolean {
-    if (!this.isOpenTo(link.remoteAddress)) this.#sendAway(link, NOT_LOCAL);
-    else if (!this.#o.admission.admits(link.remoteId)) this.#sendAway(link, REFUSED);
+    if (!this.isOpenTo(link.remoteAddress)) this.#rejectLink(link, NOT_LOCAL);
+    else if (!this.#o.admission.admits(link.remoteId)) this.#rejectLink(link, REFUSED);
     return link.isOpen;
   }
 
-  #sendAway(link: Link, { code, reason }: { readonly code: number; readonly reason: string }): void {
+  #rejectLink(link: Link, { code, reason }: { readonly code: number; readonly reason: string }): void {
     this.release(link);
-    void link.close(code, reason, FAREWELL_MS);
+    void link.close(code, reason, GOODBYE_MS);
   }
 
   #report(link: Link, reason: string): void {
@@ -100,14 +100,14 @@ export function credentialsOf({ remoteId }: Pick<Link, "remoteId">, shown?: Show
 
 /** Asks a rule until it has decided, or until the visitor has waited long enough. Rejects only if the node closes. */
 export async function decideOn(
-  decide: () => Standing | Promise<Standing>,
-  { clock, scope }: Pick<VisitorGateOptions, "clock" | "scope">,
+  decide: () => PeerVerdict | Promise<PeerVerdict>,
+  { clock, scope }: Pick<InspectorGateOptions, "clock" | "scope">,
   waitsMs = UNDECIDED.waitsMs,
-): Promise<Standing> {
+): Promise<PeerVerdict> {
   const endUs = clock.monotonicUs() + waitsMs * 1_000;
   for (;;) {
-    const standing = await decide();
-    if (standing.type !== "undecided" || clock.monotonicUs() >= endUs) return standing;
+    const verdict = await decide();
+    if (verdict.type !== "undecided" || clock.monotonicUs() >= endUs) return verdict;
     await scope.sleep(UNDECIDED.againMs);
   }
 }

@@ -112,14 +112,14 @@ class Lookup {
     let queriesLeft = QUERIES_MAX;
     for (const contact of start) this.#add(contact);
     for (;;) {
-      const closest = this.#sorted().filter(({ state }) => state !== "timeout" && state !== "useless");
+      const closest = this.#sortedByDistance().filter(({ state }) => state !== "timeout" && state !== "useless");
       const open = closest.slice(0, CLOSEST).filter(({ state }) => typeof state === "string");
       if (open.length === 0) return this.#result(true);
       for (const candidate of open) {
         const mayAsk = inFlight.size < CLOSEST && queriesLeft > 0 && clock.monotonicUs() < endUs;
         if (candidate.state !== "new" || !mayAsk) continue;
         queriesLeft--;
-        inFlight.set(candidate, this.#ask(candidate));
+        inFlight.set(candidate, this.#queryNode(candidate));
       }
       if (inFlight.size === 0) return this.#result(false);
       const [candidate, outcome] = await Promise.race(inFlight.values());
@@ -136,7 +136,7 @@ class Lookup {
   }
 
   /** Nodes without BEP 44 ignore or reject `get`. They are alive, and `find_node` gets their contacts. */
-  async #ask(candidate: Candidate): Promise<readonly [Candidate, QueryOutcome]> {
+  async #queryNode(candidate: Candidate): Promise<readonly [Candidate, QueryOutcome]> {
     const { queries, signal } = this.#context;
     const { contact } = candidate;
     candidate.state = "asked";
@@ -175,14 +175,14 @@ class Lookup {
     if (item !== undefined) this.#context.onItem(item);
   }
 
-  #sorted(): readonly Candidate[] {
+  #sortedByDistance(): readonly Candidate[] {
     return [...this.#candidates.values()].sort((a, b) =>
       a.distance < b.distance ? -1 : Number(a.distance > b.distance),
     );
   }
 
   /** Some nodes invent contacts. So a contact is no sign of a failing DHT if only one node has named it, and none of that node's contacts answered. */
-  #invented(): ReadonlySet<Candidate> {
+  #fakeContacts(): ReadonlySet<Candidate> {
     const lists = [...this.#candidates.values()].map(({ named }) => named).filter((named) => named.length > 0);
     const dead = lists.filter((named) => named.every(({ state }) => state === "timeout" || state === "new"));
     return new Set(dead.flat().filter((one) => lists.filter((named) => named.includes(one)).length === 1));
@@ -192,12 +192,12 @@ class Lookup {
   #result(hasConverged: boolean): LookupResult {
     const holders: Holder[] = [];
     const timeouts: Candidate[] = [];
-    for (const candidate of this.#sorted()) {
+    for (const candidate of this.#sortedByDistance()) {
       if (holders.length === CLOSEST) break;
       if (typeof candidate.state !== "string") holders.push(candidate.state);
       else if (candidate.state === "timeout") timeouts.push(candidate);
     }
-    const invented = holders.length > 1 ? this.#invented() : new Set();
+    const invented = holders.length > 1 ? this.#fakeContacts() : new Set();
     const missing = timeouts.filter((candidate) => !invented.has(candidate)).length;
     const isEnough =
       holders.length === CLOSEST

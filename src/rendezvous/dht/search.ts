@@ -70,7 +70,7 @@ export class DhtSearch implements Rendezvous {
     this.#slots = new SlotTable(options.env);
     this.#client = new DhtClient(options, this.#slots);
     this.#changedMs = this.#nowMs();
-    this.#plan(this.#nowMs());
+    this.#scheduleRound(this.#nowMs());
   }
 
   get isSettled(): boolean {
@@ -81,7 +81,7 @@ export class DhtSearch implements Rendezvous {
   }
 
   get records(): readonly ListedRecord[] {
-    return this.#others().map((entry) => {
+    return this.#otherNodes().map((entry) => {
       const { peer, addresses } = entry.record;
       return { slot: entry.slot, peer, addresses, ageMs: Math.round(this.#slots.ageMs(entry)) };
     });
@@ -89,12 +89,13 @@ export class DhtSearch implements Rendezvous {
 
   look(): void {
     const quietMs = (this.#readMs - this.#changedMs) / READ_MS.quietShare;
-    this.#advance(this.#readMs + Math.min(READ_MS.max, Math.max(READ_MS.min, quietMs)));
+    this.#scheduleEarlier(this.#readMs + Math.min(READ_MS.max, Math.max(READ_MS.min, quietMs)));
   }
 
   refresh(): void {
     const self = this.#options.announcement();
-    if (self !== undefined && this.#claim !== undefined && this.#isOutdated(this.#claim.entry, self)) this.#advance(0);
+    if (self !== undefined && this.#claim !== undefined && this.#isOutdated(this.#claim.entry, self))
+      this.#scheduleEarlier(0);
   }
 
   close(): Promise<void> {
@@ -112,21 +113,21 @@ export class DhtSearch implements Rendezvous {
     await Promise.all([this.#client.close(), ended]);
   }
 
-  #plan(atMs: number): void {
+  #scheduleRound(atMs: number): void {
     this.#next?.timer.cancel();
     const timer = this.#scope.after(Math.max(0, atMs - this.#nowMs()), () => {
       this.#next = undefined;
-      this.#scope.spawn((signal) => this.#round(signal));
+      this.#scope.spawn((signal) => this.#runRound(signal));
     });
     this.#next = { atMs, timer };
   }
 
-  #advance(wantedMs: number): void {
+  #scheduleEarlier(wantedMs: number): void {
     const atMs = Math.max(wantedMs, this.#earliestMs);
-    if (this.#next !== undefined && atMs < this.#next.atMs) this.#plan(atMs);
+    if (this.#next !== undefined && atMs < this.#next.atMs) this.#scheduleRound(atMs);
   }
 
-  async #round(signal: AbortSignal): Promise<void> {
+  async #runRound(signal: AbortSignal): Promise<void> {
     this.#readMs = this.#nowMs();
     const read = await this.#client.read(signal, () => this.#report());
     signal.throwIfAborted();
@@ -146,7 +147,7 @@ export class DhtSearch implements Rendezvous {
     const waitMs = Math.max(retryMs, sent === undefined ? 0 : READ_BACK_MS);
     const ageMs = this.#claim === undefined ? 0 : this.#slots.ageMs(this.#claim.entry);
     this.#earliestMs = Math.max(this.#nowMs() + waitMs, waitMs > 0 ? 0 : this.#readMs + READ_MS.min);
-    this.#plan(waitMs > 0 ? this.#earliestMs : this.#nowMs() + Math.max(READ_MS.min, RENEW_MS - ageMs));
+    this.#scheduleRound(waitMs > 0 ? this.#earliestMs : this.#nowMs() + Math.max(READ_MS.min, RENEW_MS - ageMs));
   }
 
   /** Returns the read of this node's slot, if the node still holds it. */
@@ -201,17 +202,17 @@ export class DhtSearch implements Rendezvous {
     return "the DHT answers, but does not store this node's record: use a DHT whose nodes support BEP 44";
   }
 
-  #others(): readonly SlotEntry[] {
+  #otherNodes(): readonly SlotEntry[] {
     const id = this.#options.announcement()?.id;
     return this.#slots.announced().filter(({ record }) => record.peer !== id);
   }
 
   #isAlone(): boolean {
-    return !this.#others().some((entry) => this.#slots.isFresh(entry));
+    return !this.#otherNodes().some((entry) => this.#slots.isFresh(entry));
   }
 
   #report(): void {
-    const found = this.#others()
+    const found = this.#otherNodes()
       .filter((entry) => this.#slots.isWorthDialing(entry))
       .sort((a, b) => this.#slots.ageMs(a) - this.#slots.ageMs(b))
       .slice(0, FOUND_PEERS_MAX)

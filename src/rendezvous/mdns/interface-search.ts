@@ -100,7 +100,7 @@ export class InterfaceSearch {
         this.#socket = await datagrams.open({ multicast: { group: GROUP, via: via.address }, onPacket });
         this.#announcementsLeft = START.rounds;
         this.#lostRounds = 0;
-        this.#askAfter(spreadMs(env));
+        this.#scheduleQuery(spreadMs(env));
       } catch (cause) {
         const reason = isError(cause) ? cause.message : "unknown error";
         this.#fail(`no multicast socket can be opened on UDP port 5353 (${reason}): let this process share that port`);
@@ -113,7 +113,7 @@ export class InterfaceSearch {
     if (this.#isAsking || this.failure !== undefined) return;
     const gapMs = Math.min(QUERY_GAP_MS.max, (1 + foundCount()) * QUERY_GAP_MS.perNode);
     // Somebody else's query replaces ours only while nodes respond, because only our own rounds can settle the search.
-    if (env.clock.monotonicMs() - Math.min(this.#askedMs, this.#heardMs) >= gapMs) this.#ask();
+    if (env.clock.monotonicMs() - Math.min(this.#askedMs, this.#heardMs) >= gapMs) this.#sendQuery();
   }
 
   async close(): Promise<void> {
@@ -122,13 +122,13 @@ export class InterfaceSearch {
     await this.#socket?.close();
   }
 
-  #askAfter(delayMs: number): void {
+  #scheduleQuery(delayMs: number): void {
     this.#isAsking = true;
-    this.#scope.after(delayMs, () => this.#ask());
+    this.#scope.after(delayMs, () => this.#sendQuery());
   }
 
   /** Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to respond. */
-  #ask(): void {
+  #sendQuery(): void {
     const round: Round = { hasReturned: false, isAnswered: false, error: undefined };
     this.#round = round;
     this.#isAsking = true;
@@ -153,13 +153,13 @@ export class InterfaceSearch {
     this.#lostRounds = 0;
     if (!isAnswered) this.#quietRounds += 1;
     const isStarting = this.#announcementsLeft > 0 && foundCount() < MANY_NODES;
-    if (!this.isSettled && (!isAnswered || isStarting)) this.#ask();
+    if (!this.isSettled && (!isAnswered || isStarting)) this.#sendQuery();
     if (hadFailed || this.isSettled !== wasSettled) onChange();
   }
 
   #onLost(error: string | undefined): void {
     // A process that was blocked runs its timers before it reads packets, so one missing query proves nothing.
-    if (error === undefined && ++this.#lostRounds < 2) return this.#ask();
+    if (error === undefined && ++this.#lostRounds < 2) return this.#sendQuery();
     const hasWorked = this.failure === undefined;
     const reason = error ?? "its own packets do not come back";
     this.#fail(
@@ -193,7 +193,7 @@ export class InterfaceSearch {
       this.#responder?.onResponse(packet);
       for (const instance of service.instancesIn(packet.records)) {
         const isPlausible = isNear ? isInSubnet(instance.host, via) : instance.host === from.host;
-        if (isPlausible && instance.id !== own?.id) this.#onHeard(instance);
+        if (isPlausible && instance.id !== own?.id) this.#onInstanceSeen(instance);
       }
     } else if (isNear && packet.records.length === 0) {
       // A query with known answers does not replace ours, because those nodes do not respond to it.
@@ -207,7 +207,7 @@ export class InterfaceSearch {
   }
 
   /** A node that is heard is alive, even if it cannot be dialed. */
-  #onHeard(instance: Instance): void {
+  #onInstanceSeen(instance: Instance): void {
     const { env, onInstance, onChange } = this.#init;
     const wasSettled = this.isSettled || this.isIgnored;
     this.#heardMs = env.clock.monotonicMs();
@@ -217,7 +217,7 @@ export class InterfaceSearch {
     if (this.#round !== undefined) this.#round.isAnswered = true;
     onInstance(instance);
     if (!wasSettled) return;
-    if (!this.#isAsking && this.failure === undefined) this.#askAfter(START.gapMs);
+    if (!this.#isAsking && this.failure === undefined) this.#scheduleQuery(START.gapMs);
     onChange();
   }
 }

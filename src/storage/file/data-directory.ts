@@ -14,13 +14,13 @@ import { type SegmentSizes, USUAL_SIZES } from "./segment-space.ts";
 import { GROUPS, openStore } from "./store-folder.ts";
 
 /** How often the lock file and the identity file are checked, and restored if a cleanup job deleted them. */
-const LOOK_EVERY_MS = 5_000;
+const CHECK_EVERY_MS = 5_000;
 /** Measuring a store takes several calls, so a node with more stores than this measures them only on some of its checks. */
-const SIZES = { stores: 4, looksMax: 24 } as const;
+const SIZES = { stores: 4, checksMax: 24 } as const;
 const NOTES_BYTES_MAX = 4 * 1_024 * 1_024;
 
 /** Disk metrics of a node's data directory. */
-export interface DiskFigures {
+export interface DiskStats {
   readonly syncs: Durations;
   /** Measured every few seconds. Undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
@@ -32,7 +32,7 @@ export interface DiskFigures {
 export interface DataDirectory {
   readonly path: string;
   readonly storage: StorageFactory;
-  readonly disk: DiskFigures;
+  readonly disk: DiskStats;
   /** False while the disk rejects calls. No file may be open there then, so that the file system can be unmounted and repaired. */
   readonly isInUse: boolean;
   /**
@@ -86,14 +86,14 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly storage: StorageFactory;
   readonly disk: { readonly syncs: Durations; freeBytes: number | undefined; groupBytes: ReadonlyMap<string, number> };
   #isMeasuring = false;
-  #looksUntilSizes = 0;
+  #checksUntilSizes = 0;
   readonly #env: Env;
   readonly #files: FileSystem;
   readonly #lock: DirectoryLock;
   readonly #threads: DiskThreads;
   #secret: Uint8Array | undefined;
   /** True if the stores released the directory, and none has claimed it since the last check. */
-  #isLetGo = false;
+  #isReleased = false;
   isInUse = true;
   /** Set once another process has taken the directory. This one writes nothing there any more. */
   #loss: Error | undefined;
@@ -124,19 +124,19 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     this.#threads = threads;
     this.disk = { syncs, freeBytes: undefined, groupBytes: new Map() };
     this.storage = fileStorageFactory(env, files, path, { hold: this });
-    this.#measure();
-    this.#lookLater();
+    this.#measureSizes();
+    this.#scheduleCheck();
   }
 
   /** Asks for sizes without waiting for the answers, since a disk may hang. */
-  #measure(): void {
+  #measureSizes(): void {
     if (this.#isMeasuring) return;
     this.#isMeasuring = true;
     const measure = async (): Promise<void> => {
       this.disk.freeBytes = await freeBytes(this.path);
-      if (--this.#looksUntilSizes <= 0) {
+      if (--this.#checksUntilSizes <= 0) {
         this.disk.groupBytes = await folderSizes(`${this.path}/${GROUPS}`);
-        this.#looksUntilSizes = Math.min(SIZES.looksMax, Math.ceil(this.disk.groupBytes.size / SIZES.stores));
+        this.#checksUntilSizes = Math.min(SIZES.checksMax, Math.ceil(this.disk.groupBytes.size / SIZES.stores));
       }
       this.#isMeasuring = false;
     };
@@ -164,19 +164,19 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
 
   async confirm(): Promise<void> {
     this.checkOwner();
-    if (this.#isLetGo || this.#lock.look() === "deleted") await this.claim();
+    if (this.#isReleased || this.#lock.look() === "deleted") await this.claim();
   }
 
   async claim(): Promise<void> {
-    this.#isLetGo = false;
+    this.#isReleased = false;
     await makeDirectories(this.#files, this.path);
     await this.#renew();
   }
 
-  letGo(): Promise<void> {
-    this.#isLetGo = true;
+  release(): Promise<void> {
+    this.#isReleased = true;
     this.isInUse = false;
-    return this.#inTurn(() => this.#lock.suspend());
+    return this.#runSerially(() => this.#lock.suspend());
   }
 
   close(): Promise<void> {
@@ -191,7 +191,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
    * @throws errors of the file system; `EBUSY` if another process has the directory
    */
   #renew(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#runSerially(async () => {
       // The identity is checked before the directory is locked. Otherwise the other node, which may be down now, could
       // not start again.
       await this.#checkIdentity();
@@ -216,7 +216,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   }
 
   /** Runs the work after all earlier work. Skipped once the directory is closed. */
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #runSerially(work: () => Promise<void>): Promise<void> {
     const turn = this.#turn.then(async () => {
       if (this.#closing === undefined) await work();
     });
@@ -224,22 +224,22 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     return turn;
   }
 
-  #lookLater(): void {
-    this.#timer = this.#env.after(LOOK_EVERY_MS, () => {
-      this.#measure();
+  #scheduleCheck(): void {
+    this.#timer = this.#env.after(CHECK_EVERY_MS, () => {
+      this.#measureSizes();
       // A failure needs no report: the next check retries, and the stores hit the same failure.
-      void this.#look()
+      void this.#checkDirectory()
         .catch(() => undefined)
         .then(() => {
-          if (this.#closing === undefined) this.#lookLater();
+          if (this.#closing === undefined) this.#scheduleCheck();
         });
     });
   }
 
-  async #look(): Promise<void> {
-    if (this.#isLetGo) {
+  async #checkDirectory(): Promise<void> {
+    if (this.#isReleased) {
       // The stores try again each second. If none is left, the next check claims the directory.
-      this.#isLetGo = false;
+      this.#isReleased = false;
       return;
     }
     const where = this.#lock.look();
@@ -279,9 +279,9 @@ export function fileStorageFactory(
       idle.delete(group);
       return hold.claim();
     },
-    letGo: async () => {
+    release: async () => {
       idle.add(group);
-      if (idle.size === open.size) await hold.letGo();
+      if (idle.size === open.size) await hold.release();
     },
   });
   const onClosed = (group: UniqueId): void => {
@@ -315,7 +315,7 @@ function unlockedHold(files: FileSystem, directory: string): DirectoryGuard {
       await files.makeDirectory(directory);
       await files.syncDirectory(dirname(directory));
     },
-    letGo: async () => {},
+    release: async () => {},
   };
 }
 

@@ -32,7 +32,7 @@ import {
 import { connect, createServer, type Server } from "node:net";
 import { type Env, mosaikError } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
-import { codeOf, isNoRoom, isSystemError, type Whereabouts } from "./file-system.ts";
+import { codeOf, type FileLocation, isNoRoom, isSystemError } from "./file-system.ts";
 import { type SocketFolder, socketFolder } from "./socket-folder.ts";
 
 const NAME = /^lock-[0-9a-f]{8}\.sock$/;
@@ -48,7 +48,7 @@ export interface DirectoryLock {
   /** The lock's file in the directory. Undefined if it is missing, and always on Windows. */
   readonly fileName: string | undefined;
   /** Checks whether the locked directory is still under its path. */
-  look(): Whereabouts;
+  look(): FileLocation;
   /**
    * Creates the lock's file again if it is gone. If the path now leads to another directory, locks that one.
    *
@@ -83,7 +83,7 @@ export interface DirectoryGuard {
    * Closes the lock's files until the directory is claimed again. The stores have closed theirs, so the file system can
    * be unmounted and repaired.
    */
-  letGo(): Promise<void>;
+  release(): Promise<void>;
 }
 
 /** A socket or pipe that keeps other processes out. */
@@ -144,7 +144,7 @@ class SocketLock implements DirectoryLock {
     return this.#file?.fileName;
   }
 
-  look(): Whereabouts {
+  look(): FileLocation {
     if (this.#descriptor !== undefined && fstatSync(this.#descriptor).nlink === 0) return "deleted";
     const found = statSync(this.#o.directory, { throwIfNoEntry: false });
     return found !== undefined && numberOf(found) === this.#number ? "here" : "elsewhere";

@@ -118,7 +118,7 @@ class Lane {
       // Otherwise a fast thread could finish first, and a series of jobs would never yield to the event loop.
       this.#listen();
       this.#submit({ job, queuedAtUs: this.#nowUs, resolve, reject });
-      this.#watch();
+      this.#watchResults();
     });
   }
 
@@ -149,7 +149,7 @@ class Lane {
   // ── Results ──
 
   /** Arranges to take the results of the jobs in flight. */
-  #watch(): void {
+  #watchResults(): void {
     if (this.#active.size === 0) return;
     if (this.#active.size > this.#threads.size) this.#backlogCheck ??= this.#checkBacklog(this.#nowUs);
     this.#listen();
@@ -159,7 +159,7 @@ class Lane {
       this.#willBlock = false;
       const { share } = this.#o;
       if (this.#active.size === 0) return;
-      if (this.#slots.blockUntilDone(this.#seen, share.waitMs)) this.#collect();
+      if (this.#slots.blockUntilDone(this.#seen, share.waitMs)) this.#collectResults();
       else share.end();
     });
   }
@@ -169,11 +169,11 @@ class Lane {
     this.#isListening = true;
     void this.#slots.whenDone(this.#seen).then(() => {
       this.#isListening = false;
-      this.#collect();
+      this.#collectResults();
     });
   }
 
-  #collect(): void {
+  #collectResults(): void {
     this.#seen = this.#slots.doneCount;
     for (const [slot, pending] of this.#active) {
       if (this.#slots.stateOf(slot) !== SlotState.done) continue;
@@ -189,7 +189,7 @@ class Lane {
       }
     }
     if (this.#waiting.length > 0) for (const pending of this.#waiting.splice(0)) this.#submit(pending);
-    this.#watch();
+    this.#watchResults();
   }
 
   #forget(slot: number): void {
@@ -249,6 +249,6 @@ class Lane {
       if (isOrphan) this.#waiting.push(pending);
       else pending.reject(Object.assign(new Error("EIO: the disk thread stopped"), { code: "EIO" }));
     }
-    this.#collect();
+    this.#collectResults();
   }
 }

@@ -37,13 +37,13 @@ export interface OpenedStore {
    * @param isWanted - identifies the files of snapshots that are still being written
    * @throws Damage if an acknowledged write is missing
    */
-  readonly openAnew: (
+  readonly reopen: (
     before: StoreParts,
     durable: DurableState,
     isWanted: (name: string) => boolean,
   ) => Promise<StoreParts>;
   /** Moves the folder away. No file in it may be open. */
-  readonly moveAside: (reason: string) => Promise<void>;
+  readonly quarantine: (reason: string) => Promise<void>;
   /** Creates a store that will replace this one, in a separate folder. */
   readonly stage: () => Promise<Storage>;
   /** Deletes that store. No file of it may be open. */
@@ -51,7 +51,7 @@ export interface OpenedStore {
   /** Moves the folder away, and moves the new store's folder to its path. */
   readonly succeed: (reason: string) => Promise<void>;
   /** Marks the store as damaged, so that the next `open` moves it away. */
-  readonly noteDamage: (reason: string) => Promise<void>;
+  readonly recordDamage: (reason: string) => Promise<void>;
   /** Called once, when the store is closed or retired for whatever reason. */
   readonly onClosed: () => void;
 }
@@ -123,7 +123,7 @@ export class FileStorage implements Storage {
   }
 
   async getRange(from: Index, to: Index): Promise<readonly Entry[]> {
-    this.#check();
+    this.#assertUsable();
     // No `await` unless the store is reopening, so that the read sees writes from the same tick.
     if (this.#reopening !== undefined) await this.#reopening;
     return this.#read(async () => {
@@ -133,12 +133,12 @@ export class FileStorage implements Storage {
   }
 
   async termAt(index: Index): Promise<number | undefined> {
-    this.#check();
+    this.#assertUsable();
     return this.#view.termAt(index);
   }
 
   write(change: StorageWrite): Promise<void> {
-    return this.#change(() => this.#view.planWrite(change));
+    return this.#requestWrite(() => this.#view.planWrite(change));
   }
 
   async append(entries: readonly Entry[]): Promise<Index> {
@@ -151,7 +151,7 @@ export class FileStorage implements Storage {
   }
 
   prunePrefix(upTo: Index): Promise<void> {
-    return this.#change(() => this.#view.planPrune(upTo));
+    return this.#requestWrite(() => this.#view.planPrune(upTo));
   }
 
   async resetTo(snapshot: Snapshot): Promise<void> {
@@ -166,14 +166,14 @@ export class FileStorage implements Storage {
   }
 
   async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
-    this.#check();
+    this.#assertUsable();
     const { index, term, configuration } = place;
     assert(configuration.length <= LIMITS.snapshotConfigurationBytesMax, "the configuration is too large");
     const id = drawOpeningId(this.#o.env);
     this.#incoming.add(id);
     try {
       const create = () => SnapshotFileWriter.create(this.#parts, id, { index, term, configuration });
-      return this.#snapshotWriter(await this.#guard(create));
+      return this.#snapshotWriter(await this.#translateErrors(create));
     } catch (cause) {
       this.#incoming.delete(id);
       throw cause;
@@ -181,15 +181,15 @@ export class FileStorage implements Storage {
   }
 
   async openSnapshot(): Promise<SnapshotReader | undefined> {
-    this.#check();
+    this.#assertUsable();
     if (this.#reopening !== undefined) await this.#reopening;
     return this.#read(async () => {
       for (;;) {
-        this.#check();
+        this.#assertUsable();
         const ref = this.#view.marks.snapshot;
         if (ref === undefined) return undefined;
         try {
-          return await SnapshotFile.open(await this.#snapshotFile(ref), ref, (cause) => this.#onDamage(cause));
+          return await SnapshotFile.open(await this.#snapshotFile(ref), ref, (cause) => this.#onCorruption(cause));
         } catch (cause) {
           // A newer snapshot may have replaced this one meanwhile.
           if (this.#view.marks.snapshot === ref) throw cause;
@@ -210,24 +210,24 @@ export class FileStorage implements Storage {
 
   async setAside(reason: string): Promise<void> {
     if (this.#moveAgain !== undefined) {
-      await this.#guard(this.#moveAgain);
+      await this.#translateErrors(this.#moveAgain);
       this.#moveAgain = undefined;
       return;
     }
     // The empty write fails if the folder was deleted or moved, because such a folder cannot be moved away.
     if (this.#writes.failure?.code !== "storage-failed") await this.write({});
     if (this.#closing !== undefined) throw mosaikError("closed", "the store is closed");
-    this.#closing = this.#shutDown(() => this.#o.moveAside(reason));
+    this.#closing = this.#shutDown(() => this.#o.quarantine(reason));
     try {
       await this.#closing;
     } catch (cause) {
-      if (MosaikError.is(cause, "storage-full")) this.#moveAgain = () => this.#o.moveAside(reason);
+      if (MosaikError.is(cause, "storage-full")) this.#moveAgain = () => this.#o.quarantine(reason);
       throw cause;
     }
   }
 
   async createSuccessor(): Promise<Successor> {
-    this.#check();
+    this.#assertUsable();
     const staging = this.#o.stage();
     this.#staging = staging;
     const storage = await staging;
@@ -243,20 +243,20 @@ export class FileStorage implements Storage {
       await this.#o.unstage();
     };
     this.#unfinished.add(discard);
-    this.#check();
+    this.#assertUsable();
     let replaceAgain: (() => Promise<void>) | undefined;
     return {
       storage,
-      discard: () => this.#guard(discard),
+      discard: () => this.#translateErrors(discard),
       replace: async (reason) => {
         if (replaceAgain === undefined) {
-          this.#check();
+          this.#assertUsable();
           if (isOver) throw mosaikError("closed", "the successor is closed");
           await end();
           replaceAgain = () => this.#o.succeed(reason);
           this.#closing = this.#shutDown(replaceAgain);
           await this.#closing;
-        } else await this.#guard(replaceAgain);
+        } else await this.#translateErrors(replaceAgain);
       },
     };
   }
@@ -266,17 +266,17 @@ export class FileStorage implements Storage {
     return this.#closing.catch(() => undefined);
   }
 
-  async #change(plan: () => PlannedChange): Promise<void> {
-    this.#check();
+  async #requestWrite(plan: () => PlannedChange): Promise<void> {
+    this.#assertUsable();
     try {
       await this.#writes.request(plan);
     } catch (cause) {
-      this.#openAnewIfBroken();
+      this.#reopenIfBroken();
       throw cause;
     }
   }
 
-  #check(): void {
+  #assertUsable(): void {
     const { failure } = this.#writes;
     if (failure?.code === "storage-failed") throw failure;
     if (this.#closing !== undefined) throw mosaikError("closed", "the store is closed");
@@ -285,7 +285,7 @@ export class FileStorage implements Storage {
   // ── Reading ──
 
   async #read<T>(work: () => Promise<T>): Promise<T> {
-    const read = this.#guard(work);
+    const read = this.#translateErrors(work);
     this.#reads.add(read);
     try {
       return await read;
@@ -296,15 +296,15 @@ export class FileStorage implements Storage {
 
   /** Called before each read of the log, so that closing or reopening the store waits for one read at most. */
   #checkReadable(): void {
-    this.#check();
+    this.#assertUsable();
     const { failure } = this.#writes;
     if (failure === undefined) return;
-    this.#openAnewIfBroken();
+    this.#reopenIfBroken();
     throw failure;
   }
 
   /** Waits for all reads. No read starts while the store is closing or reopening. */
-  async #readsOver(): Promise<void> {
+  async #untilReadsEnd(): Promise<void> {
     await Promise.allSettled(this.#reads);
   }
 
@@ -314,24 +314,24 @@ export class FileStorage implements Storage {
    * Reopens the store after a rejected write, because its in-memory state is ahead of its files. Calls fail
    * meanwhile, because a caller that has not seen the rejection yet would write on top of lost data.
    */
-  #openAnewIfBroken(): void {
+  #reopenIfBroken(): void {
     if (this.#closing !== undefined || this.#writes.failure?.code !== "storage-full") return;
-    this.#reopening ??= this.#openAnew().finally(() => {
+    this.#reopening ??= this.#reopen().finally(() => {
       this.#reopening = undefined;
     });
   }
 
-  async #openAnew(): Promise<void> {
+  async #reopen(): Promise<void> {
     const writes = this.#writes;
     await writes.idle();
-    await this.#readsOver();
+    await this.#untilReadsEnd();
     try {
-      this.#parts = await this.#o.openAnew(this.#parts, writes.durable, (name) => this.#isIncoming(name));
+      this.#parts = await this.#o.reopen(this.#parts, writes.durable, (name) => this.#isIncoming(name));
       this.#writes = new WriteQueue(this.#parts);
     } catch (cause) {
       // Write the marker even if the store is closing, because it is the only way for the next `open` to detect the
       // missing data.
-      if (cause instanceof CorruptionError) this.#noteDamage(cause);
+      if (cause instanceof CorruptionError) this.#markCorrupt(cause);
       writes.fail(cause);
     }
   }
@@ -362,10 +362,10 @@ export class FileStorage implements Storage {
     setOver(false);
     /** Runs a step of the writer. A failure deletes the snapshot. */
     const attempt = async <T>(work: () => Promise<T>): Promise<T> => {
-      this.#check();
+      this.#assertUsable();
       if (isOver) throw mosaikError("closed", "the snapshot's writer is closed");
       try {
-        return await this.#guard(work);
+        return await this.#translateErrors(work);
       } catch (cause) {
         await discard().catch(() => undefined);
         throw cause;
@@ -375,12 +375,12 @@ export class FileStorage implements Storage {
       const ref = await attempt(() => file.end());
       // The caller may repeat `save` or `install` from here on.
       await this.write({});
-      await this.#guard(() => file.confirm());
+      await this.#translateErrors(() => file.confirm());
       setOver(true);
       const { index, term, configuration } = file.place;
       let planned: PlannedChange | undefined;
       try {
-        await this.#change(() => {
+        await this.#requestWrite(() => {
           namedBy = this.#writes;
           planned = plan(ref, { index, term, configuration, bytes: ref.bytes });
           return planned;
@@ -390,14 +390,14 @@ export class FileStorage implements Storage {
         setOver(false);
         throw cause;
       }
-      this.#keep(file.take(), planned?.obsolete !== ref);
+      this.#keepSnapshotOpen(file.take(), planned?.obsolete !== ref);
     };
     return {
       write: (chunk) => attempt(() => file.write(chunk)),
       seal: () => attempt(async () => void (await file.end())),
       save: () => end((ref, head) => this.#view.planSave(ref, head)),
       install: (whose) => end((ref, head) => this.#view.planReset(ref, head, whose)),
-      discard: () => this.#guard(discard),
+      discard: () => this.#translateErrors(discard),
     };
   }
 
@@ -406,7 +406,7 @@ export class FileStorage implements Storage {
    *
    * @param isPresent - false if the store has a newer snapshot
    */
-  #keep(file: SharedFile, isPresent: boolean): void {
+  #keepSnapshotOpen(file: SharedFile, isPresent: boolean): void {
     const { kept, remover } = this.#parts;
     const former = isPresent ? kept.snapshot : file;
     if (isPresent) kept.snapshot = file;
@@ -414,12 +414,12 @@ export class FileStorage implements Storage {
   }
 
   /** Translates errors. An operating system error fails only this call; corruption and bugs fail the store permanently. */
-  async #guard<T>(work: () => Promise<T>): Promise<T> {
+  async #translateErrors<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (cause) {
       if (MosaikError.is(cause, "closed")) throw cause;
-      if (cause instanceof CorruptionError) throw this.#onDamage(cause);
+      if (cause instanceof CorruptionError) throw this.#onCorruption(cause);
       const error = storageError(cause, this.#o.folder);
       throw error.code === "storage-full" ? error : this.#fail(error);
     }
@@ -435,20 +435,20 @@ export class FileStorage implements Storage {
    * Handles damage that a read found. Once the store is closing its folder may belong to another store, so it gets no
    * mark. The next `open` checks everything anyway.
    */
-  #onDamage(cause: CorruptionError): MosaikError {
-    if (this.#closing === undefined) this.#noteDamage(cause);
+  #onCorruption(cause: CorruptionError): MosaikError {
+    if (this.#closing === undefined) this.#markCorrupt(cause);
     return this.#fail(cause);
   }
 
   /** Marks the store as damaged, so that the next `open` does not use it. */
-  #noteDamage(cause: CorruptionError): void {
-    this.#noting ??= this.#o.noteDamage(cause.message).catch(() => undefined);
+  #markCorrupt(cause: CorruptionError): void {
+    this.#noting ??= this.#o.recordDamage(cause.message).catch(() => undefined);
   }
 
   async #shutDown(last?: () => Promise<void>): Promise<void> {
     await this.#reopening?.catch(() => undefined);
     await this.#writes.idle();
-    await this.#readsOver();
+    await this.#untilReadsEnd();
     await this.#noting;
     await this.#staging?.catch(() => undefined);
     for (const discard of [...this.#unfinished]) await discard().catch(() => undefined);

@@ -7,7 +7,7 @@ export type OpenMode = "read" | "write" | "create";
  * `here`: its path leads to it. `deleted`: it has no name, so written data is lost once it is closed. `elsewhere`: it
  * has a name, but its path leads nowhere or to another file, because a folder was renamed or a volume mounted over it.
  */
-export type Whereabouts = "here" | "deleted" | "elsewhere";
+export type FileLocation = "here" | "deleted" | "elsewhere";
 
 /** An open file. Positions count bytes from its start. */
 export interface OpenFile {
@@ -24,10 +24,10 @@ export interface OpenFile {
   /**
    * `write` and `syncData` in one step, for the log.
    *
-   * @param looks - whether the step includes `look`, whose result it then returns
+   * @param checks - whether the step includes `look`, whose result it then returns
    */
-  writeAndSync(bytes: Uint8Array, position: number, looks?: boolean): Promise<Whereabouts | undefined>;
-  look(): Promise<Whereabouts>;
+  writeAndSync(bytes: Uint8Array, position: number, checks?: boolean): Promise<FileLocation | undefined>;
+  look(): Promise<FileLocation>;
   /** Waits for calls in flight. Idempotent. */
   close(): Promise<void>;
 }

@@ -129,7 +129,7 @@ export interface SegmentEnd {
 export function walkFrames(segment: Buffer, salt: number, visit: (frame: LogFrame) => void): SegmentEnd {
   let position = SEGMENT_HEAD_BYTES;
   while (position + FRAME_HEAD_BYTES <= segment.length) {
-    if (!isHead(segment, position, salt)) return judgeBadHead(segment, position, salt);
+    if (!isHead(segment, position, salt)) return evaluateBadHead(segment, position, salt);
     const versionAndCount = segment.readUInt32LE(position + 8);
     if (versionAndCount >>> 24 > FRAME_VERSION)
       throw new NewerVersion(`a frame has unsupported format version ${versionAndCount >>> 24}`);
@@ -139,7 +139,7 @@ export function walkFrames(segment: Buffer, salt: number, visit: (frame: LogFram
     const from = position + FRAME_HEAD_BYTES;
     const to = from + payloadBytes;
     if (segment.readUInt32LE(position + 4) !== crc32c(segment, from, to)) {
-      return judgeBadPayload(segment, { position, end, zeroSectors: versionAndCount & 0xffffff });
+      return evaluateBadPayload(segment, { position, end, zeroSectors: versionAndCount & 0xffffff });
     }
     visit({ position, from, to });
     position = end;
@@ -159,7 +159,7 @@ function isHead(segment: Buffer, at: number, salt: number): boolean {
   );
 }
 
-function judgeBadHead(segment: Buffer, position: number, salt: number): SegmentEnd {
+function evaluateBadHead(segment: Buffer, position: number, salt: number): SegmentEnd {
   if (!isZero(segment, position, position + FRAME_HEAD_BYTES)) throw new CorruptionError("a frame's header is corrupt");
   let isClean = true;
   for (let at = position; at + FRAME_HEAD_BYTES <= segment.length; at += FRAME_ALIGN_BYTES) {
@@ -170,7 +170,7 @@ function judgeBadHead(segment: Buffer, position: number, salt: number): SegmentE
   return { end: position, isTorn: !isClean };
 }
 
-function judgeBadPayload(
+function evaluateBadPayload(
   segment: Buffer,
   frame: { readonly position: number; readonly end: number; readonly zeroSectors: number },
 ): SegmentEnd {

@@ -9,8 +9,8 @@
  * After a crash, a torn last frame is truncated. Any other defect is corruption: the store is quarantined and never used again.
  * See docs/internals/storage.md.
  */
-export { type DataDirectory, type DiskFigures, fileStorageFactory, openDataDirectory } from "./data-directory.ts";
-export { type FileSystem, isNoRoom, type OpenFile, type OpenMode, type Whereabouts } from "./file-system.ts";
+export { type DataDirectory, type DiskStats, fileStorageFactory, openDataDirectory } from "./data-directory.ts";
+export { type FileLocation, type FileSystem, isNoRoom, type OpenFile, type OpenMode } from "./file-system.ts";
 export { realFileSystem } from "./real-file-system.ts";
 export type { SegmentSizes } from "./segment-space.ts";
 export { type SocketFolder, socketFolder } from "./socket-folder.ts";

@@ -4,11 +4,11 @@
  * On Unix a deleted file accepts writes, and they are lost when it is closed. A store that acknowledged such a write
  * would lose it. It happens when `/tmp` is cleaned, a folder is renamed, or a volume is mounted over it.
  */
-import type { FileSystem, OpenFile, Whereabouts } from "./file-system.ts";
+import type { FileLocation, FileSystem, OpenFile } from "./file-system.ts";
 
 const COPY_BYTES = 1024 * 1024;
 
-const PROBLEMS: Readonly<Record<Exclude<Whereabouts, "here">, string>> = {
+const PROBLEMS: Readonly<Record<Exclude<FileLocation, "here">, string>> = {
   deleted: "was deleted while it was in use",
   elsewhere: "is no longer at its path: its folder was moved, or something was mounted over it",
 };
@@ -40,7 +40,7 @@ export function missingStore(folder: string): Error {
 }
 
 /** The error for a file that is not under its path. */
-export function misplaced({ path }: Pick<OpenFile, "path">, where: Exclude<Whereabouts, "here">): Error {
+export function misplaced({ path }: Pick<OpenFile, "path">, where: Exclude<FileLocation, "here">): Error {
   return Object.assign(new Error(`ENOENT: the file ${PROBLEMS[where]}, '${path}'`), { code: "ENOENT", path });
 }
 
@@ -65,7 +65,7 @@ export async function findDeleted(open: readonly OpenFile[]): Promise<readonly O
  * @returns the new file, open
  * @throws `ENOENT` if the path leads to a different file
  */
-export async function writeAnew(files: FileSystem, from: OpenFile): Promise<OpenFile> {
+export async function rewrite(files: FileSystem, from: OpenFile): Promise<OpenFile> {
   const slash = from.path.lastIndexOf("/");
   const names = await files.list(from.path.slice(0, slash));
   if (names.includes(from.path.slice(slash + 1))) throw misplaced(from, "elsewhere");

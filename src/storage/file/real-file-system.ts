@@ -1,7 +1,7 @@
 import nodeFs from "node:fs";
 import { isError } from "../../env/index.ts";
 import type { Durations } from "../../metrics/index.ts";
-import { codeOf, type FileSystem, type OpenFile, type OpenMode, type Whereabouts } from "./file-system.ts";
+import { codeOf, type FileLocation, type FileSystem, type OpenFile, type OpenMode } from "./file-system.ts";
 import {
   type DiskJob,
   type FileStats,
@@ -42,7 +42,7 @@ class RealFile implements OpenFile {
   readonly #descriptor: number;
   #identity: FileStats | undefined;
   #unsyncedBytes = 0;
-  #callsUnderWay = 0;
+  #callsInFlight = 0;
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
@@ -91,7 +91,7 @@ class RealFile implements OpenFile {
     this.#syncs?.end(beginUs);
   }
 
-  async writeAndSync(bytes: Uint8Array, position: number, looks = false): Promise<Whereabouts | undefined> {
+  async writeAndSync(bytes: Uint8Array, position: number, checks = false): Promise<FileLocation | undefined> {
     const descriptor = this.#descriptor;
     let rest = bytes;
     let at = position;
@@ -102,15 +102,15 @@ class RealFile implements OpenFile {
       ["write", descriptor, at, JOB_BYTES_MAX],
       ["fdatasync", descriptor],
     ];
-    if (looks) calls.push(["stat", this.path]);
+    if (checks) calls.push(["stat", this.path]);
     const beginUs = this.#syncs?.begin() ?? 0;
     const found = await this.#call<FileStats | null>({ calls, bytes: rest });
     this.#syncs?.end(beginUs);
-    return looks ? this.#whereabouts(found) : undefined;
+    return checks ? this.#locate(found) : undefined;
   }
 
-  async look(): Promise<Whereabouts> {
-    return this.#whereabouts(await this.#call<FileStats | null>({ calls: [["stat", this.path]] }));
+  async look(): Promise<FileLocation> {
+    return this.#locate(await this.#call<FileStats | null>({ calls: [["stat", this.path]] }));
   }
 
   close(): Promise<void> {
@@ -119,7 +119,7 @@ class RealFile implements OpenFile {
   }
 
   /** @param found - the file that the path leads to */
-  async #whereabouts(found: FileStats | null): Promise<Whereabouts> {
+  async #locate(found: FileStats | null): Promise<FileLocation> {
     this.#identity ??= await this.#stat();
     if (found?.ino === this.#identity.ino && found.dev === this.#identity.dev) return "here";
     return (await this.#stat()).nlink === 0 ? "deleted" : "elsewhere";
@@ -128,7 +128,7 @@ class RealFile implements OpenFile {
   /** Closes the descriptor only after all calls that use it, because the system may reuse its number immediately. */
   async #close(): Promise<void> {
     const size = await this.size().catch(() => 0);
-    if (this.#callsUnderWay > 0) {
+    if (this.#callsInFlight > 0) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
       });
@@ -144,14 +144,14 @@ class RealFile implements OpenFile {
     if (this.#closing !== undefined) {
       throw Object.assign(new Error(`EBADF: the file is closed, '${this.path}'`), { code: "EBADF", path: this.path });
     }
-    this.#callsUnderWay++;
+    this.#callsInFlight++;
     try {
       return (await this.#run(job)) as T;
     } catch (cause) {
       throw withPath(cause, this.path);
     } finally {
-      this.#callsUnderWay--;
-      if (this.#callsUnderWay === 0) this.#onIdle?.();
+      this.#callsInFlight--;
+      if (this.#callsInFlight === 0) this.#onIdle?.();
     }
   }
 }

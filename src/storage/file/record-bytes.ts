@@ -15,7 +15,7 @@ export class RecordWriter {
   restart(length: number): void {
     if (this.#buffer.length > CAPACITY_KEPT) this.#buffer = Buffer.alloc(CAPACITY_MIN);
     this.#length = 0;
-    this.#room(length);
+    this.#reserve(length);
   }
   get length(): number {
     return this.#length;
@@ -23,30 +23,30 @@ export class RecordWriter {
   /** Returns all bytes written so far, and `spare` free ones after them. */
   take(spare: number): Buffer {
     const length = this.#length;
-    this.#room(spare);
+    this.#reserve(spare);
     this.#length = length;
     return this.#buffer.subarray(0, length + spare);
   }
 
   uint8(value: number): void {
-    const at = this.#room(1);
+    const at = this.#reserve(1);
     this.#buffer.writeUInt8(value, at);
   }
   uint16(value: number): void {
-    const at = this.#room(2);
+    const at = this.#reserve(2);
     this.#buffer.writeUInt16LE(value, at);
   }
   uint32(value: number): void {
-    const at = this.#room(4);
+    const at = this.#reserve(4);
     this.#buffer.writeUInt32LE(value, at);
   }
   /** Writes a safe integer. */
   integer(value: number): void {
-    const at = this.#room(8);
+    const at = this.#reserve(8);
     this.#buffer.writeDoubleLE(value, at);
   }
   bytes(value: Uint8Array): void {
-    const at = this.#room(value.length);
+    const at = this.#reserve(value.length);
     this.#buffer.set(value, at);
   }
   id(value: UniqueId): void {
@@ -73,7 +73,7 @@ export class RecordWriter {
   }
 
   /** Reserves bytes and returns their position. It may replace the buffer, so it must run before `#buffer` is read. */
-  #room(bytes: number): number {
+  #reserve(bytes: number): number {
     const at = this.#length;
     this.#length += bytes;
     if (this.#length > this.#buffer.length) {

@@ -171,7 +171,7 @@ export class Replay {
 
   frame(bytes: Buffer, { from, to }: LogFrame): void {
     const input = new RecordReader(bytes, from, to);
-    while (!input.isAtEnd) this.#record(readRecord(input));
+    while (!input.isAtEnd) this.#replayRecord(readRecord(input));
   }
 
   /** @throws Damage if entries are missing that were not pruned */
@@ -186,26 +186,26 @@ export class Replay {
     return { marks, index };
   }
 
-  #record(record: ReadRecord): void {
+  #replayRecord(record: ReadRecord): void {
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     if (isFirst !== (record.type === "checkpoint"))
       throw new CorruptionError("a segment does not have exactly one checkpoint, at its start");
-    if (record.type === "checkpoint") return this.#checkpoint(record.marks);
+    if (record.type === "checkpoint") return this.#replayCheckpoint(record.marks);
     const { marks } = this;
     if (marks === undefined) throw new CorruptionError("a record comes before the first checkpoint");
     if (record.type === "entries") {
-      this.marks = this.#entries(marks, record.heads);
+      this.marks = this.#replayEntries(marks, record.heads);
       return;
     }
-    if (record.type === "truncate") this.#truncate(marks, record.last.index);
-    if (record.type === "prune") this.#prune(marks, record.boundary.index);
+    if (record.type === "truncate") this.#replayTruncate(marks, record.last.index);
+    if (record.type === "prune") this.#replayPrune(marks, record.boundary.index);
     if (record.type === "reset") this.#index = new EntryIndex(record.snapshot.index);
     this.marks = afterRecord(marks, record);
   }
 
   /** A checkpoint repeats the state after all earlier segments. The first one is the only source for segments that were deleted. */
-  #checkpoint(marks: StoreMetadata): void {
+  #replayCheckpoint(marks: StoreMetadata): void {
     if (this.marks === undefined) {
       this.marks = marks;
       this.#index = new EntryIndex(marks.last.index);
@@ -214,19 +214,19 @@ export class Replay {
     }
   }
 
-  #truncate(marks: StoreMetadata, last: Index): void {
+  #replayTruncate(marks: StoreMetadata, last: Index): void {
     if (last < marks.boundary.index || last >= marks.last.index)
       throw new CorruptionError("a truncate record points outside the log");
     this.#index.truncate(last + 1);
   }
 
-  #prune(marks: StoreMetadata, upTo: Index): void {
+  #replayPrune(marks: StoreMetadata, upTo: Index): void {
     if (upTo < marks.boundary.index || upTo > marks.last.index)
       throw new CorruptionError("a prune record points outside the log");
     this.#index.prune(Math.min(upTo, this.#index.end));
   }
 
-  #entries(marks: StoreMetadata, heads: readonly EntryHead[]): StoreMetadata {
+  #replayEntries(marks: StoreMetadata, heads: readonly EntryHead[]): StoreMetadata {
     let { last } = marks;
     for (const { index, term, position, dataBytes } of heads) {
       if (index !== last.index + 1 || index !== this.#index.end + 1)

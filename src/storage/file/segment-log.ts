@@ -10,7 +10,7 @@ import { type LogRecord, type StoreMetadata, writeRecord } from "./records.ts";
 
 const ZEROS = Buffer.alloc(1024 * 1024);
 /** How long a check that the tail is still under its path stays valid. A check for each frame would cost a twentieth of the throughput. */
-const LOOK_EVERY_US = 5_000;
+const CHECK_EVERY_US = 5_000;
 
 /**
  * The number of newest segments that stay open (1 GiB of log). An open segment can be restored if it is deleted; an
@@ -66,7 +66,7 @@ export class SegmentLog {
   readonly #segments: Segment[] = [];
   #tail: Tail | undefined;
   #next: OpenFile | undefined;
-  #lookedAtUs = Number.NEGATIVE_INFINITY;
+  #checkedUs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(options: SegmentLogOptions) {
@@ -125,12 +125,12 @@ export class SegmentLog {
     assert(tail !== undefined, "the log must have a segment before it is written to");
     this.#o.checkOwner();
     const { position } = tail;
-    const frame = this.#frame(records, tail.salt, position, 0, onEntry);
+    const frame = this.#buildFrame(records, tail.salt, position, 0, onEntry);
     const nowUs = this.#o.env.clock.monotonicUs();
-    const looks = nowUs - this.#lookedAtUs >= LOOK_EVERY_US;
-    const where = await tail.file.writeAndSync(frame, position, looks);
+    const checks = nowUs - this.#checkedUs >= CHECK_EVERY_US;
+    const where = await tail.file.writeAndSync(frame, position, checks);
     if (where !== undefined && where !== "here") throw misplaced(tail.file, where);
-    if (looks) this.#lookedAtUs = nowUs;
+    if (checks) this.#checkedUs = nowUs;
     this.#o.checkOwner();
     tail.position += frame.length;
     return frame.length;
@@ -178,7 +178,7 @@ export class SegmentLog {
     const sequence = (this.#segments.at(-1)?.sequence ?? 0) + 1;
     const salt = this.#o.env.random.uint32();
     try {
-      const frame = this.#frame(
+      const frame = this.#buildFrame(
         [{ type: "checkpoint", marks }],
         salt,
         SEGMENT_HEAD_BYTES,
@@ -265,7 +265,7 @@ export class SegmentLog {
   }
 
   /** Makes a frame of these records, after `before` free bytes. The next call overwrites it. */
-  #frame(
+  #buildFrame(
     records: readonly LogRecord[],
     salt: number,
     position: number,

@@ -10,7 +10,7 @@ import { snapshotName } from "./file-names.ts";
 import type { FileRemover } from "./file-remover.ts";
 import { codeOf, type FileSystem, isSystemError, type OpenFile } from "./file-system.ts";
 import { CorruptionError, NewerVersion } from "./frames.ts";
-import { findDeleted, writeAnew } from "./misplaced-files.ts";
+import { findDeleted, rewrite } from "./misplaced-files.ts";
 import type { SnapshotRef } from "./records.ts";
 
 const MAGIC = Buffer.from("mosaiksn");
@@ -54,7 +54,7 @@ export class SnapshotFileWriter {
   readonly place: SnapshotPlace;
   readonly #o: SnapshotFolder;
   #file: OpenFile;
-  #chunk = Buffer.alloc(SUM_BYTES + LIMITS.snapshotChunkBytes);
+  #readChunk = Buffer.alloc(SUM_BYTES + LIMITS.snapshotChunkBytes);
   #filled = 0;
   #ended: SnapshotRef | undefined;
   #chunks = 0;
@@ -85,7 +85,7 @@ export class SnapshotFileWriter {
   async write(data: Uint8Array): Promise<void> {
     for (let at = 0; at < data.length; ) {
       const length = Math.min(data.length - at, LIMITS.snapshotChunkBytes - this.#filled);
-      this.#chunk.set(data.subarray(at, at + length), SUM_BYTES + this.#filled);
+      this.#readChunk.set(data.subarray(at, at + length), SUM_BYTES + this.#filled);
       this.#filled += length;
       at += length;
       if (this.#filled === LIMITS.snapshotChunkBytes) await this.#flush();
@@ -112,9 +112,9 @@ export class SnapshotFileWriter {
    */
   async confirm(): Promise<void> {
     if ((await findDeleted([this.#file])).length === 0) return;
-    const anew = await writeAnew(this.#o.files, this.#file);
+    const again = await rewrite(this.#o.files, this.#file);
     await this.#file.close();
-    this.#file = anew;
+    this.#file = again;
     await this.#o.files.syncDirectory(this.#o.folder);
   }
 
@@ -135,8 +135,8 @@ export class SnapshotFileWriter {
 
   async #flush(): Promise<void> {
     const end = SUM_BYTES + this.#filled;
-    this.#chunk.writeUInt32LE(crc32c(this.#chunk, SUM_BYTES, end, this.#chunks), 0);
-    await this.#file.write(this.#chunk.subarray(0, end), this.#position);
+    this.#readChunk.writeUInt32LE(crc32c(this.#readChunk, SUM_BYTES, end, this.#chunks), 0);
+    await this.#file.write(this.#readChunk.subarray(0, end), this.#position);
     this.#position += end;
     this.#chunks++;
     this.#filled = 0;
@@ -201,14 +201,14 @@ export class SnapshotFile implements SnapshotReader {
     }
   }
 
-  /** @throws `storage-full` if the disk rejects the read; the error of `onDamage` */
+  /** @throws `storage-full` if the disk rejects the read; the error of `onCorruption` */
   async read(from: number, length: number): Promise<Uint8Array> {
     const end = Math.min(this.head.bytes, from + length);
     if (end <= from) return new Uint8Array(0);
     const data = new Uint8Array(end - from);
     for (let at = from; at < end; ) {
       const number = Math.floor(at / this.#chunkBytes);
-      const chunk = await this.#chunk(number).catch((cause: unknown) => {
+      const chunk = await this.#readChunk(number).catch((cause: unknown) => {
         throw isSystemError(cause) ? refusal(cause, this.#file.file.path) : cause;
       });
       const piece = chunk.subarray(at - number * this.#chunkBytes, end - number * this.#chunkBytes);
@@ -225,7 +225,7 @@ export class SnapshotFile implements SnapshotReader {
    */
   async verify(): Promise<void> {
     const count = Math.ceil(this.head.bytes / this.#chunkBytes);
-    for (let number = 0; number < count; number++) await this.#chunk(number);
+    for (let number = 0; number < count; number++) await this.#readChunk(number);
   }
 
   async close(): Promise<void> {
@@ -234,7 +234,7 @@ export class SnapshotFile implements SnapshotReader {
     await this.#file.close();
   }
 
-  async #chunk(number: number): Promise<Uint8Array> {
+  async #readChunk(number: number): Promise<Uint8Array> {
     if (this.#isClosed) throw mosaikError("closed", "the snapshot's reader is closed");
     const size = Math.min(this.#chunkBytes, this.head.bytes - number * this.#chunkBytes);
     const bytes = Buffer.alloc(SUM_BYTES + size);

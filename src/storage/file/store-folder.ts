@@ -44,7 +44,7 @@ export async function openStore(place: StorePlace, group: UniqueId, onClosed: ()
       recovered = await recover(place.files, folder);
     } catch (cause) {
       if (!(cause instanceof CorruptStoreError)) throw cause;
-      const path = await moveAside(place, group, cause.message);
+      const path = await quarantine(place, group, cause.message);
       predecessor = { storeId: cause.storeId, reason: cause.message, path };
       await makeFolders(place, GROUPS, group);
     }
@@ -79,13 +79,12 @@ function makeStorage(
     folder,
     parts,
     predecessor,
-    openAnew: (before, durable, isWanted) =>
-      reopenParts({ ...place, folder }, before, durable, { isWanted, makeFolder }),
-    moveAside: async (reason) => {
+    reopen: (before, durable, isWanted) => reopenParts({ ...place, folder }, before, durable, { isWanted, makeFolder }),
+    quarantine: async (reason) => {
       await place.hold.claim();
       // Otherwise the next `open` would take the unfinished successor for the group's store.
       await unstage(place, group);
-      await moveAside(place, group, reason);
+      await quarantine(place, group, reason);
     },
     stage: () => stage(place, group),
     unstage: () => unstage(place, group),
@@ -95,12 +94,12 @@ function makeStorage(
       if (!isWaiting && !isSucceeding) throw missingStore(`${place.directory}/${STAGED}/${group}`);
       isSucceeding = true;
       // If no successor is waiting, an earlier attempt has already moved it into place.
-      if (isWaiting) await moveAside(place, group, reason);
+      if (isWaiting) await quarantine(place, group, reason);
       await putInPlace(place, group);
     },
-    noteDamage: async (reason) => {
+    recordDamage: async (reason) => {
       place.hold.checkOwner();
-      await noteReason(files, folder, DAMAGED, reason);
+      await recordReason(files, folder, DAMAGED, reason);
     },
     onClosed,
   });
@@ -173,7 +172,7 @@ async function makeFolders({ files, directory }: StorePlace, kind: string, group
  *
  * @returns the folder's new path, if it existed
  */
-async function moveAside(place: StorePlace, group: UniqueId, reason: string): Promise<string> {
+async function quarantine(place: StorePlace, group: UniqueId, reason: string): Promise<string> {
   const { files, directory } = place;
   const folder = folderOf(place, group);
   const aside = `${directory}/aside`;
@@ -187,7 +186,7 @@ async function moveAside(place: StorePlace, group: UniqueId, reason: string): Pr
   // An earlier attempt may have renamed the folder, or it may have been deleted.
   if ((await files.list(`${directory}/${GROUPS}`)).includes(group)) {
     // The reason is only informational, so the store is moved away even if it cannot be written.
-    await noteReason(files, folder, REASON, reason).catch(() => undefined);
+    await recordReason(files, folder, REASON, reason).catch(() => undefined);
     await files.remove(`${folder}/${NEXT_SEGMENT}`);
     await files.rename(folder, path);
   }
@@ -196,6 +195,6 @@ async function moveAside(place: StorePlace, group: UniqueId, reason: string): Pr
   return path;
 }
 
-function noteReason(files: FileSystem, folder: string, name: string, reason: string): Promise<void> {
+function recordReason(files: FileSystem, folder: string, name: string, reason: string): Promise<void> {
   return writeWhole(files, { folder, name }, Buffer.from(reason.slice(0, REASON_CHARACTERS_MAX)));
 }

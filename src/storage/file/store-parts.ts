@@ -8,7 +8,7 @@ import { NEXT_SEGMENT, sequenceOf } from "./file-names.ts";
 import { FileRemover } from "./file-remover.ts";
 import { codeOf, type FileSystem, type OpenFile } from "./file-system.ts";
 import { CorruptionError } from "./frames.ts";
-import { checkNames, checkPath, findDeleted, missingStore, writeAnew } from "./misplaced-files.ts";
+import { checkNames, checkPath, findDeleted, missingStore, rewrite } from "./misplaced-files.ts";
 import type { StoreMetadata } from "./records.ts";
 import { CorruptStoreError, ownerOf, type Recovered, recover } from "./recovery.ts";
 import { SegmentLog } from "./segment-log.ts";
@@ -21,7 +21,7 @@ export interface StoreParts extends WriteParts, SnapshotFolder {
   /** The open file of the current snapshot. */
   readonly kept: { snapshot: SharedFile | undefined };
   /** Deleted files that were written again, under the same path. */
-  readonly writtenAnew: Set<OpenFile>;
+  readonly rewritten: Set<OpenFile>;
 }
 
 /** The folder of one store, and the settings to open it with. */
@@ -132,8 +132,8 @@ export async function reopenParts(
     await options.makeFolder();
     await checkNoOther(place, durable.marks.storeId);
     for (const file of deleted) {
-      await (await writeAnew(files, file)).close();
-      before.writtenAnew.add(file);
+      await (await rewrite(files, file)).close();
+      before.rewritten.add(file);
     }
     await files.syncDirectory(folder);
   }
@@ -148,7 +148,7 @@ export async function reopenParts(
     // The files stay open, because other code would take the descriptors that we release.
     if (codeOf(cause) === "EMFILE" || codeOf(cause) === "ENFILE") throw cause;
     await closeParts(before);
-    await place.hold.letGo();
+    await place.hold.release();
     throw cause;
   }
 }
@@ -201,7 +201,7 @@ function partsOf(
     folder,
     ...rest,
     kept: { snapshot },
-    writtenAnew: new Set(),
+    rewritten: new Set(),
     confirmPlaces: async () => {
       hold.checkOwner();
       // Writes wait for this check, so all files are checked concurrently.
@@ -217,9 +217,9 @@ function partsOf(
   return parts;
 }
 
-function openFilesOf({ log, kept, writtenAnew }: StoreParts): readonly OpenFile[] {
+function openFilesOf({ log, kept, rewritten }: StoreParts): readonly OpenFile[] {
   const files = kept.snapshot === undefined ? log.openFiles : [...log.openFiles, kept.snapshot.file];
-  return files.filter((file) => !writtenAnew.has(file));
+  return files.filter((file) => !rewritten.has(file));
 }
 
 /**

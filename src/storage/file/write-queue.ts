@@ -188,7 +188,7 @@ export class WriteQueue {
       .finally(() => {
         this.#isPreparing = false;
         this.#admit();
-        this.#tellIdle();
+        this.#notifyIdle();
       });
   }
 
@@ -208,7 +208,7 @@ export class WriteQueue {
         .finally(() => {
           this.#isRunning = false;
           this.#start();
-          this.#tellIdle();
+          this.#notifyIdle();
         });
     });
   }
@@ -274,11 +274,11 @@ export class WriteQueue {
       )
       .finally(() => {
         this.#deletions--;
-        this.#tellIdle();
+        this.#notifyIdle();
       });
   }
 
-  #tellIdle(): void {
+  #notifyIdle(): void {
     if (this.#isIdle) for (const resolve of this.#whenIdle.splice(0)) resolve();
   }
 

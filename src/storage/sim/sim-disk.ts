@@ -1,7 +1,7 @@
 import { assert, type Env, mosaikError, type SeededRandom } from "../../env/index.ts";
 import { ID_BYTES, type UniqueId } from "../../identity/index.ts";
 import type { Entry, Index } from "../../raft/index.ts";
-import { HeldStorage } from "../held-storage.ts";
+import { InMemoryStorageBase } from "../held-storage.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
 import { StoreState } from "../store-state.ts";
 import type { SnapshotPlace, SnapshotWriter, StorageFactory, StorageWrite, Successor } from "../types.ts";
@@ -127,7 +127,7 @@ export class SimDisk implements NodeDisk {
   }
   /** @internal @throws `storage-full` */
   takeRoom(bytes: number): void {
-    if (bytes > this.#roomBytes) throw this.#full();
+    if (bytes > this.#roomBytes) throw this.#diskFullError();
     this.#roomBytes -= bytes;
   }
   /**
@@ -136,10 +136,10 @@ export class SimDisk implements NodeDisk {
    */
   takeReserve(): void {
     if (this.#roomBytes >= RECORD_BYTES) return this.takeRoom(RECORD_BYTES);
-    if (this.#reserveBytes < RECORD_BYTES) throw this.#full();
+    if (this.#reserveBytes < RECORD_BYTES) throw this.#diskFullError();
     this.#reserveBytes -= RECORD_BYTES;
   }
-  #full(): Error {
+  #diskFullError(): Error {
     const details = { path: `sim:${this.name}` };
     return mosaikError("storage-full", "ENOSPC: the disk is full", { outcome: "not-applied", details });
   }
@@ -175,7 +175,7 @@ export function simStorageFactory(disk: SimDisk, env: Env): StorageFactory {
         image = new StoreState(drawStoreId(env));
         disk.setImage(group, image);
       }
-      image.noteOpening(drawOpeningId(env));
+      image.recordOpening(drawOpeningId(env));
       return new SimStorage(disk, env, group, image);
     },
   };
@@ -186,7 +186,7 @@ function ioError(disk: SimDisk): Error {
 }
 
 /** A store on a `SimDisk`. One sync runs at a time; changes that arrive meanwhile share the next one. */
-class SimStorage extends HeldStorage {
+class SimStorage extends InMemoryStorageBase {
   readonly #disk: SimDisk;
   readonly #env: Env;
   readonly #group: UniqueId;
@@ -237,7 +237,7 @@ class SimStorage extends HeldStorage {
   async createSuccessor(): Promise<Successor> {
     this.check();
     const image = new StoreState(drawStoreId(this.#env));
-    image.noteOpening(drawOpeningId(this.#env));
+    image.recordOpening(drawOpeningId(this.#env));
     const storage = new SimStorage(this.#disk, this.#env, this.#group, image);
     return {
       storage,
@@ -265,13 +265,13 @@ class SimStorage extends HeldStorage {
 
   /** @internal Simulates a power loss, and returns how many changes are lost. */
   lose(random: SeededRandom): number {
-    const underWay = [...this.#syncing, ...this.#pending];
-    const kept = random.chance(1, 4) ? random.below(underWay.length + 1) : 0;
-    for (const change of underWay.slice(0, kept)) change.apply(this.#durable);
+    const inFlight = [...this.#syncing, ...this.#pending];
+    const kept = random.chance(1, 4) ? random.below(inFlight.length + 1) : 0;
+    for (const change of inFlight.slice(0, kept)) change.apply(this.#durable);
     this.#syncing = [];
     this.#pending = [];
     this.#failure ??= mosaikError("closed", "the disk lost power");
-    return underWay.length - kept;
+    return inFlight.length - kept;
   }
 
   /** Replaces this store by another one, or by none, in one atomic change. */

@@ -102,9 +102,9 @@ export class ConsumerQueue {
     const bytes = bytesOf(chunk);
     // An empty queue takes one value of any size.
     const fits = chunk.count <= this.room && (bytes <= this.roomBytes || (this.queued === 0 && chunk.count === 1));
-    if (fits || this.#o.lagging === "wait") this.#keep(chunk);
-    else if (this.#o.lagging === "drop-newest") this.#keepBeginning(chunk);
-    else if (this.#o.lagging === "drop-oldest") this.#keepEnd(chunk);
+    if (fits || this.#o.lagging === "wait") this.#enqueue(chunk);
+    else if (this.#o.lagging === "drop-newest") this.#enqueueHead(chunk);
+    else if (this.#o.lagging === "drop-oldest") this.#enqueueTail(chunk);
     else {
       this.missed += chunk.count;
       this.#o.buffers.release(chunk);
@@ -164,21 +164,21 @@ export class ConsumerQueue {
     if (this.#o.buffers.isReusable(chunk)) this.#leaving.push({ chunk, sentBytes: this.#port.sentBytes });
   }
 
-  #keep(chunk: ValueBatch): void {
+  #enqueue(chunk: ValueBatch): void {
     this.#chunks.push(chunk);
     this.queued += chunk.count;
     this.queuedBytes += bytesOf(chunk);
   }
 
-  #keepBeginning(chunk: ValueBatch): void {
+  #enqueueHead(chunk: ValueBatch): void {
     const count = Math.min(this.room, countWithin(chunk, this.roomBytes));
     const kept = onlyFirst(chunk, count);
-    if (kept !== undefined) this.#keep(kept);
+    if (kept !== undefined) this.#enqueue(kept);
     if (kept !== chunk) this.#o.buffers.release(chunk);
     this.missed += chunk.count - (kept?.count ?? 0);
   }
 
-  #keepEnd(chunk: ValueBatch): void {
+  #enqueueTail(chunk: ValueBatch): void {
     const { maxQueued, maxQueuedBytes } = this.#o;
     const tooMany = chunk.count - maxQueued;
     const tooLarge = countOver(chunk, bytesOf(chunk) - maxQueuedBytes);
@@ -190,7 +190,7 @@ export class ConsumerQueue {
     while (this.queued > 0 && (newest.count > this.room || bytes > this.roomBytes)) {
       this.#dropOldest(newest.count - this.room, this.queuedBytes + bytes - maxQueuedBytes);
     }
-    this.#keep(newest);
+    this.#enqueue(newest);
   }
 
   /** Drops values from the oldest chunk until `count` values and `bytes` bytes are gone, or the chunk is empty. */

@@ -392,13 +392,13 @@ describe("an intake", () => {
   });
 
   it("refuses a lane that goes back, since it would give values twice", () => {
-    const decoder = fresh({ lane: "ab".repeat(16), last: 5, untold: 0 });
+    const decoder = fresh({ lane: "ab".repeat(16), last: 5, unreported: 0 });
     assert.throws(() => decoder.onAccept(accept), DecodeError);
   });
 
   it("tells all that was lost since the last value, also over a link that ended before a value came", () => {
     const lane = "ab".repeat(16);
-    const cut = fresh({ lane, last: 2, untold: 0 });
+    const cut = fresh({ lane, last: 2, unreported: 0 });
     cut.onAccept(accept);
     const decoder = fresh(cut.progress);
     decoder.onAccept(encodeAccept({ lane, next: 8 }));

@@ -61,7 +61,7 @@ export class Fanout<In> {
   #isOffering = false;
   /** Tasks that wait until the current value is written. */
   readonly #due: (() => void)[] = [];
-  #isProblemTold = false;
+  #isProblemReported = false;
 
   constructor(options: FanoutOptions) {
     this.#o = options;
@@ -150,20 +150,20 @@ export class Fanout<In> {
     this.#lanes.sweep(this.#o.nowMs());
   }
 
-  #fitting(value: In, { matches }: ValueFunctions<In>): readonly Lane[] {
+  #matchingLanes(value: In, { matches }: ValueFunctions<In>): readonly Lane[] {
     const { all } = this.#lanes;
     if (matches === undefined) return all;
     return all.filter((lane) => lane.isAll || matches(value, lane.criteria));
   }
 
   #take(value: In, functions: ValueFunctions<In>): "taken" | "full" {
-    const fitting = this.#fitting(value, functions);
+    const fitting = this.#matchingLanes(value, functions);
     const isWaiting = this.#o.limits.lagging === "wait";
     if (isWaiting && fitting.some((lane) => lane.queues.size > 0 && lane.isFull)) return "full";
     const isWanted = this.#add(value, fitting, functions);
     if (this.#count === 0) this.#o.onGathered();
     this.#count++;
-    if (!isWanted) this.#handBack(value, functions);
+    if (!isWanted) this.#reportUndelivered(value, functions);
     return "taken";
   }
 
@@ -191,12 +191,12 @@ export class Fanout<In> {
     return source !== undefined;
   }
 
-  #handBack(value: In, { undelivered }: ValueFunctions<In>): void {
+  #reportUndelivered(value: In, { undelivered }: ValueFunctions<In>): void {
     try {
       undelivered?.(value);
     } catch (cause) {
-      if (!this.#isProblemTold) this.#o.onProblem(cause);
-      this.#isProblemTold = true;
+      if (!this.#isProblemReported) this.#o.onProblem(cause);
+      this.#isProblemReported = true;
     }
   }
 }

@@ -14,7 +14,7 @@ interface Reader {
 
 /**
  * Values that arrived at a consumer and were not read yet, in order of arrival, from all producers. Before a push the
- * caller checks `hasRoom`, which bounds the count and the bytes.
+ * caller checks `hasFreeSlot`, which bounds the count and the bytes.
  */
 export class Inbox {
   readonly #maxQueued: number;

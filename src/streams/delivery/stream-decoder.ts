@@ -21,7 +21,7 @@ export interface LaneProgress {
   /** The last sequence that was received, or is known to be lost. */
   readonly last: number;
   /** The number of lost values that have not been reported to the application, because no value has arrived after them. */
-  readonly untold: number;
+  readonly unreported: number;
 }
 
 /** A value taken from a frame. */
@@ -68,7 +68,7 @@ export class StreamDecoder {
     return this.#reader !== undefined;
   }
   get progress(): LaneProgress | undefined {
-    return this.#lane === undefined ? undefined : { lane: this.#lane, last: this.#expected - 1, untold: this.#gap };
+    return this.#lane === undefined ? undefined : { lane: this.#lane, last: this.#expected - 1, unreported: this.#gap };
   }
 
   /** @throws DecodeError */
@@ -82,7 +82,7 @@ export class StreamDecoder {
     if (before.last >= accept.next) throw new DecodeError("the lane's sequence went backwards");
     this.#skipTo(accept, before.last + 1);
     // An earlier link counted these values as missed, but ended before they were reported to the application.
-    this.#gap += before.untold;
+    this.#gap += before.unreported;
   }
 
   /** @throws DecodeError */

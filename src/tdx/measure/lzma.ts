@@ -124,11 +124,11 @@ class LzmaDecoder {
     while (this.#position < output.length) {
       const phase = this.#position & this.#positionMask;
       if (this.#input.bit(this.#isMatch, 16 * this.#state + phase) === 0) {
-        output[this.#position] = this.#literal();
+        output[this.#position] = this.#decodeLiteral();
         this.#position++;
         continue;
       }
-      const end = this.#position + this.#match(phase);
+      const end = this.#position + this.#decodeMatch(phase);
       const distance = this.#distances[0] as number;
       if (distance > this.#position || end > output.length) throw new DecodeError("its LZMA data is damaged");
       for (let at = this.#position; at < end; at++) output[at] = output[at - distance] as number;
@@ -137,7 +137,7 @@ class LzmaDecoder {
     return output;
   }
 
-  #literal(): number {
+  #decodeLiteral(): number {
     const [state, position, bits] = [this.#state, this.#position, this.#contextBits];
     const previous = position === 0 ? 0 : (this.#output[position - 1] as number);
     const base = 0x300 * (((position & this.#literalPositionMask) << bits) + (previous >> (8 - bits)));
@@ -156,13 +156,13 @@ class LzmaDecoder {
   }
 
   /** Returns the length of a match, and puts its distance first. */
-  #match(phase: number): number {
+  #decodeMatch(phase: number): number {
     const [input, state, distances] = [this.#input, this.#state, this.#distances];
     const followsLiteral = state < FIRST_MATCH_STATE;
     if (input.bit(this.#recency, 4 * state) === 0) {
-      const length = this.#length(this.#newLengths, phase);
+      const length = this.#decodeLength(this.#newLengths, phase);
       distances.pop();
-      distances.unshift(this.#distance(length));
+      distances.unshift(this.#decodeDistance(length));
       this.#state = followsLiteral ? 7 : 10;
       return length;
     }
@@ -174,17 +174,17 @@ class LzmaDecoder {
     }
     distances.unshift(...distances.splice(age, 1));
     this.#state = followsLiteral ? 8 : 11;
-    return this.#length(this.#recentLengths, phase);
+    return this.#decodeLength(this.#recentLengths, phase);
   }
 
   /** The model has 16 small trees for short lengths, 16 for medium ones, and one for the rest. No tree uses its index 0, so two choices fit there. */
-  #length(model: Uint16Array, phase: number): number {
+  #decodeLength(model: Uint16Array, phase: number): number {
     if (this.#input.bit(model, 0) === 0) return 2 + this.#input.tree(model, 8 * phase, 3);
     if (this.#input.bit(model, 128) === 0) return 10 + this.#input.tree(model, 128 + 8 * phase, 3);
     return 18 + this.#input.tree(model, 256, 8);
   }
 
-  #distance(length: number): number {
+  #decodeDistance(length: number): number {
     const slot = this.#input.tree(this.#slots, 64 * Math.min(length - 2, 3), 6);
     if (slot < 4) return 1 + slot;
     const bits = (slot >> 1) - 1;

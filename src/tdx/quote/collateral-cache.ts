@@ -52,10 +52,10 @@ export class CollateralCache {
    * @throws TicketObjection, undecided
    */
   async get(env: RunningEnv, atMs: number, isAdmitted = false): Promise<DatedCollateral> {
-    const flawOf = (held: DatedCollateral): string | undefined =>
-      flawOfTime(held, isAdmitted ? Math.min(atMs, held.untilMs - 1) : atMs);
-    const isValid = this.#held !== undefined && flawOfTime(this.#held, atMs) === undefined;
-    const isUsable = this.#held !== undefined && flawOf(this.#held) === undefined;
+    const problemWith = (held: DatedCollateral): string | undefined =>
+      problemWithTime(held, isAdmitted ? Math.min(atMs, held.untilMs - 1) : atMs);
+    const isValid = this.#held !== undefined && problemWithTime(this.#held, atMs) === undefined;
+    const isUsable = this.#held !== undefined && problemWith(this.#held) === undefined;
     if (env.clock.monotonicMs() >= this.#retryMs && (!isValid || env.clock.monotonicMs() >= this.#renewMs)) {
       this.#running ??= this.#renew(env, atMs).finally(() => {
         this.#running = undefined;
@@ -67,9 +67,9 @@ export class CollateralCache {
     if (!isUsable || !(isAdmitted || isOutage)) await running;
     else if (running !== undefined && !isOutage)
       await tryWithin(env, { timeoutMs: RENEWAL_WAIT_MS }, (signal) => orAborted(running, signal));
-    const flaw = this.#held === undefined ? "there is no collateral" : flawOf(this.#held);
-    if (this.#held !== undefined && flaw === undefined) return this.#held;
-    throw this.#failure ?? undecided(`${flaw}`);
+    const problem = this.#held === undefined ? "there is no collateral" : problemWith(this.#held);
+    if (this.#held !== undefined && problem === undefined) return this.#held;
+    throw this.#failure ?? undecided(`${problem}`);
   }
 
   /** Never rejects. */
@@ -81,8 +81,8 @@ export class CollateralCache {
         orAborted(this.#supply.fetch(this.#platform, signal), signal),
       );
       const next = readCollateral(fetched, this.#platform);
-      const flaw = flawOfTime(next, atMs);
-      if (flaw !== undefined) throw undecided(flaw);
+      const problem = problemWithTime(next, atMs);
+      if (problem !== undefined) throw undecided(problem);
       if (this.#held?.editions.some((edition, index) => (next.editions[index] ?? 0) < edition))
         throw undecided("the collateral is older than the one that its source returned before");
       if (next.id !== this.#held?.id) await this.#supply.authenticate(next);
@@ -98,7 +98,7 @@ export class CollateralCache {
   }
 }
 
-function flawOfTime({ fromMs, untilMs }: DatedCollateral, atMs: number): string | undefined {
+function problemWithTime({ fromMs, untilMs }: DatedCollateral, atMs: number): string | undefined {
   if (atMs >= untilMs) return `the collateral expired at ${utcText(untilMs)}`;
   return atMs < fromMs - EARLY_MS_MAX ? `the collateral is not valid before ${utcText(fromMs)}` : undefined;
 }

@@ -56,15 +56,15 @@ export class QvlThread {
   run(lane: string, job: QvlJob): Promise<QvlAnswer> {
     return new Promise((resolve, reject) => {
       const jobs = this.#lanes.get(lane) ?? [];
-      if (jobs.length >= LIMITS.tdxQueuePerProcessorMax || !this.#makeRoom(jobs)) throw busy();
+      if (jobs.length >= LIMITS.tdxQueuePerProcessorMax || !this.#evictFromLongestLane(jobs)) throw busy();
       jobs.push({ job, resolve, reject });
       this.#lanes.set(lane, jobs);
-      if (this.#current === undefined) this.#next();
+      if (this.#current === undefined) this.#runNextJob();
     });
   }
 
   /** In a full queue, the longest lane gives up a place to a shorter one. */
-  #makeRoom(own: readonly QueuedJob[]): boolean {
+  #evictFromLongestLane(own: readonly QueuedJob[]): boolean {
     const lanes = [...this.#lanes.values()];
     if (lanes.reduce((sum, { length }) => sum + length, 0) < LIMITS.tdxQueueMax) return true;
     const longest = lanes.reduce((one, other) => (other.length > one.length ? other : one));
@@ -73,7 +73,7 @@ export class QvlThread {
     return true;
   }
 
-  #next(): void {
+  #runNextJob(): void {
     clearTimeout(this.#timer);
     const [lane, jobs] = this.#lanes.entries().next().value ?? [];
     this.#current = jobs?.shift();
@@ -111,14 +111,14 @@ export class QvlThread {
     return worker.on("message", (answer: QvlAnswer) => {
       if (this.#worker !== worker) return;
       this.#current?.resolve(answer);
-      this.#next();
+      this.#runNextJob();
     });
   }
 
   #fail(what: string, cause?: unknown): void {
     this.#stop();
     this.#current?.reject(undecided(`the quote verifier ${what}`, cause));
-    this.#next();
+    this.#runNextJob();
   }
 
   #stop(): void {

@@ -74,7 +74,7 @@ export class ConfigfsTsm {
 
   /** The driver loads only if the CPU has this flag. Undefined if the flags cannot be read. */
   #isGuest(): Promise<boolean | undefined> {
-    return this.#text("/proc/cpuinfo").then(
+    return this.#readText("/proc/cpuinfo").then(
       (text) => /^flags\s*:.*\btdx_guest\b/m.test(text),
       () => undefined,
     );
@@ -93,12 +93,12 @@ export class ConfigfsTsm {
   }
 
   async #request(folder: string, reportData: Uint8Array): Promise<Uint8Array | undefined> {
-    if ((await this.#text(`${folder}/provider`)) !== PROVIDER) return undefined;
-    const before = Number(await this.#text(`${folder}/generation`));
+    if ((await this.#readText(`${folder}/provider`)) !== PROVIDER) return undefined;
+    const before = Number(await this.#readText(`${folder}/generation`));
     await this.#files.write(`${folder}/inblob`, reportData);
     const quote = await this.#files.read(`${folder}/outblob`);
     // Closing `inblob` reports no error, so only this counter shows that exactly one write was applied.
-    const writes = Number(await this.#text(`${folder}/generation`)) - before;
+    const writes = Number(await this.#readText(`${folder}/generation`)) - before;
     if (writes !== 1)
       throw noQuote(`the kernel counted ${writes} writes instead of 1; another process is using ${folder}`);
     // Older kernels report a failure of the host as an empty file, and newer ones as `EIO`.
@@ -106,7 +106,7 @@ export class ConfigfsTsm {
     return quote;
   }
 
-  async #text(path: string): Promise<string> {
+  async #readText(path: string): Promise<string> {
     return Buffer.from(await this.#files.read(path))
       .toString()
       .trim();

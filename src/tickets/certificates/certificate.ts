@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { constants, createPublicKey, type KeyObject, verify } from "node:crypto";
-import { countPemBlocks, flawOfKeyText, pemBlocks } from "../../identity/index.ts";
+import { countPemBlocks, pemBlocks, problemWithKeyText } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { isSoundRsaKey } from "../values.ts";
 import { type CertificateFields, namesIssuer, readFields } from "./fields.ts";
@@ -35,8 +35,8 @@ export function readPemCertificates(text: string): readonly ParsedCertificate[] 
 
 /** Explains why `readPemCertificates` returned undefined, as the predicate of a sentence about the text. */
 export function whyNoCertificates(text: string): string {
-  const flaw = unreadBlockOf(text) ?? flawOfKeyText(text);
-  return `contains no PEM certificate, or a damaged one${flaw === undefined ? "" : `: it ${flaw}`}`;
+  const problem = unreadBlockOf(text) ?? problemWithKeyText(text);
+  return `contains no PEM certificate, or a damaged one${problem === undefined ? "" : `: it ${problem}`}`;
 }
 
 /** Names a block of certificates that `readPemCertificates` skips, as the predicate of a sentence about the text. */

@@ -22,14 +22,14 @@ export function endOfChain(
   nowMs: number,
 ): number | string | undefined {
   const ends: number[] = [];
-  let pathFlaw: string | undefined;
+  let pathProblem: string | undefined;
   let weakness: string | undefined;
   const extend = (path: readonly ParsedCertificate[], last: ParsedCertificate): void => {
     // A renewed root has the same name and key as its predecessor, so several roots may match.
     for (const root of roots.filter((one) => isSignedBy(last, one))) {
-      const flaw = flawOfPath([...path, root], nowMs);
-      if (flaw === undefined) ends.push(endOfPath([...path, root]));
-      pathFlaw ??= flaw;
+      const problem = problemWithPath([...path, root], nowMs);
+      if (problem === undefined) ends.push(endOfPath([...path, root]));
+      pathProblem ??= problem;
     }
     if (last.scheme === undefined)
       weakness ??= "its certificate, or one of its issuers, is signed with a weak algorithm";
@@ -39,7 +39,7 @@ export function endOfChain(
     }
   };
   extend([leaf], leaf);
-  return ends.length > 0 ? Math.max(...ends) : (pathFlaw ?? weakness);
+  return ends.length > 0 ? Math.max(...ends) : (pathProblem ?? weakness);
 }
 
 export function endOfPath(path: readonly ParsedCertificate[]): number {
@@ -47,30 +47,30 @@ export function endOfPath(path: readonly ParsedCertificate[]): number {
 }
 
 /** Returns why a certificate cannot sign a ticket, as the predicate of a sentence about the certificate. */
-export function flawOfLeaf(leaf: ParsedCertificate, nowMs: number): string | undefined {
+export function problemWithLeaf(leaf: ParsedCertificate, nowMs: number): string | undefined {
   if (!leaf.maySign) return "lacks the key usage `digitalSignature`";
-  return flawOfContent(leaf) ?? flawOfTime(leaf, nowMs);
+  return problemWithContent(leaf) ?? problemWithTime(leaf, nowMs);
 }
 
 /** Returns why a certificate can never issue others, as the predicate of a sentence about the certificate. */
-export function flawOfAuthority(authority: ParsedCertificate): string | undefined {
-  if (authority.isAuthority) return flawOfContent(authority);
+export function problemWithAuthority(authority: ParsedCertificate): string | undefined {
+  if (authority.isAuthority) return problemWithContent(authority);
   return "is not allowed to issue certificates: it lacks basicConstraints CA:TRUE, as X.509 v1 does, or the key usage keyCertSign";
 }
 
 /** The leaf has already been checked. A root is trusted as is, so its signature is not verified. */
-function flawOfPath(path: readonly ParsedCertificate[], nowMs: number): string | undefined {
+function problemWithPath(path: readonly ParsedCertificate[], nowMs: number): string | undefined {
   let intermediates = 0;
   for (const issuer of path.slice(1)) {
-    const flaw = flawOfAuthority(issuer) ?? flawOfTime(issuer, nowMs);
-    if (flaw !== undefined) return `an issuer of its certificate ${flaw}`;
+    const problem = problemWithAuthority(issuer) ?? problemWithTime(issuer, nowMs);
+    if (problem !== undefined) return `an issuer of its certificate ${problem}`;
     if (intermediates > issuer.pathLengthMax) return "its certificate chain exceeds a CA's path length limit";
     if (!namesIssuer(issuer, issuer)) intermediates++;
   }
   return undefined;
 }
 
-function flawOfContent(certificate: ParsedCertificate): string | undefined {
+function problemWithContent(certificate: ParsedCertificate): string | undefined {
   const { hasNameConstraints, uncheckedExtension, isForPeers } = certificate;
   if (certificate.key === undefined) return WEAK_KEY;
   if (hasNameConstraints) return "has name constraints, which are not supported";
@@ -79,7 +79,7 @@ function flawOfContent(certificate: ParsedCertificate): string | undefined {
   return isForPeers ? undefined : "is not valid for TLS client or server authentication";
 }
 
-export function flawOfTime({ notBeforeMs, notAfterMs }: ParsedCertificate, nowMs: number): string | undefined {
+export function problemWithTime({ notBeforeMs, notAfterMs }: ParsedCertificate, nowMs: number): string | undefined {
   if (nowMs >= notAfterMs + CLOCK_TOLERANCE_MS) return "has expired";
   return nowMs < notBeforeMs - CLOCK_TOLERANCE_MS ? "is not valid yet; check that the clocks are in sync" : undefined;
 }

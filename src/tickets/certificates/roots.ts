@@ -4,7 +4,7 @@ import { isPem, savedText } from "../../identity/index.ts";
 import { readSmallFile } from "../host/files.ts";
 import { checkOptionalTexts } from "../values.ts";
 import { type ParsedCertificate, readPemCertificates, unreadBlockOf, whyNoCertificates } from "./certificate.ts";
-import { flawOfAuthority } from "./chain.ts";
+import { problemWithAuthority } from "./chain.ts";
 
 /** The roots that can be read now. */
 export interface TrustedRoots {
@@ -65,7 +65,7 @@ function rootFile(path: string): () => TrustedRoots {
 function parseRoots(text: string): Parsed {
   const roots = readPemCertificates(text);
   if (roots === undefined) return whyNoCertificates(text);
-  const flaws = roots.map(flawOfAuthority);
-  if (flaws.includes(undefined)) return { roots, failure: undefined, unread: unreadBlockOf(text) };
-  return `has no usable root: its first certificate ${flaws[0]}`;
+  const problems = roots.map(problemWithAuthority);
+  if (problems.includes(undefined)) return { roots, failure: undefined, unread: unreadBlockOf(text) };
+  return `has no usable root: its first certificate ${problems[0]}`;
 }

@@ -2,11 +2,11 @@ import { Buffer } from "node:buffer";
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, runningEnv } from "../../env/index.ts";
-import { flawOfKeyText, isPem, type PeerId, pemBlocks } from "../../identity/index.ts";
+import { isPem, type PeerId, pemBlocks, problemWithKeyText } from "../../identity/index.ts";
 import { readSmallFile } from "../host/files.ts";
 import { checkText } from "../values.ts";
 import { isSignedBy, type ParsedCertificate, readPemCertificates, whyNoCertificates } from "./certificate.ts";
-import { type CertificateChain, endOfPath, flawOfLeaf, flawOfTime } from "./chain.ts";
+import { type CertificateChain, endOfPath, problemWithLeaf, problemWithTime } from "./chain.ts";
 import { namesIssuer } from "./fields.ts";
 import { CERTIFICATE_CLASS, encodeProof, signProof } from "./proof.ts";
 
@@ -32,10 +32,10 @@ export function certificateTicket(files: {
     const certificates = readCertificates(certificatePath);
     const key = readKey(keyPath);
     const leaf = leafOf(certificates, key, nowMs);
-    const flaw = nowMs >= leaf.notAfterMs ? "has expired; renew it" : flawOfLeaf(leaf, nowMs);
+    const problem = nowMs >= leaf.notAfterMs ? "has expired; renew it" : problemWithLeaf(leaf, nowMs);
     const isMatch = isKeyOf(leaf, key);
-    if (flaw !== undefined && (isMatch || leaf.key === undefined))
-      throw new TicketObjection(`a certificate in ${certificatePath} ${flaw}`);
+    if (problem !== undefined && (isMatch || leaf.key === undefined))
+      throw new TicketObjection(`a certificate in ${certificatePath} ${problem}`);
     if (!isMatch) {
       const advice = "pass the key of that certificate, or retry if the files are being renewed";
       throw new TicketObjection(
@@ -75,7 +75,9 @@ function readCertificates(path: string): CertificateChain {
 /** Prefers a certificate that is valid now, because a renewed one may have been appended to its predecessor. */
 function leafOf(certificates: CertificateChain, key: KeyObject, nowMs: number): ParsedCertificate {
   const own = certificates.filter((one) => isKeyOf(one, key));
-  return own.find((one) => nowMs < one.notAfterMs && flawOfTime(one, nowMs) === undefined) ?? own[0] ?? certificates[0];
+  return (
+    own.find((one) => nowMs < one.notAfterMs && problemWithTime(one, nowMs) === undefined) ?? own[0] ?? certificates[0]
+  );
 }
 
 /**
@@ -121,9 +123,9 @@ function readKey(path: string): KeyObject {
   try {
     return createPrivateKey(pemBlocks(text, /PRIVATE KEY$/).join(""));
   } catch {
-    const flaw = flawOfKeyText(text);
+    const problem = problemWithKeyText(text);
     throw new TicketObjection(
-      `${name} contains no unencrypted PEM private key${flaw === undefined ? ", or a damaged one" : `: it ${flaw}`}`,
+      `${name} contains no unencrypted PEM private key${problem === undefined ? ", or a damaged one" : `: it ${problem}`}`,
     );
   }
 }

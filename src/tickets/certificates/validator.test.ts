@@ -212,7 +212,7 @@ describe("a certificate is refused", () => {
     );
   });
 
-  const flaws: readonly [string, CertificateInit, RegExp][] = [
+  const problems: readonly [string, CertificateInit, RegExp][] = [
     ["has expired", { notAfterMs: Date.now() - HOUR }, /has expired/],
     ["is not valid yet", { notBeforeMs: Date.now() + HOUR }, /not valid yet/],
     ["has a short RSA key", { keyKind: "RSA-1024" }, /weak or unsupported key/],
@@ -238,7 +238,7 @@ describe("a certificate is refused", () => {
     ],
     ["has an extension twice", { extensions: [new x509.BasicConstraintsExtension(true)] }, /cannot be read/],
   ];
-  for (const [what, init, reason] of flaws) {
+  for (const [what, init, reason] of problems) {
     it(`when it or its intermediate ${what}`, async () => {
       refuses(shown(await middle.leaf("orders", init)), reason);
       refuses(shown(await (await root.authority("flawed", init)).leaf("orders")), reason);

@@ -4,7 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { CLOCK_TOLERANCE_MS, checkOptionalTexts } from "../values.ts";
 import { readCertificate } from "./certificate.ts";
-import { type CertificateChain, endOfChain, flawOfLeaf } from "./chain.ts";
+import { type CertificateChain, endOfChain, problemWithLeaf } from "./chain.ts";
 import { type CertificateFields, readFields } from "./fields.ts";
 import { Intermediates } from "./intermediates.ts";
 import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./proof.ts";
@@ -63,8 +63,8 @@ function validate(
 ): Date {
   const nowMs = runningEnv().clock.wallMs();
   const [leaf] = chain;
-  const flaw = flawOfLeaf(leaf, nowMs);
-  if (flaw !== undefined) throw new TicketObjection(`its certificate ${flaw}`);
+  const problem = problemWithLeaf(leaf, nowMs);
+  if (problem !== undefined) throw new TicketObjection(`its certificate ${problem}`);
   if (names?.some((name) => hasName(leaf, name)) === false)
     throw new TicketObjection("its certificate matches none of the allowed `names`");
   if (nowMs >= proof.untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection("its certificate ticket has expired");

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
-import { flawOfTokenText, type PeerId, savedToken, UniqueId } from "../../identity/index.ts";
+import { type PeerId, problemWithTokenText, savedToken, UniqueId } from "../../identity/index.ts";
 import { checkDuration, checkOptionalText, checkOptionalTexts, checkText } from "../values.ts";
 import { audienceOf, checkClaimsOption, JWT_CLASS, namesAnyPeer, timeOf } from "./claims.ts";
 import { checkSigningKey, type JwtKey } from "./keys.ts";
@@ -18,8 +18,8 @@ const OWN_CLAIMS = { iss: "issuer", sub: "subject", aud: "audience", exp: "expir
  */
 export function jwtTicket(token: string): Ticket {
   const data = new Uint8Array(Buffer.from(savedToken(checkText("token", token))));
-  const flaw = flawOfTokenText(Buffer.from(data).toString());
-  if (flaw !== undefined) throw badOption("token", `is not a JWT: it ${flaw}`);
+  const problem = problemWithTokenText(Buffer.from(data).toString());
+  if (problem !== undefined) throw badOption("token", `is not a JWT: it ${problem}`);
   try {
     const { claims } = decodeJwt(data);
     const expiresMs = timeOf(claims, "exp");

@@ -43,19 +43,19 @@ export class IssuerKeys {
   /** Resolves once there are keys. @throws TicketObjection, undecided */
   async prepare(env: RunningEnv): Promise<void> {
     if (this.#keys.usable.length === 0) await this.#fetch(env);
-    else this.#beginIfOld(env);
+    else this.#refreshIfStale(env);
   }
 
   /** Fetches the keys again if they are old. Returns a promise if that is worth a short wait. It never rejects. */
   refreshIfOld(env: RunningEnv): Promise<void> | undefined {
-    this.#beginIfOld(env);
+    this.#refreshIfStale(env);
     const running = this.#running;
     if (running === undefined || this.#isAway || env.clock.monotonicMs() - this.#fetchedMs < KEYS_AGE_MS_MAX)
       return undefined;
     return tryWithin(env, { timeoutMs: REFRESH_WAIT_MS }, (signal) => orAborted(running, signal)).catch(() => {});
   }
 
-  #beginIfOld(env: RunningEnv): void {
+  #refreshIfStale(env: RunningEnv): void {
     const isDue = env.clock.monotonicMs() - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#pauseMs(env) <= 0;
     if (!isDue || this.#running !== undefined || this.#waiting !== undefined) return;
     this.#demandedMs = env.clock.monotonicMs();
@@ -75,7 +75,7 @@ export class IssuerKeys {
       if (isEnough(this.#keys)) return true;
     }
     // Any fetch in flight now started after the one above finished.
-    await (this.#running ?? this.#fetchInTurn(env));
+    await (this.#running ?? this.#fetchThrottled(env));
     return isEnough(this.#keys);
   }
 
@@ -83,7 +83,7 @@ export class IssuerKeys {
     return Math.min(this.#demandedMs + FETCH_INTERVAL_MS - env.clock.monotonicMs(), FETCH_INTERVAL_MS);
   }
 
-  #fetchInTurn(env: RunningEnv): Promise<void> {
+  #fetchThrottled(env: RunningEnv): Promise<void> {
     if (this.#waiting !== undefined) return this.#waiting;
     const begin = (): Promise<void> => {
       this.#waiting = undefined;
@@ -118,7 +118,7 @@ export class IssuerKeys {
       this.#fetchedMs = env.clock.monotonicMs();
       this.#isAway = false;
       const { usable, skipped } = this.#keys;
-      const why = skipped[0] === undefined ? "its JWKS is empty" : `the first one ${skipped[0].flaw}`;
+      const why = skipped[0] === undefined ? "its JWKS is empty" : `the first one ${skipped[0].problem}`;
       if (usable.length === 0) throw new TicketObjection(`${this.#issuer} publishes no supported key: ${why}`);
     } catch (cause) {
       this.#isAway = true;

@@ -10,7 +10,7 @@ import type { DecodedJws } from "./token.ts";
 export interface SkippedKey {
   readonly id: string | undefined;
   /** The predicate of a sentence about the key. It never quotes the key. */
-  readonly flaw: string;
+  readonly problem: string;
 }
 
 /** A set may hold keys for other purposes (RFC 7517, section 5). They are remembered, so that a rejection can report them. */
@@ -20,7 +20,7 @@ export interface KeySet {
 }
 
 export function keySetOf(keys: readonly (SignatureKey | SkippedKey)[]): KeySet {
-  return { usable: keys.filter((key) => "algorithms" in key), skipped: keys.filter((key) => "flaw" in key) };
+  return { usable: keys.filter((key) => "algorithms" in key), skipped: keys.filter((key) => "problem" in key) };
 }
 
 export function isSignedByOneOf(keys: KeySet, jws: DecodedJws): boolean {
@@ -35,7 +35,7 @@ export function notSigned(keys: KeySet, jws: DecodedJws): TicketObjection {
   const candidates = candidatesOf(keys, jws);
   const named = keys.skipped.find(({ id }) => id !== undefined && id === keyId);
   if (named !== undefined && !candidates.some(({ id }) => id === keyId))
-    return new TicketObjection(`its token is signed with a key that ${named.flaw}`);
+    return new TicketObjection(`its token is signed with a key that ${named.problem}`);
   if (candidates.length > LIMITS.ticketKeyTriesMax)
     return new TicketObjection(
       `its token matches more than ${LIMITS.ticketKeyTriesMax} keys; give tokens and keys a \`kid\``,
@@ -52,7 +52,7 @@ export function notSigned(keys: KeySet, jws: DecodedJws): TicketObjection {
     : `is signed with ${algorithm}, but no trusted key uses that algorithm`;
   const skipped = keys.skipped.find((key) => isMeant(key, jws));
   return new TicketObjection(
-    `its token ${reason}${skipped === undefined ? "" : `; a key was skipped because it ${skipped.flaw}`}`,
+    `its token ${reason}${skipped === undefined ? "" : `; a key was skipped because it ${skipped.problem}`}`,
   );
 }
 

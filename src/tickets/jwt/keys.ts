@@ -3,7 +3,7 @@ import { createPrivateKey, createPublicKey, KeyObject, X509Certificate } from "n
 import { types } from "node:util";
 import { asList } from "../../discovery/index.ts";
 import { badOption, kindOf, LIMITS } from "../../env/index.ts";
-import { flawOfKeyText, isPem, parseKeyJson, pemBlocks, savedText } from "../../identity/index.ts";
+import { isPem, parseKeyJson, pemBlocks, problemWithKeyText, savedText } from "../../identity/index.ts";
 import { fieldAt, isJsonObject, type JsonObject } from "../values.ts";
 import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
 import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
@@ -63,12 +63,12 @@ function readKeys(option: string, value: unknown, use: KeyUse): readonly KeyEntr
   const keys = readPairKeys(option, value, use);
   const { usable, skipped } = keySetOf(keys);
   if (usable.length > 0) return keys;
-  throw unusable(option, use, skipped[0]?.flaw ?? "contains no such key");
+  throw unusable(option, use, skipped[0]?.problem ?? "contains no such key");
 }
 
-function unusable(option: string, use: KeyUse, flaw: string): Error {
+function unusable(option: string, use: KeyUse, problem: string): Error {
   const wanted = use === "sign" ? "an unencrypted private key" : "a public key for signatures";
-  return badOption(option, `must be ${wanted}, but it ${flaw}`);
+  return badOption(option, `must be ${wanted}, but it ${problem}`);
 }
 
 function readPairKeys(option: string, value: unknown, use: KeyUse): readonly KeyEntry[] {
@@ -89,8 +89,8 @@ function readPairKeys(option: string, value: unknown, use: KeyUse): readonly Key
       use,
       "is damaged JSON; check for missing quotes or brackets, and put several keys in one JWKS",
     );
-  const flaw = text === undefined ? undefined : flawOfKeyText(text);
-  if (flaw !== undefined) throw unusable(option, use, flaw);
+  const problem = text === undefined ? undefined : problemWithKeyText(text);
+  if (problem !== undefined) throw unusable(option, use, problem);
   const advice = text ? "; pass a key file's content rather than its path, or a shared secret as bytes" : "";
   throw badOption(option, `must be a key as PEM, JWK or JWKS, or the bytes of a secret, got ${kindOf(value)}${advice}`);
 }
@@ -98,9 +98,9 @@ function readPairKeys(option: string, value: unknown, use: KeyUse): readonly Key
 function readPemKeys(option: string, text: string, use: KeyUse): readonly KeyEntry[] {
   const [create, label] = use === "sign" ? [createPrivateKey, /PRIVATE KEY$/] : [createPublicKey, /KEY$|^CERTIFICATE$/];
   const keys = pemBlocks(text, label).map((block) => pairKey(() => create(block)));
-  const [textFlaw, keyFlaw] = [flawOfKeyText(text), keySetOf(keys).skipped[0]?.flaw];
-  if (keyFlaw !== undefined) throw unusable(option, use, textFlaw ?? keyFlaw);
-  return textFlaw === undefined ? keys : [...keys, skip({}, textFlaw)];
+  const [textProblem, keyProblem] = [problemWithKeyText(text), keySetOf(keys).skipped[0]?.problem];
+  if (keyProblem !== undefined) throw unusable(option, use, textProblem ?? keyProblem);
+  return textProblem === undefined ? keys : [...keys, skip({}, textProblem)];
 }
 
 function readSecret(option: string, bytes: Uint8Array): SignatureKey {
@@ -180,8 +180,8 @@ function pairKey(create: () => KeyObject, jwk: JsonObject = {}): KeyEntry {
   return { id: idOf(jwk), algorithms: [first, ...more, ...synonyms], key };
 }
 
-function skip(jwk: unknown, flaw: string): SkippedKey {
-  return { id: idOf(jwk), flaw };
+function skip(jwk: unknown, problem: string): SkippedKey {
+  return { id: idOf(jwk), problem };
 }
 
 function idOf(jwk: unknown): string | undefined {

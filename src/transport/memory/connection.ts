@@ -60,7 +60,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   #hasPeerEnded = false;
   #wasReset = false;
   /** The close of this end, if it closed before `start`. */
-  #untold: { readonly cause: Error | undefined } | undefined;
+  #unreported: { readonly cause: Error | undefined } | undefined;
 
   constructor(init: MemoryConnectionInit) {
     this.localAddress = init.localAddress;
@@ -156,9 +156,9 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   start(handlers: ByteStreamHandlers): void {
     assert(this.#handlers === undefined, "a connection must be started only once");
     this.#handlers = handlers;
-    const untold = this.#untold;
-    if (untold === undefined) this.#incoming.arm();
-    else this.#later(() => handlers.onClose(untold.cause));
+    const unreported = this.#unreported;
+    if (unreported === undefined) this.#incoming.arm();
+    else this.#defer(() => handlers.onClose(unreported.cause));
   }
 
   write(bytes: Uint8Array): boolean {
@@ -219,7 +219,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   }
 
   onDrain(): void {
-    this.#later(() => {
+    this.#defer(() => {
       if (this.#state === "open") this.#handlers?.onDrain();
     });
   }
@@ -247,16 +247,16 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
 
   #finish(cause: Error | undefined): void {
     this.#state = "closed";
-    this.#later(() => {
+    this.#defer(() => {
       if (this.#state !== "closed") return;
-      if (this.#handlers === undefined) this.#untold = { cause };
+      if (this.#handlers === undefined) this.#unreported = { cause };
       else this.#handlers.onClose(cause);
       this.#owner.onGone(this);
     });
     this.#onOver();
   }
 
-  #later(callback: () => void): void {
+  #defer(callback: () => void): void {
     this.#env?.after(0, callback);
   }
 }

@@ -65,7 +65,7 @@ export class MemoryNetwork implements MemoryEndOwner {
 
   /** Breaks all connections between two addresses, and notifies both ends. @returns the number of connections */
   reset(a: Address, b: Address): number {
-    const pairs = this.#between(a, b);
+    const pairs = this.#connectionsBetween(a, b);
     for (const { ends } of pairs) for (const end of ends) end.breakDown(new Error("the connection was reset"));
     return pairs.length;
   }
@@ -77,7 +77,7 @@ export class MemoryNetwork implements MemoryEndOwner {
    * @returns the number of connections
    */
   halfOpen(a: Address, b: Address): number {
-    const pairs = this.#between(a, b);
+    const pairs = this.#connectionsBetween(a, b);
     for (const { pipes } of pairs) for (const pipe of pipes) pipe.becomeBlackHole();
     return pairs.length;
   }
@@ -119,7 +119,7 @@ export class MemoryNetwork implements MemoryEndOwner {
       transport.die();
     }
     for (const { ends } of [...this.#pairs]) {
-      for (const end of ends) if (end.env !== undefined && this.#present(end) === address) end.die(this, silent);
+      for (const end of ends) if (end.env !== undefined && this.#currentAddress(end) === address) end.die(this, silent);
     }
   }
 
@@ -220,13 +220,13 @@ export class MemoryNetwork implements MemoryEndOwner {
     this.#pairs.delete(pair);
   }
 
-  #present({ localAddress }: MemoryConnection): Address {
+  #currentAddress({ localAddress }: MemoryConnection): Address {
     let present = localAddress;
     for (let next = this.#moved.get(present); next !== undefined; next = this.#moved.get(next)) present = next;
     return present;
   }
 
-  #between(a: Address, b: Address): Pair[] {
+  #connectionsBetween(a: Address, b: Address): Pair[] {
     return [...this.#pairs].filter(({ pipes: [there] }) => {
       return (there.from === a && there.to === b) || (there.from === b && there.to === a);
     });

@@ -318,12 +318,12 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     if (accepted === undefined) return;
     if (accepted.peerId !== peerId) return this.#refuse(end);
     end.session = session;
-    const verdict = this.#judge(end, peerId);
+    const verdict = this.#checkHandshake(end, peerId);
     end.send({ type: "verdict", verdict });
     if (!verdict.ok) this.#refuse(end);
   }
 
-  #judge(end: MemoryConnection, peerId: PeerId): HandshakeVerdict {
+  #checkHandshake(end: MemoryConnection, peerId: PeerId): HandshakeVerdict {
     if (!this.#listening?.protocols.includes(end.protocol)) {
       return { ok: false, failure: "alpn-refused", problem: `does not support ${end.protocol}` };
     }

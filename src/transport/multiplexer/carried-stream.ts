@@ -71,11 +71,11 @@ export class CarriedStream implements Connection {
   #isPaused = false;
   #isDelivering = false;
   #hasPeerEnded = false;
-  #isEndTold = false;
+  #isEndReported = false;
 
   /** Set once the stream is closed. `onClose` may still be to come. */
   #over: { readonly cause: Error | undefined } | undefined;
-  #isCloseTold = false;
+  #isCloseReported = false;
 
   constructor(carrier: CarriedStreamHost, id: number, protocol: Protocol) {
     this.#carrier = carrier;
@@ -241,23 +241,23 @@ export class CarriedStream implements Connection {
     while (!this.#isPaused && this.#over === undefined && this.#kept.length > 0) {
       const bytes = this.#kept.shift() as Uint8Array;
       handlers.onData(bytes);
-      this.#giveRoom(bytes.length);
+      this.#grantCredit(bytes.length);
     }
     this.#isDelivering = false;
     if (this.#over === undefined && !this.#isPaused && this.#hasPeerEnded) {
-      if (!this.#isEndTold) {
-        this.#isEndTold = true;
+      if (!this.#isEndReported) {
+        this.#isEndReported = true;
         handlers.onEnd();
       }
       if (this.#isEndSent) this.#finish(undefined);
     }
-    if (this.#over === undefined || this.#isCloseTold) return;
-    this.#isCloseTold = true;
+    if (this.#over === undefined || this.#isCloseReported) return;
+    this.#isCloseReported = true;
     handlers.onClose(this.#over.cause);
   }
 
   /** Acknowledges read bytes, so that the peer may send as many more. */
-  #giveRoom(bytes: number): void {
+  #grantCredit(bytes: number): void {
     this.#read += bytes;
     if (this.#read < ROOM_BYTES_MIN || this.#hasPeerEnded || this.#over !== undefined) return;
     this.#carrier.sendRoom(this.id, this.#read);

@@ -57,7 +57,7 @@ export class Carrier implements CarriedStreamHost {
       onFrame: (kind, payload) => this.#onFrame(decodeCarrierFrame(kind, payload)),
       onDrain: () => {
         this.#isFull = false;
-        this.#takeTurns();
+        this.#sendRoundRobin();
       },
       onClose: ({ reason }) => this.#onClose(reason),
     });
@@ -71,7 +71,7 @@ export class Carrier implements CarriedStreamHost {
     return this.link.isOpen && !isDoubted && this.#streams.size - this.#remoteStreams < LIMITS.carriedStreamsMax;
   }
 
-  /** Opens a stream without waiting for the peer, so the first bytes travel with the request. Allowed only while `hasRoom` is true. */
+  /** Opens a stream without waiting for the peer, so the first bytes travel with the request. Allowed only while `hasFreeSlot` is true. */
   open(protocol: Protocol): Connection {
     const id = this.#nextId;
     this.#nextId += 2;
@@ -80,7 +80,7 @@ export class Carrier implements CarriedStreamHost {
   }
 
   /**
-   * Called when the peer did not answer on a new stream. `hasRoom` is false until something arrives from the peer, so
+   * Called when the peer did not answer on a new stream. `hasFreeSlot` is false until something arrives from the peer, so
    * that the next dial opens a new carrier.
    */
   suspect(): void {
@@ -125,7 +125,7 @@ export class Carrier implements CarriedStreamHost {
 
   onReady(stream: CarriedStream): void {
     this.#ready.add(stream);
-    this.#takeTurns();
+    this.#sendRoundRobin();
   }
 
   sendBytes(id: number, bytes: Uint8Array): void {
@@ -153,7 +153,7 @@ export class Carrier implements CarriedStreamHost {
 
   // ── Internals ──
 
-  #takeTurns(): void {
+  #sendRoundRobin(): void {
     while (!this.#isFull) {
       const [stream] = this.#ready;
       if (stream === undefined) return;

@@ -5,7 +5,7 @@ import { DecodeError } from "../../wire/index.ts";
  * A stream's unread bytes are limited to what the connection can transfer in this time, which bounds the delay of
  * another stream's heartbeat.
  */
-const UNDER_WAY_US = 500_000;
+const IN_FLIGHT_US = 500_000;
 /** Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They do not measure the next one. */
 const BURST_US = 1_000;
 /** A measured rate expires after this time, because the connection may have slowed down. */
@@ -33,7 +33,7 @@ export class SendWindow {
   /** All bytes that the receiver has acknowledged since the stream opened. */
   #read = 0;
   /** Time of the last acknowledgement. */
-  #toldUs = 0;
+  #reportedUs = 0;
   /** The round trip that is measured. It ends when `#read` reaches `untilRead`. */
   #round = { sinceUs: 0, fromRead: 0, untilRead: 0 };
 
@@ -49,7 +49,7 @@ export class SendWindow {
   begin(): void {
     // Fewer unread bytes than this may be read already, because the receiver acknowledges them only later.
     if (this.#sent - this.#read >= ROOM_BYTES_MIN) return;
-    if (this.#clock.monotonicUs() - this.#toldUs > PACE_VALID_US) this.#width = LIMITS.carriedWindowBytesMin;
+    if (this.#clock.monotonicUs() - this.#reportedUs > PACE_VALID_US) this.#width = LIMITS.carriedWindowBytesMin;
     // Bytes that were sent earlier may be read already, and would make the line look faster than it is.
     this.#beginRound(this.#sent);
   }
@@ -61,14 +61,14 @@ export class SendWindow {
   /** Called when the receiver acknowledges `bytes` more bytes. @throws DecodeError if they were never sent */
   onRead(bytes: number): void {
     this.#read += bytes;
-    this.#toldUs = this.#clock.monotonicUs();
+    this.#reportedUs = this.#clock.monotonicUs();
     if (this.#read > this.#sent)
       throw new DecodeError("the peer acknowledged more bytes than the multiplexed stream sent");
     const { sinceUs, fromRead, untilRead } = this.#round;
     const tookUs = this.#clock.monotonicUs() - sinceUs;
     if (tookUs < BURST_US) this.#round.fromRead = Math.max(fromRead, this.#read);
     if (tookUs < BURST_US || this.#read < untilRead) return;
-    const width = Math.floor(((this.#read - fromRead) / tookUs) * UNDER_WAY_US);
+    const width = Math.floor(((this.#read - fromRead) / tookUs) * IN_FLIGHT_US);
     this.#width = Math.min(LIMITS.carriedWindowBytes, Math.max(LIMITS.carriedWindowBytesMin, width));
     this.#beginRound(this.#read);
   }

@@ -5,7 +5,7 @@ import { type Env, isError, realEnv, type Timer, whenAborted } from "../../env/i
 /** An answer is reused for this time. */
 const ANSWER_MS = 5_000;
 /** After this time without an answer, the name servers are also asked directly, which needs no thread. */
-const PATIENCE_MS = 300;
+const GRACE_MS = 300;
 /** Maximum number of cached answers, and of remembered names whose lookup timed out. */
 const REMEMBERED_MAX = 1_024;
 
@@ -29,7 +29,7 @@ interface Question {
   readonly host: string;
   readonly waiters: Set<Waiter>;
   /** Starts `ResolverBackend.ask` when it fires. */
-  patience: Timer | undefined;
+  grace: Timer | undefined;
   cancel: () => void;
 }
 
@@ -87,19 +87,19 @@ export class HostResolver {
         if (question.waiters.size === 0) this.#close(question);
         reject(reason);
       });
-      this.#next();
+      this.#startNextLookup();
     });
   }
 
   #newQuestion(host: string): Question {
-    const question: Question = { host, waiters: new Set(), patience: undefined, cancel: () => {} };
+    const question: Question = { host, waiters: new Set(), grace: undefined, cancel: () => {} };
     this.#open.set(host, question);
     this.#queue.add(question);
-    if (host.includes(".")) question.patience = this.#env.after(PATIENCE_MS, () => this.#ask(question));
+    if (host.includes(".")) question.grace = this.#env.after(GRACE_MS, () => this.#queryServers(question));
     return question;
   }
 
-  #next(): void {
+  #startNextLookup(): void {
     if (this.#isLookingUp) return;
     const waiting = [...this.#queue];
     const question = waiting.find(({ host }) => !this.#silent.has(host)) ?? waiting[0];
@@ -110,7 +110,7 @@ export class HostResolver {
     this.#questions
       .lookUp(host)
       .then(
-        (addresses) => this.#answered(host, addresses),
+        (addresses) => this.#cacheAnswer(host, addresses),
         (cause: unknown) => {
           if (isSilence(cause)) remember(this.#silent, host);
           this.#settle(host, (waiter) => waiter.reject(cause));
@@ -118,23 +118,23 @@ export class HostResolver {
       )
       .finally(() => {
         this.#isLookingUp = false;
-        this.#next();
+        this.#startNextLookup();
       });
   }
 
-  #ask(question: Question): void {
+  #queryServers(question: Question): void {
     const { answer, cancel } = this.#questions.queryServers(question.host);
     question.cancel = cancel;
     answer.then(
       (addresses) => {
-        if (addresses.length > 0) this.#answered(question.host, addresses);
+        if (addresses.length > 0) this.#cacheAnswer(question.host, addresses);
       },
       // Not an error: the system's lookup may still find the name in the hosts file or through a search list.
       () => {},
     );
   }
 
-  #answered(host: string, addresses: readonly string[]): void {
+  #cacheAnswer(host: string, addresses: readonly string[]): void {
     this.#silent.delete(host);
     this.#answers.delete(host);
     if (this.#answers.size >= REMEMBERED_MAX) this.#answers.delete([...this.#answers.keys()][0] as string);
@@ -142,17 +142,17 @@ export class HostResolver {
     this.#settle(host, (waiter) => waiter.resolve(addresses));
   }
 
-  #settle(host: string, tell: (waiter: Waiter) => void): void {
+  #settle(host: string, report: (waiter: Waiter) => void): void {
     const question = this.#open.get(host);
     if (question === undefined) return;
     this.#close(question);
-    for (const waiter of question.waiters) tell(waiter);
+    for (const waiter of question.waiters) report(waiter);
   }
 
   #close(question: Question): void {
     if (this.#open.get(question.host) === question) this.#open.delete(question.host);
     this.#queue.delete(question);
-    question.patience?.cancel();
+    question.grace?.cancel();
     question.cancel();
   }
 }

@@ -92,10 +92,10 @@ export class SharedBufferReader implements SocketReader {
 
   resume(): void {
     this.#isHeld = false;
-    queueMicrotask(() => this.#goOn());
+    queueMicrotask(() => this.#resumeReading());
   }
 
-  #goOn(): void {
+  #resumeReading(): void {
     while (!this.#isHeld && this.#kept.length > 0) this.#listener(this.#kept.shift() as Uint8Array);
     if (!this.#isHeld) this.#socket?.resume();
   }

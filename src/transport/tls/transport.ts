@@ -51,7 +51,7 @@ export function tlsTransport(options: TlsTransportOptions): Transport {
 }
 
 /** Time after which a missing address is checked again. */
-const SECOND_LOOK_MS = 2_000;
+const SECOND_CHECK_MS = 2_000;
 /** How often a transport checks whether the shared address has become free. */
 const SHARED_RETRY_MS = 1_000;
 
@@ -78,7 +78,7 @@ class TlsTransport implements Transport {
   #hosts: ReadonlySet<string> = new Set();
   /** Addresses of this host before the last `refresh`. */
   #formerHosts: ReadonlySet<string> = new Set();
-  #secondLook: Timer | undefined;
+  #secondCheck: Timer | undefined;
   #localAddresses: readonly Address[] = [];
   #closing: Promise<void> | undefined;
 
@@ -111,7 +111,7 @@ class TlsTransport implements Transport {
       counters: this.counters,
       protocols,
       onConnection: (connection) => {
-        this.#own(connection);
+        this.#trackConnection(connection);
         onConnection(connection);
       },
       sockets: this.#sockets,
@@ -146,7 +146,7 @@ class TlsTransport implements Transport {
       if (this.#hosts.has(localHost)) continue;
       // A connection breaks only if its address was missing at two checks. An interface that loses its network for a
       // moment has no address meanwhile, and its connections survive.
-      if (last.has(localHost)) this.#lookAgain();
+      if (last.has(localHost)) this.#recheckAddresses();
       else if (former.has(localHost))
         connection.breakDown(new Error(`this host no longer has the address ${localHost}`));
     }
@@ -213,7 +213,7 @@ class TlsTransport implements Transport {
       const connection = await this.#dials.run(signal, (either) =>
         dialInOrder(peer, this.#identity.peerId, either, (address) => attempt(address, either)),
       );
-      this.#own(connection);
+      this.#trackConnection(connection);
       this.counters.dialled++;
       return connection;
     } catch (cause) {
@@ -248,7 +248,7 @@ class TlsTransport implements Transport {
     this.#acceptor?.close();
     this.#sharedAcceptor?.close();
     this.#sharedRetry?.cancel();
-    this.#secondLook?.cancel();
+    this.#secondCheck?.cancel();
     this.#localAddresses = [];
     for (const connection of this.#connections) connection.destroy();
     this.#splices.close();
@@ -266,9 +266,9 @@ class TlsTransport implements Transport {
     return isIP(host) === 0 || host === "0.0.0.0" || host === "::" ? undefined : host;
   }
 
-  #lookAgain(): void {
-    this.#secondLook ??= this.#env.after(SECOND_LOOK_MS, () => {
-      this.#secondLook = undefined;
+  #recheckAddresses(): void {
+    this.#secondCheck ??= this.#env.after(SECOND_CHECK_MS, () => {
+      this.#secondCheck = undefined;
       this.refresh();
     });
   }
@@ -277,7 +277,7 @@ class TlsTransport implements Transport {
     if (this.#closing !== undefined) throw mosaikError("closed", "the transport is closed");
   }
 
-  #own(connection: TlsConnection): void {
+  #trackConnection(connection: TlsConnection): void {
     this.#connections.add(connection);
     // A new address of this host: an interface came up after the last `refresh`. Peers should learn of it soon.
     if (!this.#hosts.has(connection.localHost ?? "") && !connection.localHost?.startsWith("127.")) this.refresh();

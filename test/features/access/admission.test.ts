@@ -246,7 +246,7 @@ scenario("a validator that takes most of a second admits at the first dial", asy
 
 scenario("a validator that takes longer than the entrance waits admits at a later dial", async (nodes) => {
   const issuer = new Issuer(nodes);
-  issuer.delayMs = LIMITS.entranceJudgeMsMax + 400;
+  issuer.delayMs = LIMITS.entranceEvaluateMsMax + 400;
   const start = (name: string) => nodes.start(name, { ...issuer.member(), secret });
   await meet(nodes, [await start("ada"), await start("bob")], 10_000);
 });

@@ -114,10 +114,10 @@ scenario(
       await stranger.close();
     }
     await nodes.sleep(1_000);
-    const { judged } = issuer;
-    ok(judged >= 3);
+    const { evaluated } = issuer;
+    ok(evaluated >= 3);
     await ada.update({});
-    equal(issuer.judged, judged);
+    equal(issuer.evaluated, evaluated);
   },
   [1],
 );

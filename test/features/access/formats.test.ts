@@ -14,8 +14,8 @@ const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "he
 
 test("the discovery hello is the same as in 0.1.0, unless its sender validates tickets", () => {
   deepEqual([hex(encodeDiscoveryHello(300)), hex(encodeDiscoveryHello(300, true))], ["ac02", "ac0201"]);
-  deepEqual(decodeDiscoveryHello(bytes("ac02")), { wallMs: 300, isJudging: false });
-  deepEqual(decodeDiscoveryHello(bytes("ac0203ff")), { wallMs: 300, isJudging: true });
+  deepEqual(decodeDiscoveryHello(bytes("ac02")), { wallMs: 300, isEvaluating: false });
+  deepEqual(decodeDiscoveryHello(bytes("ac0203ff")), { wallMs: 300, isEvaluating: true });
 });
 
 test("the frame of tickets has them as an entry does, and may grow", () => {

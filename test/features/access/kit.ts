@@ -21,7 +21,7 @@ export class Issuer {
   /** The time that a validator takes. Undefined: it answers at once. */
   delayMs: number | undefined;
   issued = 0;
-  judged = 0;
+  evaluated = 0;
   readonly #nodes: Nodes;
   readonly #class = UniqueId.from("test ticket");
 
@@ -47,7 +47,7 @@ export class Issuer {
       known = this.key;
     };
     const check = (ticket: Ticket, { id }: { readonly id: PeerId }): Date => {
-      this.judged++;
+      this.evaluated++;
       const { peer, endMs, key } = JSON.parse(Buffer.from(ticket.data).toString());
       if (key > known) fetchKeys();
       if (peer !== id) throw new TicketObjection("its ticket is for another peer");

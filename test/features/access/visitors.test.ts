@@ -8,11 +8,11 @@ import type { Network, PeerId } from "../../../src/index.ts";
 import { encodeQuestion, encodeShown, INSPECTION_FRAME } from "../../../src/inspection/frames.ts";
 import {
   CollectionReader,
+  clusterStatusOf,
   INSPECTION_PROTOCOL,
-  pictureOf,
+  InspectionClient,
   Surveyor,
   TOPIC,
-  Visitor,
 } from "../../../src/inspection/index.ts";
 import { WAITING_MAX } from "../../../src/inspection/server/visitor-gate.ts";
 import { createEndpoint } from "../../../src/transport/index.ts";
@@ -45,17 +45,17 @@ class Guests {
 
   async come({ tickets, tags, secret, host }: Guest = {}) {
     const parts = this.#parts(host);
-    const visitor = new Visitor({ ...parts, secrets: secretsOf(secret) });
+    const visitor = new InspectionClient({ ...parts, secrets: secretsOf(secret) });
     this.#open.push(visitor);
     if (tickets !== undefined || tags !== undefined) await visitor.present(tickets ? [tickets] : [], tags);
     const { env, identity } = parts;
-    const surveyor = new Surveyor({ env, visitor, addresses: [ADA], patienceMs: 1_500, timeoutMs: 5_000 });
+    const surveyor = new Surveyor({ env, inspector: visitor, addresses: [ADA], graceMs: 1_500, timeoutMs: 5_000 });
     const visit = () => visitor.visit(undefined, [ADA], never());
     const reader = new CollectionReader(env, surveyor, idOfName(NETWORK, "stock"), undefined);
     return {
       ...{ id: identity.peerId, surveyor, visit },
       ask: async (topic: number = TOPIC.report) => (await visit()).ask(topic),
-      look: async () => pictureOf(await surveyor.look({ hasEvents: true })),
+      look: async () => clusterStatusOf(await surveyor.poll({ hasEvents: true })),
       read: (known?: number) => reader.read({ collection: "levels", key: undefined, isCurrent: true, known }, never()),
     };
   }
@@ -174,7 +174,7 @@ check("a visitor outlives its tickets on one link, unless they are not renewed",
 check("a visitor waits for a slow validator, and is told of one that cannot judge", async (nodes, guests, issuer) => {
   await nodes.start("ada", issuer.member());
   const tickets = (id: PeerId) => issuer.ticket(id);
-  issuer.delayMs = 2 * LIMITS.judgeMsMax;
+  issuer.delayMs = 2 * LIMITS.evaluateMsMax;
   await (await guests.come({ tickets })).ask();
   Object.assign(issuer, { delayMs: undefined, key: 2, isAway: true });
   await rejects((await guests.come({ tickets })).ask(), /cannot validate tickets right now/);

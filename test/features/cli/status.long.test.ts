@@ -4,7 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import { after, before, describe, it } from "node:test";
 import { statusText } from "../../../src/cli/commands/status-text.ts";
 import { Network } from "../../../src/index.ts";
-import type { Picture } from "../../../src/inspection/index.ts";
+import type { ClusterStatus } from "../../../src/inspection/index.ts";
 import { type Ended, forkProgram, freePort, kill, nextMessage } from "../../support/children.ts";
 import { mosaik } from "./mosaik.ts";
 
@@ -39,7 +39,9 @@ function status(args: readonly string[] = [], variables: Readonly<Record<string,
   return mosaik(["status", "--timeout", "30s", ...args], { ...common, ...variables });
 }
 
-async function picture(...args: readonly string[]): Promise<Picture & { readonly exitCode: number | null }> {
+async function clusterStatus(
+  ...args: readonly string[]
+): Promise<ClusterStatus & { readonly exitCode: number | null }> {
   const { exitCode, stdout } = await status(["--json", ...args]);
   equal(stdout.trimEnd().split("\n").length, 1);
   return { exitCode, ...JSON.parse(stdout) };
@@ -82,7 +84,7 @@ describe("mosaik status", () => {
   });
 
   it("shows one group alone, and says if there is none of that name", async () => {
-    const { exitCode, groups } = await picture("jobs");
+    const { exitCode, groups } = await clusterStatus("jobs");
     deepEqual([exitCode, groups.map(({ name }) => name)], [0, ["jobs"]]);
     const unknown = await status(["job"]);
     equal(unknown.exitCode, 1);
@@ -93,7 +95,7 @@ describe("mosaik status", () => {
     const cyd = nodes[2] as Node;
     const sinceMs = Date.now();
     await kill(cyd.process);
-    const { exitCode, verdict, problems, groups, nodes: shown } = await picture();
+    const { exitCode, verdict, problems, groups, nodes: shown } = await clusterStatus();
     deepEqual([exitCode, verdict, problems.length], [1, "degraded", 1]);
     const [problem] = problems;
     equal(problem?.code, "voter-lost");
@@ -133,7 +135,7 @@ describe("mosaik status", () => {
 
   it("ends with 3 if the last node is gone", async () => {
     await kill((nodes[0] as Node).process);
-    const { exitCode, verdict, nodes: shown } = await picture();
+    const { exitCode, verdict, nodes: shown } = await clusterStatus();
     deepEqual([exitCode, verdict, shown.map(({ reason }) => reason)], [3, "unknown", ["does not answer"]]);
   });
 });

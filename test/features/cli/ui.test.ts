@@ -5,7 +5,7 @@ import { type IncomingMessage, request } from "node:http";
 import { connect, createServer } from "node:net";
 import { after, before, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { PagePicture } from "../../../src/cli/ui/page-picture.ts";
+import type { DashboardData } from "../../../src/cli/ui/page-picture.ts";
 import { PageServer } from "../../../src/cli/ui/page-server.ts";
 import { Network } from "../../../src/index.ts";
 import { openSurvey } from "../../../src/inspection/index.ts";
@@ -31,7 +31,7 @@ async function textOf(answer: IncomingMessage): Promise<string> {
 }
 
 /** The pictures that an open page gets. */
-async function* picturesOf(url: string): AsyncGenerator<PagePicture, void, void> {
+async function* picturesOf(url: string): AsyncGenerator<DashboardData, void, void> {
   let rest = "";
   for await (const text of (await ask(url, "/pictures")).setEncoding("utf8")) {
     const lines = `${rest}${text}`.split("\n");
@@ -96,11 +96,11 @@ describe("pages that are open", () => {
   it("share one look at a time, and without them there is none", async () => {
     const server = await PageServer.listen(PAGE, 0);
     const ended = new AbortController();
-    const looks: ((picture: PagePicture) => void)[] = [];
-    const look = (): Promise<PagePicture> => new Promise((resolve) => looks.push(resolve));
+    const looks: ((clusterStatus: DashboardData) => void)[] = [];
+    const look = (): Promise<DashboardData> => new Promise((resolve) => looks.push(resolve));
     const following = server.follow(look, 0, ended.signal);
     const pages = Array.from({ length: 5 }, () => picturesOf(server.url));
-    let next: Promise<IteratorResult<PagePicture, void>>[] = [];
+    let next: Promise<IteratorResult<DashboardData, void>>[] = [];
     try {
       await ask(server.url, "/").then(textOf);
       equal(looks.length, 0);
@@ -141,10 +141,10 @@ describe("mosaik ui", () => {
     });
     await once(relay.listen(0, "127.0.0.1"), "listening");
     const { port } = relay.address() as { readonly port: number };
-    const common = { network: "shop", secret: undefined, patienceMs: 10_000, timeoutMs: 20_000 };
+    const common = { network: "shop", secret: undefined, graceMs: 10_000, timeoutMs: 20_000 };
     const { surveyor, close } = openSurvey({ ...common, addresses: `localhost:${port}` });
     try {
-      for (let looks = 1; looks <= 3; looks++) equal((await surveyor.look()).reports.length, 1);
+      for (let looks = 1; looks <= 3; looks++) equal((await surveyor.poll()).reports.length, 1);
       equal(links, 1);
     } finally {
       await close();

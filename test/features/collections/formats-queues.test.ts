@@ -21,7 +21,7 @@ const VALUE = "\xa3tea";
 const NOW_MS = 1_767_225_600_000;
 const KEEP = { keepDoneMs: 3_600_000, keepFailedMs: 86_400_000, bytesMax: 1_000_000 };
 const FAILURE = { reason: "error", detail: "\x81\xa7message\xa4oops" };
-const WORKER: q.Enlistment = {
+const WORKER: q.Registration = {
   ...KEEP,
   id: 2 ** 40,
   peer: ID as PeerId,
@@ -60,7 +60,7 @@ const COMMANDS: readonly (readonly Operation[])[] = [
       0,
     ),
   ],
-  [q.enlistWorker("jobs", WORKER)],
+  [q.registerWorker("jobs", WORKER)],
   [work("take")],
   [
     work(

@@ -5,8 +5,8 @@ import { runInNewContext } from "node:vm";
 import {
   type CollectionsState,
   collectionsMachine,
+  LeasedKeyIndex,
   type Operation,
-  OwnKeys,
 } from "../../../src/collections/state/index.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
 import { UniqueId } from "../../../src/identity/index.ts";
@@ -35,7 +35,7 @@ function filled(operationOf: Shape, count: number): CollectionsState {
   const runtime = runtimeOf(collectionsMachine());
   const machine = runtime.create();
   const context = { term: 1, timeMs: 1.7e12, version: 2, groupId: ID, networkId: ID, random: () => 0 };
-  (machine.query("state") as CollectionsState).ownKeys = new OwnKeys(CLIENT);
+  (machine.query("state") as CollectionsState).ownKeys = new LeasedKeyIndex(CLIENT);
   const writer = new ByteWriter();
   for (let call = 1; call <= count; call++) {
     const operations = [operationOf(call, count)].flat();

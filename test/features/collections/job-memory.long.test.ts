@@ -5,7 +5,7 @@ import type { PeerId } from "../../../src/identity/index.ts";
 import { CLIENT, compareWithHeap, ID, type Shape } from "./heap-kit.ts";
 
 const NO_LIMIT = { running: 0, rate: undefined };
-const WORKER: queue.Enlistment = {
+const WORKER: queue.Registration = {
   id: CLIENT,
   peer: ID as PeerId,
   leaseMs: 9e4,
@@ -35,7 +35,7 @@ const worked =
   (i) => {
     const reports = [{ token: i - 1, index: 0, outcome, keepsSlot: false }];
     const work = queue.workInQueue("jobs", { worker: WORKER.id, reports, step: "take", slotsMax: 1 });
-    return i === 1 ? queue.enlistWorker("jobs", WORKER) : [job(i), work];
+    return i === 1 ? queue.registerWorker("jobs", WORKER) : [job(i), work];
   };
 const failed = (detail: string): Shape =>
   worked({ type: "failed", failure: { reason: "error", detail }, delayMs: 0, isFinal: true });

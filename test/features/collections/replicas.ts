@@ -7,8 +7,8 @@ import {
   KIND,
   type LifetimeChange,
   type ListCollection,
-  type Note,
   type Operation,
+  type Precondition,
   type Push,
   type Put,
   type StoredEntry,
@@ -72,7 +72,7 @@ export class Replicas {
     return answerOf(first as CommandOutcome);
   }
 
-  note(collection: string, key: Key, position: number): Note {
+  note(collection: string, key: Key, position: number): Precondition {
     return { type: "key", collection, key, position };
   }
 

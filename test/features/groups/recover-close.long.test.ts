@@ -95,14 +95,14 @@ for (const [method, of] of [
     const disk = new FileDisk(nodes.world.random.fork("disk"));
     const inner = disk.storage(nodes.world.env("ada"));
     let onAsked: () => void = () => {};
-    let letGo: () => void = () => {};
+    let release: () => void = () => {};
     const asked = new Promise<void>((resolve) => {
       onAsked = resolve;
     });
     const free = new Promise<void>((resolve) => {
-      letGo = resolve;
+      release = resolve;
     });
-    /** Does the work, but delays the answer until `letGo` is called. */
+    /** Does the work, but delays the answer until `release` is called. */
     const delayed =
       <A extends readonly unknown[], T>(work: (...given: A) => Promise<T>) =>
       async (...given: A): Promise<T> => {
@@ -137,7 +137,7 @@ for (const [method, of] of [
     });
     await nodes.sleep(5_000);
     equal(isClosed, false);
-    letGo();
+    release();
     await nodes.within(5_000, closing);
     equal(await outcome, "closed");
     deepEqual(filesLeft(disk), []);

@@ -37,7 +37,7 @@ scenario("groups that rest notice a silent leader as soon as any", async (nodes)
   await nodes.sleep(5_000);
   nodes.cut(["ada"], ["bob", "cyd"]);
   const rest = groups.map(([, bob]) => bob as Counters);
-  const isLedAnew = (): boolean =>
+  const isLedAgain = (): boolean =>
     rest.every(({ leader }) => leader !== undefined && leader !== nodes.network("ada").peerId);
-  await nodes.within(4_000, nodes.until(isLedAnew), "another leader in each group");
+  await nodes.within(4_000, nodes.until(isLedAgain), "another leader in each group");
 });

@@ -6,8 +6,8 @@ import {
   ALL,
   BadgeValidator,
   badge,
-  founders,
   idOf,
+  initialMembers,
   inspected,
   member,
   ROLES,
@@ -18,7 +18,7 @@ import {
 scenario(
   "a node that `require` rejects gets no connection, forms no second group, reports why, and joins once it matches",
   async (nodes) => {
-    const { ada } = await founders(nodes, ["ada"]);
+    const { ada } = await initialMembers(nodes, ["ada"]);
     await ada.execute({ add: 7 });
     const strict = await member(nodes, "strict", [], { expect: 1 });
     const lax = await member(nodes, "lax", [], { expect: 1, require: undefined });
@@ -44,7 +44,7 @@ scenario(
 scenario(
   "refused nodes do not found a rival among themselves, also while the member that refused them restarts",
   async (nodes) => {
-    await founders(nodes, ["ada"]);
+    await initialMembers(nodes, ["ada"]);
     await member(nodes, "bob", [], { require: undefined });
     await nodes.sleep(2_000);
     await member(nodes, "cyd", [], { require: undefined });
@@ -59,7 +59,7 @@ scenario(
 scenario(
   "a member that ceases to fit is cut at once, reads nothing more, and its vote goes to a spare",
   async (nodes) => {
-    const { ada, cyd } = await founders(nodes, ["ada", "bob", "cyd"]);
+    const { ada, cyd } = await initialMembers(nodes, ["ada", "bob", "cyd"]);
     const dan = await member(nodes, "dan", ALL);
     await dan.when.online();
     await cyd.transferLeadership(idOf(nodes, "cyd"));
@@ -159,7 +159,7 @@ scenario(
 );
 
 scenario("nodes that come with a rule found no second group beside members that lack its tag", async (nodes) => {
-  const { ada } = await founders(nodes, ["ada"], { require: undefined });
+  const { ada } = await initialMembers(nodes, ["ada"], { require: undefined });
   retag(nodes, "ada", []);
   await ada.execute({ add: 7 });
   const late = await member(nodes, "late", ALL, { expect: 1 });
@@ -177,7 +177,7 @@ scenario(
     await member(nodes, "strict", [], { expect: 3 });
     await member(nodes, "lax", [], { expect: 3, require: undefined });
     await member(nodes, "watcher", ALL, { leadership: "observer", require: { tags: "other" } });
-    const { ada } = await founders(nodes, ["ada", "bob", "cyd"]);
+    const { ada } = await initialMembers(nodes, ["ada", "bob", "cyd"]);
     equal((await ada.execute({ add: 1 })).result, 1);
   },
 );
@@ -211,7 +211,7 @@ scenario(
 );
 
 scenario("a refused node that may serve the group lets `recover` go on only with `force`", async (nodes) => {
-  const { ada } = (await founders(nodes, ["ada", "bob", "cyd"])) as { ada: Counters };
+  const { ada } = (await initialMembers(nodes, ["ada", "bob", "cyd"])) as { ada: Counters };
   const out = await member(nodes, "out", ALL, { require: undefined });
   await nodes.within(10_000, out.when.online());
   retag(nodes, "out", []);

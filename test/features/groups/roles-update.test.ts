@@ -7,8 +7,8 @@ import {
   ALL,
   BadgeValidator,
   badge,
-  founders,
   idOf,
+  initialMembers,
   inspected,
   member,
   ROLES,
@@ -24,7 +24,7 @@ const bondTimes = (nodes: Nodes): number[] =>
   NAMES.flatMap((name) => inspected(nodes, name).bonds.map(({ sinceUs }) => sinceUs));
 
 scenario("a group's secret is rotated in three steps under load, and no bond is cut", async (nodes) => {
-  const groups = await founders(nodes, NAMES, { secret: OLD });
+  const groups = await initialMembers(nodes, NAMES, { secret: OLD });
   await nodes.sleep(2_000);
   const [times, term] = [bondTimes(nodes), groups.ada.term];
   let sum = 0;
@@ -69,7 +69,7 @@ for (const [who, node] of [
 }
 
 scenario("a running group gets a rule on one member after the other, and loses it again", async (nodes) => {
-  const groups: Record<string, Counters> = await founders(nodes, NAMES, { require: undefined });
+  const groups: Record<string, Counters> = await initialMembers(nodes, NAMES, { require: undefined });
   const open = { require: undefined };
   const reader = await member(nodes, "reader", ["in"], open);
   const stranger = await member(nodes, "stranger", [], open);
@@ -101,7 +101,7 @@ for (const how of ["group", "network"] as const) {
   scenario(`\`${how}.update({})\` asks a \`where\` again, and a revoked member is cut at once`, async (nodes) => {
     const banned = new Set<PeerId>();
     const require = { where: ({ id }: { id: PeerId }) => !banned.has(id) };
-    const { ada } = await founders(nodes, ["ada"], { require });
+    const { ada } = await initialMembers(nodes, ["ada"], { require });
     await (await member(nodes, "bob", [], { leadership: "observer", require: undefined })).when.online();
     banned.add(idOf(nodes, "bob"));
     await (how === "group" ? ada : nodes.network("ada")).update({});
@@ -114,7 +114,7 @@ for (const how of ["group", "network"] as const) {
 scenario(
   "a rule whose validator cannot decide yet disconnects no peer, and an invalid `update` changes nothing",
   async (nodes) => {
-    const { ada } = await founders(nodes, ["ada"], { require: undefined });
+    const { ada } = await initialMembers(nodes, ["ada"], { require: undefined });
     await nodes.network("ada").update({ tickets: badge });
     const bob = await member(nodes, "bob", [], { require: undefined }, { tickets: badge });
     await bob.when.online();

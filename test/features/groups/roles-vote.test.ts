@@ -6,8 +6,8 @@ import {
   ALL,
   BadgeValidator,
   badge,
-  founders,
   idOf,
+  initialMembers,
   inspected,
   member,
   refusalOf,
@@ -53,7 +53,7 @@ for (const count of [1, 3, 5]) {
     `the leader of ${count} ceases to fit: it keeps its vote until a successor has one, and hands over`,
     async (nodes) => {
       const names = NAMES.slice(0, count);
-      const { ada } = (await founders(nodes, names)) as { ada: Counters };
+      const { ada } = (await initialMembers(nodes, names)) as { ada: Counters };
       await ada.transferLeadership(idOf(nodes, "ada"));
       retag(nodes, "ada", WRITER);
       await told(
@@ -77,7 +77,7 @@ scenario(
   "a rule that no voter fits costs no vote, and the voters are replaced one by one as members come that fit",
   async (nodes) => {
     const old = ["ada", "bob", "cyd"];
-    const { ada } = await founders(nodes, old, { maxVoters: 3 });
+    const { ada } = await initialMembers(nodes, old, { maxVoters: 3 });
     for (const name of old) retag(nodes, name, WRITER);
     equal(await untilVoters(nodes, ada as Counters, old), 3);
     equal((await ada?.execute({ add: 1 }))?.result, 1);
@@ -89,7 +89,7 @@ scenario(
 scenario(
   "a voter that fits again after its successor came leaves the group with no more than `maxVoters`",
   async (nodes) => {
-    const { ada } = await founders(nodes, ["ada"], { maxVoters: 1 });
+    const { ada } = await initialMembers(nodes, ["ada"], { maxVoters: 1 });
     await member(nodes, "bob", ALL, { maxVoters: 1 });
     retag(nodes, "ada", WRITER);
     while (ada.voters < 2) await nodes.sleep(1);
@@ -112,13 +112,13 @@ scenario("no group forms while `vote` is undecided, and it forms when the key se
 });
 
 scenario("the last voter cannot leave the group to a member that may not vote", async (nodes) => {
-  const { ada } = await founders(nodes, ["ada"]);
+  const { ada } = await initialMembers(nodes, ["ada"]);
   await (await member(nodes, "bob", WRITER, { require: undefined })).when.online();
   ok(MosaikError.is(await ada.leave().catch((cause: unknown) => cause), "last-voter"));
 });
 
 scenario("a member that may not vote forms no group from an export or a backup", async (nodes) => {
-  const { ada } = await founders(nodes, ["ada"]);
+  const { ada } = await initialMembers(nodes, ["ada"]);
   await ada.execute({ add: 3 });
   const from: Uint8Array[] = [];
   for await (const piece of ada.export()) from.push(piece);
@@ -148,7 +148,7 @@ for (const names of [
   ["ada", "bob", "cyd", "dan"],
 ]) {
   scenario(`a group that was formed by ${names.length} loses no voter without a successor`, async (nodes) => {
-    const groups = await founders(nodes, names);
+    const groups = await initialMembers(nodes, names);
     for (const name of [...names].sort((a, b) => Number(groups[a]?.isLeader) - Number(groups[b]?.isLeader))) {
       retag(nodes, name, WRITER);
       await nodes.sleep(15_000);

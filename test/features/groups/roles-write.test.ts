@@ -6,8 +6,8 @@ import {
   ALL,
   BadgeValidator,
   badge,
-  founders,
   idOf,
+  initialMembers,
   inspected,
   member,
   refusalOf,
@@ -18,7 +18,7 @@ import {
 scenario(
   "a reader that writes or stands for a vote gets `not-allowed`, and the log has nothing of it",
   async (nodes) => {
-    const groups = await founders(nodes, ["ada", "bob", "cyd"]);
+    const groups = await initialMembers(nodes, ["ada", "bob", "cyd"]);
     const strict = await member(nodes, "strict", ["in"]);
     // The rule of these nodes is laxer than the leader's, so only the leader can refuse them.
     const lax = await member(nodes, "lax", ["in"], { require: undefined });
@@ -54,7 +54,7 @@ scenario(
 scenario(
   "a writer is revoked while leaders change: a call fails as not applied only if it never is",
   async (nodes) => {
-    const groups = await founders(nodes, ["ada", "bob", "cyd"]);
+    const groups = await initialMembers(nodes, ["ada", "bob", "cyd"]);
     const lax = await member(nodes, "lax", ["in", "write"], { require: undefined });
     await lax.when.online();
     const random = nodes.world.random.fork("test");

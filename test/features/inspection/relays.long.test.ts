@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { statusText } from "../../../src/cli/commands/status-text.ts";
 import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineMap, type NetworkOptions } from "../../../src/index.ts";
-import { CollectionReader, pictureOf, Surveyor, Visitor } from "../../../src/inspection/index.ts";
+import { CollectionReader, clusterStatusOf, InspectionClient, Surveyor } from "../../../src/inspection/index.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 
 const SECRET = "a secret that is long enough";
@@ -25,10 +25,10 @@ async function start(simulation: Simulation, options: NetworkOptions, addresses:
   const identity = Identity.fromSeed(hashBytes("visitor"));
   const transport = simulation.wire.transport({ env, identity, address: "127.0.0.1:1" });
   const network = relay.network.id;
-  const visitor = new Visitor({ env, identity, transport, network, secrets: secretsOf(options.secret) });
-  const surveyor = new Surveyor({ env, visitor, addresses, patienceMs: 1_500, timeoutMs: 5_000 });
+  const visitor = new InspectionClient({ env, identity, transport, network, secrets: secretsOf(options.secret) });
+  const surveyor = new Surveyor({ env, inspector: visitor, addresses, graceMs: 1_500, timeoutMs: 5_000 });
   const reader = new CollectionReader(env, surveyor, idOfName(network, "stock"), undefined);
-  return { simulation, relay, ada, bob, groups, visitor, surveyor, reader };
+  return { simulation, relay, ada, bob, groups, inspector: visitor, surveyor, reader };
 }
 
 function check(
@@ -41,7 +41,7 @@ function check(
     await simulation.world.run(async () => {
       const parts = await start(simulation, options, [FIRST]);
       await story(parts);
-      await parts.visitor.close();
+      await parts.inspector.close();
     });
   });
 }
@@ -54,24 +54,27 @@ function circuitsAt({ network }: SimulatedNode): string {
 
 check("status queries nodes behind NAT, and shows who relays what", async ({ simulation, surveyor, bob, relay }) => {
   const sinceUs = simulation.world.nowUs;
-  const picture = pictureOf(await surveyor.look());
+  const clusterStatus = clusterStatusOf(await surveyor.poll());
   ok(simulation.world.nowUs - sinceUs < 1_500_000, "it does not wait for the direct dials to time out");
-  deepEqual([picture.verdict, picture.relayedLinks], ["well", [{ between: ["ada", "bob"], relay: "relay" }]]);
   deepEqual(
-    picture.nodes.map(({ name, hasAnswered, isRelay, via }) => [name, hasAnswered, isRelay, via]),
+    [clusterStatus.verdict, clusterStatus.relayedLinks],
+    ["well", [{ between: ["ada", "bob"], relay: "relay" }]],
+  );
+  deepEqual(
+    clusterStatus.nodes.map(({ name, hasAnswered, isRelay, via }) => [name, hasAnswered, isRelay, via]),
     [
       ["ada", true, undefined, "relay"],
       ["bob", true, undefined, "relay"],
       ["relay", true, true, undefined],
     ],
   );
-  const text = statusText("shop", picture, 0);
+  const text = statusText("shop", clusterStatus, 0);
   match(text, /\nada +10\.0\.0\.2:7000 via relay .*\nrelay +10\.0\.0\.1:7000 \(relay\) /s);
   match(text, /\n\nRELAYED LINK +RELAY\nada ↔ bob +relay$/);
 
   bob.crash({ silent: true });
-  await surveyor.look();
-  const { unasked } = await surveyor.look();
+  await surveyor.poll();
+  const { unasked } = await surveyor.poll();
   deepEqual(
     unasked.map(({ name, address, message }) => [name, address, message]),
     [["bob", bob.address, "does not answer, directly or through its relay"]],
@@ -93,7 +96,7 @@ check("a watch through a relay outlasts the idle timeout", async ({ simulation, 
 check(
   "without a secret, a client on the relay's host is not local to the nodes behind it",
   async ({ surveyor }) => {
-    const { reports, unasked } = await surveyor.look();
+    const { reports, unasked } = await surveyor.poll();
     deepEqual([reports.map(({ name }) => name), unasked.length], [["relay"], 2]);
     for (const { message } of unasked) match(message, /only local clients may inspect this node/);
   },
@@ -102,17 +105,17 @@ check(
 
 check(
   "a client gets a circuit only after admission, and only to a peer of the relay",
-  async ({ visitor, ada, relay }) => {
+  async ({ inspector, ada, relay }) => {
     const opened = circuitsAt(relay);
-    const stranger = await visitor.visit(undefined, [FIRST], never());
+    const stranger = await inspector.visit(undefined, [FIRST], never());
     await rejects(stranger.circuitTo(ada.network.peerId, never()), /the link has closed/);
     equal(circuitsAt(relay), opened);
 
-    await visitor.present([], ["staff"]);
-    const visit = await visitor.visit(undefined, [FIRST], never());
+    await inspector.present([], ["staff"]);
+    const visit = await inspector.visit(undefined, [FIRST], never());
     await visit.ask(1);
     await rejects(visit.circuitTo(UniqueId.from("unknown") as never, never()), /not connected to the relay/);
-    const relayed = await visitor.visitThrough([visit], ada.network.peerId, ada.address, never());
+    const relayed = await inspector.visitThrough([visit], ada.network.peerId, ada.address, never());
     await relayed.ask(1);
     await rejects(relayed.circuitTo(relay.network.peerId, never()), /not a relay/);
   },
@@ -122,7 +125,7 @@ check(
 check("a relay that carries nothing adds no table", async ({ simulation, surveyor, ada, bob }) => {
   [ada.nat, bob.nat] = [undefined, undefined];
   await simulation.sleep(75_000);
-  const picture = pictureOf(await surveyor.look());
-  doesNotMatch(statusText("shop", picture, 0), /RELAYED|via/);
-  ok(!("relayedLinks" in picture));
+  const clusterStatus = clusterStatusOf(await surveyor.poll());
+  doesNotMatch(statusText("shop", clusterStatus, 0), /RELAYED|via/);
+  ok(!("relayedLinks" in clusterStatus));
 });

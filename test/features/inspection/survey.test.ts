@@ -7,13 +7,13 @@ import { Rejection } from "../../../src/env/index.ts";
 import { defineMachine } from "../../../src/groups/index.ts";
 import { hashBytes, Identity, idOfName, Secret, UniqueId } from "../../../src/identity/index.ts";
 import {
+  type ClusterStatus,
   CollectionReader,
-  type Picture,
-  pictureOf,
+  clusterStatusOf,
+  InspectionClient,
+  type InspectionLink,
   Surveyor,
   TOPIC,
-  type Visit,
-  Visitor,
 } from "../../../src/inspection/index.ts";
 import { defineService } from "../../../src/services/index.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
@@ -34,10 +34,10 @@ interface Looking {
   /** A surveyor and a reader of `stock`, as with an explicit `--timeout`. */
   patient(timeoutMs: number): { readonly surveyor: Surveyor; readonly reader: CollectionReader };
   readonly simulation: Simulation;
-  look(): Promise<Picture>;
+  look(): Promise<ClusterStatus>;
   /** Looks again until the verdict is this one. */
-  until(verdict: Picture["verdict"]): Promise<Picture>;
-  visit(name: string): Promise<Visit>;
+  until(verdict: ClusterStatus["verdict"]): Promise<ClusterStatus>;
+  visit(name: string): Promise<InspectionLink>;
 }
 
 /** Runs a scenario on three nodes that have formed `orders`, once for each seed. */
@@ -57,27 +57,34 @@ function check(title: string, story: (looking: Looking) => Promise<void>, seeds 
         const identity = Identity.fromSeed(hashBytes("visitor"));
         const transport = simulation.wire.transport({ env, identity, address: "10.9.9.9:1" });
         const network = simulation.node("ada").network.id;
-        const visitor = new Visitor({ env, identity, transport, network, secrets: [new Secret(SECRET)] });
+        const visitor = new InspectionClient({ env, identity, transport, network, secrets: [new Secret(SECRET)] });
         const addresses = simulation.nodes.map(({ address }) => address);
-        const surveyor = new Surveyor({ env, visitor, addresses, patienceMs: 1_500, timeoutMs: 5_000 });
-        const look = async (): Promise<Picture> => pictureOf(await surveyor.look());
+        const surveyor = new Surveyor({ env, inspector: visitor, addresses, graceMs: 1_500, timeoutMs: 5_000 });
+        const look = async (): Promise<ClusterStatus> => clusterStatusOf(await surveyor.poll());
         await story({
           simulation,
           surveyor,
           patient: (timeoutMs) => {
-            const own = new Surveyor({ env, visitor, addresses, patienceMs: 1_500, timeoutMs, isPatient: true });
+            const own = new Surveyor({
+              env,
+              inspector: visitor,
+              addresses,
+              graceMs: 1_500,
+              timeoutMs,
+              isPatient: true,
+            });
             const reader = new CollectionReader(env, own, idOfName(network, "stock"), undefined, timeoutMs);
             return { surveyor: own, reader };
           },
           look,
           until: async (verdict) => {
-            let picture = await look();
+            let clusterStatus = await look();
             const hasVerdict = async (): Promise<boolean> => {
-              picture = await look();
-              return picture.verdict === verdict;
+              clusterStatus = await look();
+              return clusterStatus.verdict === verdict;
             };
             await simulation.until(hasVerdict, NOTICED_MS);
-            return picture;
+            return clusterStatus;
           },
           visit: (name) => visitor.visit(undefined, [simulation.node(name).address], new AbortController().signal),
         });
@@ -164,7 +171,7 @@ describe("a visitor", () => {
 
   check("the history says that a voter is back only once it is", async ({ simulation, surveyor, until }) => {
     const ends = async (): Promise<readonly string[]> => {
-      const { events } = pictureOf(await surveyor.look({ hasEvents: true }));
+      const { events } = clusterStatusOf(await surveyor.poll({ hasEvents: true }));
       return events.filter(({ group, type }) => group === "orders" && type === "over").map(({ message }) => message);
     };
     for (const name of ["cyd", "bob"]) {
@@ -172,7 +179,7 @@ describe("a visitor", () => {
       await simulation.sleep(NOTICED_MS);
     }
     deepEqual(await ends(), []);
-    const [ada] = (await surveyor.look({ hasEvents: true })).reports;
+    const [ada] = (await surveyor.poll({ hasEvents: true })).reports;
     deepEqual(
       ada?.events.filter(({ type }) => type === "over"),
       [],
@@ -233,8 +240,8 @@ describe("a visitor", () => {
         5_000,
       );
       await simulation.sleep(60_000);
-      const picture = await look();
-      const collections = picture.groups.find(({ name }) => name === "stock")?.collections;
+      const clusterStatus = await look();
+      const collections = clusterStatus.groups.find(({ name }) => name === "stock")?.collections;
       deepEqual(collections?.listed, [
         { name: "amounts", kind: "map", entries: 2 },
         { name: "doors", kind: "locks", entries: 1 },
@@ -285,7 +292,7 @@ describe("a visitor", () => {
       // First the handshake times out, and then the open link.
       for (const _ of ["dial", "link"]) {
         cyd.pause();
-        const looking = surveyor.look();
+        const looking = surveyor.poll();
         await simulation.sleep(13_000);
         cyd.resume();
         const { reports, unasked } = await looking;
@@ -293,9 +300,9 @@ describe("a visitor", () => {
       }
       cyd.pause();
       const sinceUs = world.nowUs;
-      equal((await surveyor.look()).reports.length, 2);
+      equal((await surveyor.poll()).reports.length, 2);
       deepEqual([Math.round((world.nowUs - sinceUs) / 1e6), surveyor.leftMs], [20, 0]);
-      await surveyor.look({ leftMs: 0 });
+      await surveyor.poll({ leftMs: 0 });
       ok(world.nowUs - sinceUs < 24e6, "a repeat does not get the whole timeout again");
     },
     [1],

@@ -46,7 +46,7 @@ async function leadFrom(
       selfId: peer("dan"),
       isObserver,
       member: { raftNode: raftNode as unknown as RaftNode, state: "online" },
-      founder: { isSucceeding: false },
+      formation: { isSucceeding: false },
       onChange: () => {},
     });
     const member = {

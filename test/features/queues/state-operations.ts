@@ -66,7 +66,7 @@ export class RandomOperations {
       return make(name, slot?.id ?? this.#id(), this.#token(slot?.token), this.#value());
     };
     return [
-      [6, (name) => q.enlistWorker(name, this.#enlistment())],
+      [6, (name) => q.registerWorker(name, this.#enlistment())],
       [30, (name) => this.#work(name)],
       [3, (name) => write(name, q.saveJob)],
       [4, (name) => write(name, q.finishJob)],
@@ -142,7 +142,7 @@ export class RandomOperations {
     };
   }
 
-  #enlistment(): q.Enlistment {
+  #enlistment(): q.Registration {
     const chance = this.#chance;
     const rate = () => ({ count: 1 + chance.below(3), perMs: this.#duration() || 1 });
     const limit = () => ({ running: chance.below(3), rate: chance.isOneIn(3) ? rate() : undefined });

@@ -40,7 +40,7 @@ function takeJobs(name: string): Operation[] {
   const limit = { running: 0, rate: undefined };
   const keep = { keepDoneMs: 1, keepFailedMs: 1, bytesMax: 0 };
   const worker = { id: 9, peer: PEER, leaseMs: 1, concurrency: 9, attempts: 1, limit, limitPerKey: limit, ...keep };
-  return [q.enlistWorker(name, worker), q.workInQueue(name, { worker: 9, reports: [], step: "take", slotsMax: 9 })];
+  return [q.registerWorker(name, worker), q.workInQueue(name, { worker: 9, reports: [], step: "take", slotsMax: 9 })];
 }
 
 /** A state, and a copy that is restored from its snapshot now and then. Both get every command. */

@@ -1,5 +1,5 @@
 import {
-  decodeLeaderNote,
+  decodeLeaderAnnouncement,
   ENTRY_NOOP,
   type Entry,
   type Envelope,
@@ -21,7 +21,7 @@ export function printPosition({ index, term }: LogPosition): string {
 
 /** Prints an entry as `index/term` and its content: nothing for a no-op, the voters in brackets, or the command's text. */
 export function printEntry(entry: Entry): string {
-  const note = entry.kind === ENTRY_NOOP ? decodeLeaderNote(entry.data) : undefined;
+  const note = entry.kind === ENTRY_NOOP ? decodeLeaderAnnouncement(entry.data) : undefined;
   const text = note === undefined ? Buffer.from(entry.data).toString() : `${note.leader} leads, lease=${note.leaseMs}`;
   const content = entry.kind === KIND_VOTERS ? `[${text}]` : text;
   return content === "" ? printPosition(entry) : `${printPosition(entry)}:${content}`;

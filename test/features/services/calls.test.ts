@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict
 import { describe, it } from "node:test";
 import { z } from "zod";
 import { defineService, Rejection } from "../../../src/index.ts";
-import { errorLog, failure, figuresOf, hold, nodes, Repeatable, serveName, underSeeds, Work } from "./kit.ts";
+import { errorLog, failure, hold, nodes, Repeatable, serveName, statsOf, underSeeds, Work } from "./kit.ts";
 
 describe("a call", () => {
   it("applies both schemas, names its caller, and works within one node too", () =>
@@ -96,7 +96,7 @@ describe("a call", () => {
       await sim.sleep(100);
       equal(errors.length, 1);
       match(String(Reflect.get(errors[0] ?? {}, "cause")?.message), /database is down/);
-      equal(figuresOf(sim.node("ada")).handledFailed, 1);
+      equal(statsOf(sim.node("ada")).handledFailed, 1);
     }));
 
   it("aborts its handler when the caller aborts, closes its client, or dies", () =>
@@ -175,7 +175,7 @@ describe("a call", () => {
         held.map(({ request }) => request),
         [1, 1, 1, 2],
       );
-      equal(figuresOf(bob).callsRepeated, 3);
+      equal(statsOf(bob).callsRepeated, 3);
     }));
 
   it("explains mistakes", () =>

@@ -2,7 +2,7 @@ import { equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
-import { failure, figuresOf, hold, nodes, times, Work } from "./kit.ts";
+import { failure, hold, nodes, statsOf, times, Work } from "./kit.ts";
 
 const MiB = 1024 * 1024;
 
@@ -56,7 +56,7 @@ describe("a server's memory is bounded", () => {
       }
       await sim.sleep(200);
       ok(held.some((call) => call.request === "small"));
-      ok(figuresOf(ada).passedOn <= 8, `${figuresOf(ada).passedOn} calls were passed on`);
+      ok(statsOf(ada).passedOn <= 8, `${statsOf(ada).passedOn} calls were passed on`);
     }));
 
   it("when a caller does not read its replies", () =>
@@ -70,10 +70,10 @@ describe("a server's memory is bounded", () => {
       sim.networkFaults.begin(cut);
       const calls = times(30, () => client.call(1));
       await sim.sleep(1_000);
-      ok(figuresOf(ada).handled < 16, `${figuresOf(ada).handled} handlers ran`);
+      ok(statsOf(ada).handled < 16, `${statsOf(ada).handled} handlers ran`);
       sim.networkFaults.end(cut);
       await Promise.all(calls);
-      equal(figuresOf(ada).handled, 30);
+      equal(statsOf(ada).handled, 30);
     }));
 
   it("when many large replies are ready together, and only the excess fails", () =>

@@ -69,10 +69,10 @@ export async function failure<Code extends ErrorCode>(
   return error as MosaikError<Code>;
 }
 
-export function figuresOf(node: SimulatedNode, name = "work") {
-  const figures = (node.network.services as ServiceRegistry).figuresOfEach.get(name);
-  ok(figures !== undefined);
-  return figures;
+export function statsOf(node: SimulatedNode, name = "work") {
+  const stats = (node.network.services as ServiceRegistry).statsOfEach.get(name);
+  ok(stats !== undefined);
+  return stats;
 }
 
 /** A logger that keeps the fields of warnings. */

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import { MosaikError, Rejection } from "../../../src/index.ts";
-import { failure, figuresOf, hold, nodes, serveName, throttle, times, underSeeds, Work } from "./kit.ts";
+import { failure, hold, nodes, serveName, statsOf, throttle, times, underSeeds, Work } from "./kit.ts";
 
 describe("the choice of a server", () => {
   it("gives a slow server fewer calls", () =>
@@ -72,7 +72,7 @@ describe("a server at capacity", () => {
       await client.when.online({ minimumOf: 2 });
       deepEqual([await client.call(1), await client.call(2)], ["bob", "bob"]);
       equal(held.length, 1);
-      equal(figuresOf(ada).passedOn, 1);
+      equal(statsOf(ada).passedOn, 1);
     }));
 
   it("serves waiting clients in turn, each in order, without polling", () =>
@@ -93,7 +93,7 @@ describe("a server at capacity", () => {
         [100, 101, 102, 103, 104],
       );
       ok(requests.indexOf(104) < 16, `${requests}`);
-      ok(figuresOf(ada).passedOn <= 8, `${figuresOf(ada).passedOn} calls were passed on`);
+      ok(statsOf(ada).passedOn <= 8, `${statsOf(ada).passedOn} calls were passed on`);
     }));
 
   for (const workMs of [100, 600]) {

@@ -63,7 +63,7 @@ export const STORY: readonly Operation[] = [
 
 /**
  * A seeded environment, so that a failure can be repeated. Each read of its clock advances it by more than
- * `LOOK_EVERY_US`, so each write checks the place of the log's file.
+ * `CHECK_EVERY_US`, so each write checks the place of the log's file.
  */
 export function seededEnv(seed: number): Env {
   const random = new SeededRandom(seed);

@@ -44,7 +44,7 @@ async function succeed(store: Storage, onNamed: (storeId: string) => void): Prom
  *
  * @returns true for the successor
  */
-async function judge({ store, content }: Former, found: Storage, later: string | undefined): Promise<boolean> {
+async function evaluate({ store, content }: Former, found: Storage, later: string | undefined): Promise<boolean> {
   equal(found.predecessor, undefined);
   if (found.storeId === store.storeId) {
     equal(await contentOf(found), content);
@@ -81,7 +81,7 @@ async function crashedAt(at: number, seed: number, end: "power" | "kill", again:
     files.kill();
   }
   const found = await (await factoryOn(files, seed + 2)).open(GROUP);
-  const isLater = await judge(before, found, later);
+  const isLater = await evaluate(before, found, later);
   if (isDone === true) ok(isLater, "what resolved is there");
   await found.write({ hardState: { term: 9, votedFor: undefined } });
   await found.close();
@@ -173,7 +173,7 @@ test("a disk that refuses any one call delays the successor, and no more", async
       return successor.replace("succeeded");
     });
     before.files.crash();
-    ok(await judge(before, await (await factoryOn(before.files, at + 100)).open(GROUP), later), `at call ${at}`);
+    ok(await evaluate(before, await (await factoryOn(before.files, at + 100)).open(GROUP), later), `at call ${at}`);
   }
   ok(refused > 5, `${refused} tries were refused`);
 });

@@ -52,10 +52,10 @@ export function layerFindings(source: Source): readonly Finding[] {
   if (own === undefined) return [];
   const layer = LAYERS[own];
   if (layer === undefined) return [finding(source, source.tree, `\`${own}\` has no layer: add it to the list`)];
-  return importsOf(source).flatMap((one) => judge(source, own, layer, one));
+  return importsOf(source).flatMap((one) => evaluate(source, own, layer, one));
 }
 
-function judge(source: Source, own: string, layer: number, one: Import): readonly Finding[] {
+function evaluate(source: Source, own: string, layer: number, one: Import): readonly Finding[] {
   const bad = (message: string): readonly Finding[] => [finding(source, one.node, message)];
   if (one.from === "mosaik" || one.from.startsWith("mosaik/")) return bad("imports the package by its own name");
   if (!one.from.startsWith(".")) return [];

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
-import { pictureOf, readReport, storedValue } from "../../../src/inspection/index.ts";
+import { clusterStatusOf, readReport, storedValue } from "../../../src/inspection/index.ts";
 import { readCollection } from "../../../src/inspection/read-collection.ts";
 import { readEvents } from "../../../src/inspection/reported-events.ts";
 import { readHistory } from "../../../src/inspection/reported-history.ts";
@@ -15,7 +15,7 @@ test("a report of 0.2.0 is read with all its values, and shows its lost voter", 
   deepEqual(missingIn(report, RECORDED.report, JSON.stringify), []);
   const { atMs } = report;
   const reports = [{ ...report, receivedMs: atMs, events: readEvents(RECORDED.events) }];
-  const { verdict, groups, problems, services } = pictureOf({ atMs, reports, unasked: [], leftOut: 0 });
+  const { verdict, groups, problems, services } = clusterStatusOf({ atMs, reports, unasked: [], leftOut: 0 });
   equal(verdict, "degraded");
   deepEqual(services, []);
   deepEqual(

@@ -1,7 +1,7 @@
 import { silentLogger } from "../../../src/env/index.ts";
 import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineLocks, defineMap, defineStream, type PeerId } from "../../../src/index.ts";
-import { TOPIC, Visitor } from "../../../src/inspection/index.ts";
+import { InspectionClient, TOPIC } from "../../../src/inspection/index.ts";
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
 
@@ -17,7 +17,7 @@ export async function inspect(nodes: Nodes) {
   const env = nodes.world.env("client");
   const identity = Identity.fromSeed(hashBytes("client"));
   const transport = nodes.wire.transport({ env, identity, address: "10.9.9.9:1" });
-  const client = new Visitor({
+  const client = new InspectionClient({
     env,
     identity,
     transport,

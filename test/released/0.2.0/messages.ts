@@ -23,7 +23,7 @@ import {
 } from "../../../src/identity/index.ts";
 import * as inspection from "../../../src/inspection/frames.ts";
 import { ENTRY_NOOP, type Entry } from "../../../src/raft/index.ts";
-import { decodeLeaderNote, encodeLeaderNote } from "../../../src/raft/lease.ts";
+import { decodeLeaderAnnouncement, encodeLeaderAnnouncement } from "../../../src/raft/lease.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
 import * as stream from "../../../src/streams/messages.ts";
 import * as carrier from "../../../src/transport/multiplexer/frames.ts";
@@ -104,7 +104,7 @@ const GROUP_FRAMES: Readonly<Record<string, group.BondFrame>> = {
 const noOp = (data: Uint8Array): Entry => ({ index: 1, term: 1, kind: ENTRY_NOOP, data });
 
 const LOG = {
-  "no-op, leader": exact({ leader: voter, leaseMs: 900 }, encodeLeaderNote, decodeLeaderNote),
+  "no-op, leader": exact({ leader: voter, leaseMs: 900 }, encodeLeaderAnnouncement, decodeLeaderAnnouncement),
   "no-op, failed commands": exact(PLACES, noOps.encodeFailures, (data) => noOps.failuresIn(noOp(data))),
   "no-op, comparison": exact(
     true,
@@ -155,8 +155,8 @@ const idOf = (digit: string) => digit.repeat(64) as PeerId;
 
 const DISCOVERY = {
   hello: growing(
-    { wallMs: TIME_MS, isJudging: true },
-    ({ wallMs, isJudging }) => gossip.encodeDiscoveryHello(wallMs, isJudging),
+    { wallMs: TIME_MS, isEvaluating: true },
+    ({ wallMs, isEvaluating }) => gossip.encodeDiscoveryHello(wallMs, isEvaluating),
     gossip.decodeDiscoveryHello,
   ),
   news: exact(

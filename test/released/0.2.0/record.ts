@@ -12,7 +12,7 @@ import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, type StoredNode, simulated } from "../stored-nodes.ts";
 import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
-import { fillShop, notesOf, writeNotes } from "./shop.ts";
+import { fillShop, preconditionsOf, writeNotes } from "./shop.ts";
 import { issueTickets } from "./tickets.ts";
 
 /** What a node left behind when it was killed while it held a lock. */
@@ -27,7 +27,7 @@ async function recordNode(nodes: Nodes, snapshotEveryEntries: number): Promise<R
   const disk = new FileDisk(nodes.world.random.fork("disk"));
   const network = await nodes.start("ada", { disk });
   const options = { expect: 1, tuning: { snapshotEveryEntries } };
-  const notes = network.groups.join("notes", { ...options, machine: notesOf(false) });
+  const notes = network.groups.join("notes", { ...options, machine: preconditionsOf(false) });
   const shop = network.collections.join("shop", options);
   await writeNotes(notes);
   const token = await fillShop(nodes, shop);

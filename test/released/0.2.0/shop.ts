@@ -16,7 +16,7 @@ export function collectionsOf(shop: mosaik.CollectionGroup) {
     cleared: shop.collection(mosaik.defineMap("cleared")),
     tags: shop.collection(mosaik.defineSet("tags")),
     motto: shop.collection(mosaik.defineCell<string>("motto")),
-    founder: shop.collection(mosaik.defineOnce<string>("founder")),
+    formation: shop.collection(mosaik.defineOnce<string>("founder")),
     orders: shop.collection(mosaik.defineList<string>("orders", { maxLength: 4 })),
     jobs: shop.collection(mosaik.definePriorityQueue<string, string>("jobs")),
     locks: shop.collection(mosaik.defineLocks("locks")),
@@ -24,7 +24,7 @@ export function collectionsOf(shop: mosaik.CollectionGroup) {
 }
 
 /** @param isFixed - `fail` no longer throws, so a replica that applied the failed command again would end with an extra note */
-export function notesOf(isFixed: boolean) {
+export function preconditionsOf(isFixed: boolean) {
   return mosaik.defineMachine("notes", {
     state: () => ({ notes: [] as unknown[] }),
     commands: {
@@ -38,7 +38,7 @@ export function notesOf(isFixed: boolean) {
   });
 }
 
-export async function writeNotes(notes: mosaik.Group<ReturnType<typeof notesOf>>): Promise<void> {
+export async function writeNotes(notes: mosaik.Group<ReturnType<typeof preconditionsOf>>): Promise<void> {
   await notes.execute({ add: FORM_2_VALUES });
   await rejects(notes.execute("fail"), { code: "command-failed" });
   for (let count = 1; count <= 8; count++) await notes.execute({ add: count });
@@ -46,7 +46,7 @@ export async function writeNotes(notes: mosaik.Group<ReturnType<typeof notesOf>>
 
 /** Uses every operation of collections, and returns the fencing token of the lock that it leaves held. */
 export async function fillShop(nodes: Nodes, shop: mosaik.CollectionGroup): Promise<number> {
-  const { stock, values, sessions, cleared, tags, motto, founder, orders, jobs, locks } = collectionsOf(shop);
+  const { stock, values, sessions, cleared, tags, motto, formation, orders, jobs, locks } = collectionsOf(shop);
   await sessions.set("expired", "x", { ttlMs: 100 });
   await visit(nodes, shop);
 
@@ -67,8 +67,8 @@ export async function fillShop(nodes: Nodes, shop: mosaik.CollectionGroup): Prom
   await tags.addMany(["new", "sale", "old"]);
   await tags.delete("old");
   await motto.set("fresh daily");
-  await founder.set("ada");
-  await founder.set("bob");
+  await formation.set("ada");
+  await formation.set("bob");
 
   await orders.pushMany(["a", "b", "c", "d", "e"]);
   await orders.shift();

@@ -9,16 +9,16 @@ import { fromHex, hex, recording } from "../recordings.ts";
 import { restart } from "../stored-nodes.ts";
 import { FORM_2_VALUES } from "./messages.ts";
 import type { RecordedNode } from "./record.ts";
-import { collectionsOf, LEASE_MS, notesOf, TTL_MS } from "./shop.ts";
+import { collectionsOf, LEASE_MS, preconditionsOf, TTL_MS } from "./shop.ts";
 
 const STORES = recording<Record<"log" | "snapshot", RecordedNode>>("0.2.0", "stores");
-const machine = notesOf(true);
+const machine = preconditionsOf(true);
 /** Not the seed of the recorder, because the restarted process would then draw the same session key as the recorded one. */
 const SEEDS = [2];
 
 async function assertCollections(shop: CollectionGroup): Promise<void> {
   await shop.sync();
-  const { stock, values, cleared, tags, motto, founder, orders, jobs } = collectionsOf(shop);
+  const { stock, values, cleared, tags, motto, formation, orders, jobs } = collectionsOf(shop);
   deepEqual(
     [...stock],
     [
@@ -33,7 +33,7 @@ async function assertCollections(shop: CollectionGroup): Promise<void> {
   deepEqual(values.get("form 2"), FORM_2_VALUES);
   equal(cleared.size, 0);
   deepEqual([...tags], ["new", "sale"]);
-  deepEqual([motto.get(), founder.get()], ["fresh daily", "ada"]);
+  deepEqual([motto.get(), formation.get()], ["fresh daily", "ada"]);
   deepEqual([...orders], ["c", "x", "y", "order 3"]);
   deepEqual(
     [...jobs],

@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { pictureOf, readReport } from "../../../src/inspection/index.ts";
+import { clusterStatusOf, readReport } from "../../../src/inspection/index.ts";
 import { readCollection } from "../../../src/inspection/read-collection.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { missingIn, recording } from "../recordings.ts";
@@ -13,7 +13,7 @@ test("a report of 0.3.0 is read with all its values, and shows its service", () 
   deepEqual(missingIn(report, RECORDED.report, JSON.stringify), []);
   const { atMs } = report;
   const reports = [{ ...report, receivedMs: atMs, events: [] }];
-  const { services } = pictureOf({ atMs, reports, unasked: [], leftOut: 0 });
+  const { services } = clusterStatusOf({ atMs, reports, unasked: [], leftOut: 0 });
   deepEqual(
     services.map(({ name }) => name),
     ["quotes"],

@@ -1,7 +1,7 @@
 import { silentLogger } from "../../../src/env/index.ts";
 import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineService } from "../../../src/index.ts";
-import { TOPIC, Visitor } from "../../../src/inspection/index.ts";
+import { InspectionClient, TOPIC } from "../../../src/inspection/index.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
 import { fillOffice, secret } from "./office.ts";
 
@@ -18,7 +18,14 @@ export async function inspect(nodes: Nodes) {
   const env = nodes.world.env("client");
   const identity = Identity.fromSeed(hashBytes("client"));
   const transport = nodes.wire.transport({ env, identity, address: "10.9.9.9:1" });
-  const client = new Visitor({ env, identity, transport, network, secrets: secretsOf(secret), logger: silentLogger });
+  const client = new InspectionClient({
+    env,
+    identity,
+    transport,
+    network,
+    secrets: secretsOf(secret),
+    logger: silentLogger,
+  });
   const visit = await client.visit(undefined, ["10.0.0.1:7000"], new AbortController().signal);
   const request = {
     ...{ group: idOfName(network, "office"), proof: new Uint8Array(0), collection: "mail" },

@@ -1,5 +1,5 @@
 import type { SeededRandom } from "../../../src/env/index.ts";
-import type { FileSystem, OpenFile, OpenMode, Whereabouts } from "../../../src/storage/file/index.ts";
+import type { FileLocation, FileSystem, OpenFile, OpenMode } from "../../../src/storage/file/index.ts";
 import { type Folder, isFolder, type Losses, SECTOR_BYTES, SimFile, SimFolders } from "./sim-folders.ts";
 
 export interface SimFileSystemOptions {
@@ -289,7 +289,7 @@ export class SimFileSystem implements FileSystem {
         await handle.syncData();
         return looks ? handle.look() : undefined;
       },
-      look: () => io("look", () => this.#whereabouts(handle.path, file)),
+      look: () => io("look", () => this.#location(handle.path, file)),
       close: async () => {
         if (isClosed || life !== this.#life) return;
         isClosed = true;
@@ -298,7 +298,7 @@ export class SimFileSystem implements FileSystem {
     return handle;
   }
 
-  #whereabouts(path: string, file: SimFile): Whereabouts {
+  #location(path: string, file: SimFile): FileLocation {
     if (this.#folders.find(path) === file) return "here";
     return this.#folders.files().some((other) => other.file === file) ? "elsewhere" : "deleted";
   }

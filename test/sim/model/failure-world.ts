@@ -262,7 +262,7 @@ export class FailureWorld {
       problems: { begin: ignore },
       snapshotEveryEntries: 1,
       compatibility: { own: { format: undefined } },
-      figures: { turns: new Durations(() => 0) },
+      stats: { turns: new Durations(() => 0) },
       proposer: {
         onBatch: (batch: AppliedBatch) => this.#note(batch),
         onSession: ignore,

@@ -1,7 +1,7 @@
 /**
  * The formation of a group, as a set of states and the steps between them. The set is small enough to be explored whole.
  *
- * The decisions of a member come from the product's own functions (`decideFounding`, `shouldSetAside`). This file adds the world around them, which
+ * The decisions of a member come from the product's own functions (`decideFormation`, `shouldSetAside`). This file adds the world around them, which
  * is harsher than a real one:
  *
  * - There is no network. A genesis, a vote or an append may arrive at any time or never.
@@ -37,7 +37,7 @@ import {
   withLives,
   withNode,
 } from "./state.ts";
-import { foundingChoices, mayGiveUp } from "./views.ts";
+import { formationChoices, mayGiveUp } from "./views.ts";
 
 /** The steps from a state. `isCut`: the bounds of the setting left out a step that might lead further. */
 export class Steps extends Array<Step> {
@@ -76,7 +76,7 @@ interface Place {
 }
 
 function found(state: State, setting: Setting, self: number, steps: Steps): void {
-  for (const choice of foundingChoices(state, self, setting.expect)) {
+  for (const choice of formationChoices(state, self, setting.expect)) {
     if (choice.type === "follow") {
       const life = { ...newLife(choice.incarnation), isReader: true, wasOpen: true };
       steps.push({

@@ -1,6 +1,6 @@
 import { equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { exploreRest, type RestBounds, type RestFlaw, type RestViolation } from "./hibernation.ts";
+import { exploreRest, type RestBounds, type RestProblem, type RestViolation } from "./hibernation.ts";
 
 const STATES_MAX = 3_000_000;
 
@@ -21,16 +21,16 @@ describe("behind the heartbeat of two nodes, leases never overlap and a dead lea
 });
 
 describe("the search finds the mistake if", () => {
-  const flaws: readonly (readonly [RestFlaw, RestViolation, faults: number])[] = [
+  const problems: readonly (readonly [RestProblem, RestViolation, faults: number])[] = [
     ["a follower votes without leaving its seat", "two leases overlap", 1],
     ["a leader stops without releasing its seat", "a dead leader is heard", 1],
     ["changes are sent only once", "a dead leader is heard", 1],
     ["a restarted node keeps its session id", "a dead leader is heard", 1],
     ["a lease runs from the arrival of the echo", "two leases overlap", 1],
   ];
-  for (const [flaw, violation, faults] of flaws) {
-    it(flaw, (t) => {
-      const found = exploreRest({ groups: [0], beats: 4, offers: 1, faults, flaw }).violation;
+  for (const [problem, violation, faults] of problems) {
+    it(problem, (t) => {
+      const found = exploreRest({ groups: [0], beats: 4, offers: 1, faults, problem }).violation;
       t.diagnostic(found?.trace.join("; ") ?? "");
       equal(found?.kind, violation);
     });

@@ -1,13 +1,13 @@
-import { type Beat, PairRest, type RestSession } from "../../../src/raft/index.ts";
+import { type Beat, HibernationHeartbeat, type RestSession } from "../../../src/raft/index.ts";
 import { type Exploration, explore, type ModelStep } from "./explore.ts";
 
-// Two nodes run the real `PairRest`. Node 0 leads group 0, node 1 leads group 1, and each follows in the other group. A leader and its follower are a quorum,
+// Two nodes run the real `HibernationHeartbeat`. Node 0 leads group 0, node 1 leads group 1, and each follows in the other group. A leader and its follower are a quorum,
 // and so are the follower and a third voter, which is elected as soon as the follower moves on. Any beat that was ever sent may arrive at any time, or never.
 
 export type RestViolation = "two leases overlap" | "a dead leader is heard";
 
 /** A deliberate mistake, which the search must find. */
-export type RestFlaw =
+export type RestProblem =
   | "a follower votes without leaving its seat"
   | "a leader stops without releasing its seat"
   | "changes are sent only once"
@@ -20,7 +20,7 @@ export interface RestBounds {
   /** Restarts, timeouts, wake-ups, votes and stopped leaders, in total. */
   readonly faults: number;
   readonly groups: readonly Side[];
-  readonly flaw?: RestFlaw;
+  readonly problem?: RestProblem;
 }
 
 type Side = 0 | 1;
@@ -62,9 +62,9 @@ const other = (side: Side): Side => (side === 0 ? 1 : 0);
 class Move {
   readonly world: World;
   violation: RestViolation | undefined;
-  readonly #flaw: RestFlaw | undefined;
+  readonly #problem: RestProblem | undefined;
 
-  constructor({ sessions, groups, ids, left, sent, nowMs }: World, flaw: RestFlaw | undefined) {
+  constructor({ sessions, groups, ids, left, sent, nowMs }: World, problem: RestProblem | undefined) {
     this.world = {
       sessions: [copyOf(sessions[0]), copyOf(sessions[1])],
       groups: [{ ...groups[0] }, { ...groups[1] }],
@@ -73,7 +73,7 @@ class Move {
       sent,
       nowMs,
     };
-    this.#flaw = flaw;
+    this.#problem = problem;
   }
 
   offer(side: Side): void {
@@ -83,7 +83,7 @@ class Move {
   send(by: Side): void {
     const { world } = this;
     const whole = this.#on(by, (pair) => pair.beat(world.nowMs));
-    const isOnce = this.#flaw === "changes are sent only once";
+    const isOnce = this.#problem === "changes are sent only once";
     const beat = isOnce ? { ...whole, changes: whole.changes.filter(({ since }) => since === whole.number) } : whole;
     world.sent = [...world.sent, { by, beat, isAfterStop: world.groups[by].isStopped }];
   }
@@ -109,12 +109,12 @@ class Move {
   }
 
   stopLeader(side: Side): void {
-    if (this.#flaw !== "a leader stops without releasing its seat") this.wakeLeader(side);
+    if (this.#problem !== "a leader stops without releasing its seat") this.wakeLeader(side);
     this.world.groups[side].isStopped = true;
   }
 
   vote(group: Side): void {
-    if (this.#flaw !== "a follower votes without leaving its seat") this.wakeFollower(group);
+    if (this.#problem !== "a follower votes without leaving its seat") this.wakeFollower(group);
     this.world.groups[group].votedMs = this.world.nowMs;
     this.world.nowMs += 2 * LEASE_MS;
   }
@@ -126,23 +126,23 @@ class Move {
   /** The node forgets its seats and its leadership, but not its vote. */
   restart(side: Side): void {
     const { groups, sessions, ids } = this.world;
-    if (this.#flaw !== "a restarted node keeps its session id") ids[side]++;
+    if (this.#problem !== "a restarted node keeps its session id") ids[side]++;
     sessions[side] = freshSession(ids[side]);
     Object.assign(groups[side], { led: 0, isStopped: true });
     groups[other(side)].followed = 0;
   }
 
-  #checkLease(side: Side, pair: PairRest<Side, Side>): void {
+  #checkLease(side: Side, pair: HibernationHeartbeat<Side, Side>): void {
     const { led, votedMs } = this.world.groups[side];
     const confirmedMs = pair.confirmedMs(led);
-    const isLate = this.#flaw === "a lease runs from the arrival of the echo" && Number.isFinite(confirmedMs);
+    const isLate = this.#problem === "a lease runs from the arrival of the echo" && Number.isFinite(confirmedMs);
     const untilMs = (isLate ? this.world.nowMs : confirmedMs) + LEASE_MS;
     if (votedMs !== undefined && untilMs > votedMs + WAIT_MS) this.violation = "two leases overlap";
   }
 
-  #on<T>(side: Side, act: (pair: PairRest<Side, Side>) => T): T {
+  #on<T>(side: Side, act: (pair: HibernationHeartbeat<Side, Side>) => T): T {
     const { sessions, groups, ids } = this.world;
-    const pair: PairRest<Side, Side> = new PairRest<Side, Side>(
+    const pair: HibernationHeartbeat<Side, Side> = new HibernationHeartbeat<Side, Side>(
       {
         drawId: () => ++ids[side],
         onOffer: (group, seat) => {
@@ -184,7 +184,7 @@ function* stepsFrom(world: World, bounds: RestBounds): Generator<ModelStep<World
   }
   for (const [action, cost, play] of moves) {
     if (cost !== undefined && world.left[cost] === 0) continue;
-    const move = new Move(world, bounds.flaw);
+    const move = new Move(world, bounds.problem);
     if (cost !== undefined) move.world.left[cost]--;
     play(move);
     // Duplicates of the first beats of two sessions can start new sessions endlessly.
@@ -229,7 +229,7 @@ function keyOf({ sessions, groups, left, sent, nowMs }: World): string {
 }
 
 function freshSession(id: number): Session {
-  return new PairRest<Side, Side>({ drawId: () => id, onOffer: () => undefined, onEnd: () => {} }).session;
+  return new HibernationHeartbeat<Side, Side>({ drawId: () => id, onOffer: () => undefined, onEnd: () => {} }).session;
 }
 
 function copyOf(session: Session): Session {

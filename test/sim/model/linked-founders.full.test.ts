@@ -6,7 +6,7 @@
  */
 import { equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import { decideFounding, type Seen } from "../../../src/groups/formation/formation-rules.ts";
+import { decideFormation, type Seen } from "../../../src/groups/formation/formation-rules.ts";
 import { incarnation, peer, statusOf, store } from "../../support/groups/kit.ts";
 import { explore, type ModelStep } from "./explore.ts";
 
@@ -43,8 +43,8 @@ function seen(node: number, phase: Phase): Seen {
 /** The ticks that a free member waits before it forms the group. Undefined if it does not want to. */
 function waitOf({ heard }: Member, self: number): number | undefined {
   const others = heard.flatMap((phase, node) => (node === self || phase === "absent" ? [] : [seen(node, phase)]));
-  const view = { self: seen(self, "free"), expect: 1, others, isSurroundingsKnown: true };
-  const step = decideFounding({ ...view, awaited: [], guides: [], extinct: [], declined: [] });
+  const view = { self: seen(self, "free"), expect: 1, others, isDiscoveryComplete: true };
+  const step = decideFormation({ ...view, awaited: [], guides: [], extinct: [], declined: [] });
   return step.type === "found" ? step.afterDelays * TICKS_PER_DELAY : undefined;
 }
 

@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 import { type Exploration, explore } from "./explore.ts";
 import {
   ALL_MERGE_RULES,
-  type Founder,
-  founderOf,
+  type GroupFormation,
+  initialMemberOf,
   isSettled,
   type MergeRules,
   type MergeSetting,
@@ -22,13 +22,13 @@ const ALL: readonly MergeViolation[] = [
 const STATES_MAX = 4_000_000;
 
 function keyOf(world: World): string {
-  const bits = ({ isOpen, hasAnswered, isUsed }: Founder): number => +isOpen + 2 * +hasAnswered + 4 * +isUsed;
+  const bits = ({ isOpen, hasAnswered, isUsed }: GroupFormation): number => +isOpen + 2 * +hasAnswered + 4 * +isUsed;
   return world.map((one) => [one.term, bits(one), one.asks, one.takenBy, one.into, one.missed].join()).join("|");
 }
 
 function run(terms: readonly number[], change: Partial<MergeSetting> = {}): Exploration<MergeViolation> {
   const setting = { rules: ALL_MERGE_RULES, termMax: 3, foundersMax: terms.length, ...change };
-  const start = terms.map((term, node) => founderOf(node, term));
+  const start = terms.map((term, node) => initialMemberOf(node, term));
   const stepsFrom = (world: World) => mergeSteps(world, setting);
   return explore({ start, stepsFrom, keyOf, isGood: isSettled }, ALL, STATES_MAX);
 }
@@ -59,10 +59,13 @@ describe("each rule is needed", () => {
     ["laterTerm", 2, "a term comes again"],
     ["termIsKept", 2, "a term comes again"],
   ];
-  for (const [rule, founders, violation] of needed) {
+  for (const [rule, initialMembers, violation] of needed) {
     it(rule, (t) => {
-      const terms = Array.from({ length: founders }, () => 1);
-      const found = run(terms, { rules: { ...ALL_MERGE_RULES, [rule]: false }, foundersMax: founders + 1 }).violation;
+      const terms = Array.from({ length: initialMembers }, () => 1);
+      const found = run(terms, {
+        rules: { ...ALL_MERGE_RULES, [rule]: false },
+        foundersMax: initialMembers + 1,
+      }).violation;
       t.diagnostic(found?.trace.join("; ") ?? "");
       equal(found?.kind, violation);
     });

@@ -43,7 +43,7 @@ export type MergeViolation =
   | "a term comes again";
 
 /** One incarnation, and the initial member that leads it. */
-export interface Founder {
+export interface GroupFormation {
   readonly node: number;
   readonly term: number;
   readonly isOpen: boolean;
@@ -60,7 +60,7 @@ export interface Founder {
 }
 
 /** All initial members, in the order in which they formed their groups. */
-export type World = readonly Founder[];
+export type World = readonly GroupFormation[];
 
 export interface MergeSetting {
   readonly rules: MergeRules;
@@ -78,7 +78,7 @@ export class MergeSteps extends Array<Step> {
 const SILENT = { asks: -1, takenBy: -1 } as const;
 const INCARNATIONS = Array.from({ length: 5 }, (_, i) => incarnation(`founder ${i}`)).sort();
 
-export function founderOf(node: number, term: number): Founder {
+export function initialMemberOf(node: number, term: number): GroupFormation {
   const unused = { isOpen: false, hasAnswered: false, isUsed: false };
   return { node, term, ...unused, ...SILENT, into: -1, missed: 0 };
 }
@@ -106,12 +106,12 @@ export function mergeSteps(world: World, setting: MergeSetting): MergeSteps {
 interface Place {
   readonly world: World;
   readonly setting: MergeSetting;
-  readonly own: Founder;
+  readonly own: GroupFormation;
   readonly self: number;
   readonly steps: MergeSteps;
 }
 
-function become(world: World, self: number, change: Partial<Founder>): World {
+function become(world: World, self: number, change: Partial<GroupFormation>): World {
   return world.map((one, place) => (place === self ? { ...one, ...change } : one));
 }
 
@@ -125,7 +125,7 @@ function foundAgain({ world, setting, own, self, steps }: Place): void {
   const term = (setting.rules.termIsKept ? own.term : 0) + 1;
   steps.push({
     action: `node ${own.node} founds again`,
-    state: [...world, founderOf(own.node, term)],
+    state: [...world, initialMemberOf(own.node, term)],
     ...(term <= own.term ? { violation: "a term comes again" as const } : {}),
   });
 }
@@ -164,7 +164,11 @@ function ask({ world, setting, own, self, steps }: Place): void {
   }
 }
 
-function answer({ world, setting: { rules, termMax }, own, self, steps }: Place, asker: Founder, from: number): void {
+function answer(
+  { world, setting: { rules, termMax }, own, self, steps }: Place,
+  asker: GroupFormation,
+  from: number,
+): void {
   const decision = decideMerge(
     { ...standingOf(own, self), term: rules.laterTerm ? own.term : termMax + 1 },
     { ...standingOf(asker, from), hasAnswered: rules.readsCount && asker.hasAnswered },
@@ -189,15 +193,16 @@ function answer({ world, setting: { rules, termMax }, own, self, steps }: Place,
 function giveWay({ world, own, self, steps }: Place): void {
   const left = become(world, self, { into: own.takenBy, ...SILENT });
   const end = endOf(left, self);
-  const state = end === undefined ? left : become(left, end, { missed: (left[end] as Founder).missed | own.missed });
+  const state =
+    end === undefined ? left : become(left, end, { missed: (left[end] as GroupFormation).missed | own.missed });
   const violation = problemOf(state, own, end);
   steps.push({ action: `${self} gives way to ${own.takenBy}`, state, ...(violation && { violation }) });
 }
 
-function problemOf(world: World, former: Founder, end: number | undefined): MergeViolation | undefined {
+function problemOf(world: World, former: GroupFormation, end: number | undefined): MergeViolation | undefined {
   if (former.isUsed) return "a command is given up";
   if (end === undefined) return "nobody is left";
-  const { missed, term } = world[end] as Founder;
+  const { missed, term } = world[end] as GroupFormation;
   if ((missed & (1 << end)) !== 0) return "a read missed a command";
   return term > former.term ? undefined : "a term comes again";
 }
@@ -206,7 +211,7 @@ function problemOf(world: World, former: Founder, end: number | undefined): Merg
 function endOf(world: World, self: number): number | undefined {
   let end = self;
   for (let left = world.length; left > 0; left--) {
-    const { into } = world[end] as Founder;
+    const { into } = world[end] as GroupFormation;
     if (into < 0) return end;
     end = into;
   }
@@ -226,6 +231,6 @@ export function isSettled(world: World): boolean {
   );
 }
 
-function standingOf({ term, isOpen, hasAnswered, isUsed }: Founder, place: number): LeaderPromises {
+function standingOf({ term, isOpen, hasAnswered, isUsed }: GroupFormation, place: number): LeaderPromises {
   return { incarnation: INCARNATIONS[place] as LeaderPromises["incarnation"], term, isOpen, hasAnswered, isUsed };
 }

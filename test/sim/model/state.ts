@@ -214,10 +214,10 @@ export function forFellows(
   visit: (node: number, life: Life, place: number) => void,
 ): void {
   for (const { node, store } of incarnationOf(state, life).voters) {
-    const fellow = state.nodes[node] as Node;
-    if (node === self || fellow.store !== store) continue;
-    const place = fellow.lives.findIndex((one) => one.incarnation === life.incarnation && !one.isReader);
-    if (place >= 0) visit(node, fellow.lives[place] as Life, place);
+    const other = state.nodes[node] as Node;
+    if (node === self || other.store !== store) continue;
+    const place = other.lives.findIndex((one) => one.incarnation === life.incarnation && !one.isReader);
+    if (place >= 0) visit(node, other.lives[place] as Life, place);
   }
 }
 

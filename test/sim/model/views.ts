@@ -1,4 +1,4 @@
-import { decideFounding, type Seen, shouldSetAside } from "../../../src/groups/formation/formation-rules.ts";
+import { decideFormation, type Seen, shouldSetAside } from "../../../src/groups/formation/formation-rules.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import type { MemberStatus } from "../../../src/groups/peers/status.ts";
 import { incarnation as incarnationId, peer, statusOf, store as storeId } from "../../support/groups/kit.ts";
@@ -37,7 +37,7 @@ const choices = new Map<string, readonly Choice[]>();
 const givesUp = new Map<string, boolean>();
 
 /** The decisions that a free member may take, over all views that it may have. Each voter in them is a store that existed. */
-export function foundingChoices(state: State, self: number, expect: number): readonly Choice[] {
+export function formationChoices(state: State, self: number, expect: number): readonly Choice[] {
   let key = `${expect}/${self}${historyKey(state)}`;
   for (const index of state.incarnations.keys()) key += hasVoter(state, index) ? "v" : "-";
   const known = choices.get(key);
@@ -55,12 +55,12 @@ export function foundingChoices(state: State, self: number, expect: number): rea
     { others, extinct },
   ]);
   for (const { others, extinct } of given) {
-    const step = decideFounding({
+    const step = decideFormation({
       self: own,
       expect,
       others,
       awaited: [],
-      isSurroundingsKnown: true,
+      isDiscoveryComplete: true,
       guides: [],
       extinct,
       declined: [],
@@ -91,7 +91,7 @@ export function mayGiveUp(state: State, self: number, place: number, expect: num
   const names = voters.map(memberOf);
   const own = seen(self, { store, life: historyOf(life), isOpen: isOpen(life.log), isLed: isLeader });
   const incarnation = INCARNATIONS[life.incarnation] as NonNullable<MemberStatus["incarnation"]>;
-  const view = { incarnation, voters: names, expect, self: own, isLeader, hasLeader: isLeader, isPatienceOver: true };
+  const view = { incarnation, voters: names, expect, self: own, isLeader, hasLeader: isLeader, isGraceOver: true };
   const result = views(state, self).some((others) => shouldSetAside({ ...view, others }));
   givesUp.set(key, result);
   return result;

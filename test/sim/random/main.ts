@@ -191,8 +191,8 @@ function tell(wanted: Wanted, seed: number, report: SeedReport, wallMs: number):
     });
     return;
   }
-  const figures = `${(virtualMs / 1000).toFixed(1)} s, ${events} events, ${operations.ok} operations, ${traceHash.slice(0, 12)}`;
-  process.stdout.write(`seed ${seed}: ${verdict}${invariant === undefined ? "" : ` of ${invariant}`} (${figures})\n`);
+  const stats = `${(virtualMs / 1000).toFixed(1)} s, ${events} events, ${operations.ok} operations, ${traceHash.slice(0, 12)}`;
+  process.stdout.write(`seed ${seed}: ${verdict}${invariant === undefined ? "" : ` of ${invariant}`} (${stats})\n`);
   if (verdict !== "ok") process.stdout.write(`${reason}\nreplay: ${replay}\n\n`);
 }
 

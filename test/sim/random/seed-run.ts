@@ -120,20 +120,20 @@ function runRaftAlone(seed: number, keepTrace: boolean, hash: Hash): SeedReport 
   const { trace, onLine } = traceInto(hash, keepTrace);
   const core = runCore({ seed, trace: onLine });
   const { verdict, message: reason, faults, operations, events, virtualMs } = core;
-  const figures = { verdict, events, virtualMs, faults, operations };
+  const stats = { verdict, events, virtualMs, faults, operations };
   const traceHash = hash.copy().digest("hex");
-  return { ...figures, invariant: core.invariant, reason, traceHash, trace, core: figures };
+  return { ...stats, invariant: core.invariant, reason, traceHash, trace, core: stats };
 }
 
 function runGossipAlone(seed: number, keepTrace: boolean, hash: Hash): SeedReport {
   const { trace, onLine } = traceInto(hash, keepTrace);
   const run = runGossip({ seed, trace: onLine });
   const { verdict, invariant, message: reason, faults, events, virtualMs, changes, joined, left } = run;
-  const figures = { verdict, events, virtualMs, faults };
+  const stats = { verdict, events, virtualMs, faults };
   // Each change succeeds, since a peer changes only its own entry.
   const operations = { ok: changes, notApplied: 0, unknown: 0 };
   const traceHash = hash.copy().digest("hex");
-  return { ...figures, operations, invariant, reason, traceHash, trace, core: { ...figures, changes, joined, left } };
+  return { ...stats, operations, invariant, reason, traceHash, trace, core: { ...stats, changes, joined, left } };
 }
 
 function traceInto(hash: Hash, keepTrace: boolean): { trace: string[]; onLine: (line: string) => void } {

@@ -13,7 +13,7 @@ interface Work {
 }
 
 /** A node that has no bootstrap addresses, and joins with `expect: 1`. */
-class Founder {
+class GroupFormation {
   readonly node: SimNode;
   readonly errors: string[];
   readonly #works: Work[];
@@ -50,9 +50,9 @@ async function foundAlone(
   sim: StorySim,
   storage: "memory" | "file",
   names: readonly string[] = ["ada", "bob", "cyd"],
-): Promise<{ all: Founder[]; works: Work[] }> {
+): Promise<{ all: GroupFormation[]; works: Work[] }> {
   const works: Work[] = [];
-  const all: Founder[] = [];
+  const all: GroupFormation[] = [];
   for (const name of names) {
     const errors: string[] = [];
     const quiet = (): void => {};
@@ -62,7 +62,7 @@ async function foundAlone(
       warn: quiet,
       error: (_: object, text: string) => void errors.push(text),
     };
-    all.push(new Founder(await sim.node(name, { bootstrap: [], logger }), { errors, works, storage }));
+    all.push(new GroupFormation(await sim.node(name, { bootstrap: [], logger }), { errors, works, storage }));
   }
   await sim.until(() => all.every(({ group }) => group.isLeader), { withinMs: 10_000 });
   return { all, works };
@@ -70,12 +70,12 @@ async function foundAlone(
 
 /** Starts a node that knows all initial members. Through it they learn of each other. */
 const introduce = (sim: StorySim): Promise<SimNode> => sim.node("hub");
-const areOne = (all: readonly Founder[]): boolean =>
+const areOne = (all: readonly GroupFormation[]): boolean =>
   new Set(all.map(({ group }) => group.leader)).size === 1 && all.every(({ group }) => group.state === "online");
 
 /** Terms fence the work that leaders do outside the log. So the term of the present leader must be later than all terms in which others led. */
-function assertFenced(all: readonly Founder[], works: readonly Work[]): void {
-  const leader = all.find(({ group }) => group.isLeader) as Founder;
+function assertFenced(all: readonly GroupFormation[], works: readonly Work[]): void {
+  const leader = all.find(({ group }) => group.isLeader) as GroupFormation;
   const others = works.filter(({ by }) => by !== leader.node.name);
   equal(others.length >= 2, true);
   const { term } = leader.group;
@@ -112,7 +112,7 @@ for (const storage of ["memory", "file"] as const) {
 
   story(`of lone founders ${where} one has a command, and the others follow it`, async (sim) => {
     const { all, works } = await foundAlone(sim, storage);
-    const first = all[Math.floor(sim.random() * all.length)] as Founder;
+    const first = all[Math.floor(sim.random() * all.length)] as GroupFormation;
     await first.group.execute({ add: 5 });
     const { leader } = first.group;
     await sim.sleep(sim.random() * 15_000);
@@ -126,11 +126,11 @@ for (const storage of ["memory", "file"] as const) {
   story(`two lone founders ${where} with commands both stay, and both say so at once`, async (sim) => {
     sim.allowRivals();
     const { all } = await foundAlone(sim, storage);
-    const [ada, bob, cyd] = all as [Founder, Founder, Founder];
+    const [ada, bob, cyd] = all as [GroupFormation, GroupFormation, GroupFormation];
     await ada.group.execute({ add: 5 });
     await bob.group.execute({ add: 7 });
     await introduce(sim);
-    const sayIt = ({ problems, errors }: Founder): boolean => problems.includes("rival") && errors.length === 1;
+    const sayIt = ({ problems, errors }: GroupFormation): boolean => problems.includes("rival") && errors.length === 1;
     await sim.until(() => sayIt(ada) && sayIt(bob), { withinMs: 2_500 });
     await sim.until(() => cyd.group.position === 1, { withinMs: 20_000 });
     await sim.sleep(30_000);
@@ -140,11 +140,11 @@ for (const storage of ["memory", "file"] as const) {
 
 story("lone founders whom nobody asked for anything become one group with those that follow them", async (sim) => {
   const groups: Group<typeof Counter>[] = [];
-  for (const [founder, follower] of [
+  for (const [initialMember, follower] of [
     ["ada", "dan"],
     ["bob", "eve"],
   ] as const) {
-    const first = await sim.node(founder, { bootstrap: [] });
+    const first = await sim.node(initialMember, { bootstrap: [] });
     const group = first.network.groups.join("counter", { machine: Counter, expect: 1 });
     await sim.until(() => group.isLeader, { withinMs: 10_000 });
     const second = await sim.node(follower, { bootstrap: [...first.network.status().addresses] });
@@ -165,7 +165,7 @@ story(
   async (sim) => {
     sim.allowRivals();
     const { all, works } = await foundAlone(sim, "file");
-    const [first, ...others] = all as [Founder, Founder, Founder];
+    const [first, ...others] = all as [GroupFormation, GroupFormation, GroupFormation];
     await introduce(sim);
     const calls = sim.sleep(sim.random() * 300).then(() => first.group.execute({ add: 5 }, { timeoutMs: 30_000 }));
     const crashes = others.map(async (one) => {
@@ -189,7 +189,7 @@ story(
   async (sim) => {
     sim.allowRivals();
     const { all } = await foundAlone(sim, "file", ["ada", "bob"]);
-    const [ada, bob] = all as [Founder, Founder];
+    const [ada, bob] = all as [GroupFormation, GroupFormation];
     // The restart puts bob in a later term than ada, so bob can accept the merge request without an election.
     await bob.restart();
     await bob.group.execute({ add: 5 });
@@ -208,7 +208,7 @@ story(
   "a command sent while the other single-member group moves to a later term is applied in the merged group",
   async (sim) => {
     const { all } = await foundAlone(sim, "file", ["ada", "bob"]);
-    const [ada, bob] = all as [Founder, Founder];
+    const [ada, bob] = all as [GroupFormation, GroupFormation];
     await bob.group.execute({ add: 5 });
     const { term } = bob.group;
     await introduce(sim);

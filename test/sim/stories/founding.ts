@@ -18,10 +18,10 @@ story(
         (network.inspect().groups as readonly Inspected[]).some(({ role }) => role === "voter"),
       );
     await sim.until(() => bound().length > 0, { withinMs: 20_000 });
-    const [founder] = bound();
-    const others = nodes.filter((node) => node !== founder);
+    const [initialMember] = bound();
+    const others = nodes.filter((node) => node !== initialMember);
     const missing = others[Math.floor(sim.random() * others.length)];
-    if (founder === undefined || missing === undefined) throw new Error("there are three");
+    if (initialMember === undefined || missing === undefined) throw new Error("there are three");
     const rest = nodes.filter((node) => node !== missing);
 
     // The genesis entry is on its way to both other nodes. One of them does not get it, and may form the group again. The stores of the first attempt

@@ -20,9 +20,13 @@ async function join(sim: StorySim, name: string, tags: readonly string[], requir
 
 async function found(sim: StorySim): Promise<readonly [Member, Member, Member]> {
   const all = ["write", "vote"];
-  const founders = [await join(sim, "ada", all), await join(sim, "bob", all), await join(sim, "cyd", all)] as const;
-  await sim.until(() => founders.every(({ group }) => group.state === "online"), { withinMs: 60_000 });
-  return founders;
+  const initialMembers = [
+    await join(sim, "ada", all),
+    await join(sim, "bob", all),
+    await join(sim, "cyd", all),
+  ] as const;
+  await sim.until(() => initialMembers.every(({ group }) => group.state === "online"), { withinMs: 60_000 });
+  return initialMembers;
 }
 
 function check(holds: boolean, promise: string): void {
@@ -63,14 +67,14 @@ story(
 story(
   "a writer is revoked while its leader is cut off, and each of its calls says truly whether it was applied",
   async (sim) => {
-    const founders = await found(sim);
+    const initialMembers = await found(sim);
     const writer = await join(sim, "dan", ["write"], {});
     const calls: Promise<boolean>[] = [];
     for (let round = 0; round < 3; round++) {
       // The first command opens a session, once the leader knows that the writer has its tag.
       await sim.until(() => add(writer), { withinMs: 20_000 });
       calls.push(Promise.resolve(true));
-      const leader = founders.find(({ group }) => group.isLeader) ?? founders[0];
+      const leader = initialMembers.find(({ group }) => group.isLeader) ?? initialMembers[0];
       const cutAt = Math.floor(sim.random() * 30);
       for (let step = 0; step < 30; step++) {
         calls.push(add(writer));
@@ -78,7 +82,7 @@ story(
         if (step === cutAt)
           sim.cut(
             leader.node,
-            [writer, ...founders].filter((other) => other !== leader).map(({ node }) => node),
+            [writer, ...initialMembers].filter((other) => other !== leader).map(({ node }) => node),
           );
         await sim.sleep(1);
       }

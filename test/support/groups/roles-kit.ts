@@ -36,7 +36,7 @@ export async function member(
 }
 
 /** Starts members with all roles, and waits until they serve. */
-export async function founders<const Name extends string>(
+export async function initialMembers<const Name extends string>(
   nodes: Nodes,
   names: readonly Name[],
   options: OpenOptions = {},

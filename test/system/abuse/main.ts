@@ -46,9 +46,9 @@ function tell(attack: string, { rssGrowthBytes, notes, ...damage }: AttackEffect
     return;
   }
   const [p50, p99, max] = [damage.p50Ms, damage.p99Ms, damage.maxMs].map((ms) => ms.toFixed(1).padStart(6));
-  const figures = `p50 ${p50}  p99 ${p99}  max ${max} ms  ${String(damage.commands).padStart(5)} commands`;
+  const stats = `p50 ${p50}  p99 ${p99}  max ${max} ms  ${String(damage.commands).padStart(5)} commands`;
   const more = `${damage.leaderChanges} leader changes  ${megabytes(rssGrowthBytes).padStart(9)}`;
-  console.log(`${figures}  ${more}  ${attack}${notes.length > 0 ? ` (${notes.join("; ")})` : ""}`);
+  console.log(`${stats}  ${more}  ${attack}${notes.length > 0 ? ` (${notes.join("; ")})` : ""}`);
 }
 
 process.exitCode = await main();

@@ -24,22 +24,22 @@ describe("what the demo of the shop concludes", () => {
     "a-2": { item: "apples", count: 1, state: "cancelled" },
   };
   const good: Books = { stock: { apples: 3 }, orders };
-  const judge = (...nodes: readonly Books[]) => judgeShop(supplied, told, sent, nodes);
+  const evaluate = (...nodes: readonly Books[]) => judgeShop(supplied, told, sent, nodes);
 
   it("passes if every item is in stock or in an order, even an unacknowledged one", () => {
-    equal(isShopGood(judge(good, good)), true);
+    equal(isShopGood(evaluate(good, good)), true);
     const more = { stock: { apples: 0 }, orders: { ...orders, "a-3": { item: "apples", count: 3, state: "ordered" } } };
-    equal(isShopGood(judge(more, more)), true);
+    equal(isShopGood(evaluate(more, more)), true);
   });
 
   it("it is not if one node has lost or made a piece or an order", () => {
-    equal(judge(good, { stock: { apples: 2 }, orders }).stockLost, 1);
-    equal(judge(good, { stock: { apples: 4 }, orders }).stockMade, 1);
-    equal(judge(good, { stock: { apples: 3, pears: 1 }, orders }).stockMade, 1);
-    equal(judge(good, { stock: { apples: 5 }, orders: { "a-2": orders["a-2"] } }).lost, 1);
+    equal(evaluate(good, { stock: { apples: 2 }, orders }).stockLost, 1);
+    equal(evaluate(good, { stock: { apples: 4 }, orders }).stockMade, 1);
+    equal(evaluate(good, { stock: { apples: 3, pears: 1 }, orders }).stockMade, 1);
+    equal(evaluate(good, { stock: { apples: 5 }, orders: { "a-2": orders["a-2"] } }).lost, 1);
     const oversold = { ...orders, "a-3": { item: "apples", count: 4, state: "ordered" } };
-    equal(judge(good, { stock: { apples: -1 }, orders: oversold }).stockLost, 1);
-    equal(judge(good, { ...good, orders: { ...orders, "e-1": { ...orders["a-2"] } } }).foreign, 1);
+    equal(evaluate(good, { stock: { apples: -1 }, orders: oversold }).stockLost, 1);
+    equal(evaluate(good, { ...good, orders: { ...orders, "e-1": { ...orders["a-2"] } } }).foreign, 1);
     equal(isShopGood(judgeShop(supplied, new Map(), sent, [good])), false);
   });
 });

@@ -41,8 +41,8 @@ async function run(): Promise<number> {
     try {
       const { acknowledged, slowestMs, problems } = await deploy(plan, wanted.times);
       for (const problem of problems) console.error(`${plan.name}: ${problem}`);
-      const figures = `${acknowledged} writes were acknowledged, the slowest after ${slowestMs} ms`;
-      console.log(`${plan.name}: ${wanted.times} deploys; ${figures}; ${problems.length} problems`);
+      const stats = `${acknowledged} writes were acknowledged, the slowest after ${slowestMs} ms`;
+      console.log(`${plan.name}: ${wanted.times} deploys; ${stats}; ${problems.length} problems`);
       isRight &&= problems.length === 0;
     } catch (cause) {
       console.error(`${plan.name}: ${(cause as Error).message}`);

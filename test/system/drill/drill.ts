@@ -2,7 +2,7 @@ import { equal, ok } from "node:assert/strict";
 import { closeSync, copyFileSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Picture, PictureProblem } from "../../../src/inspection/index.ts";
+import type { ClusterStatus, ProblemSummary } from "../../../src/inspection/index.ts";
 import { freePorts } from "../../support/children.ts";
 import { Prometheus } from "../tools/prometheus.ts";
 import { mountTmpfs, unmount } from "../torture/tools.ts";
@@ -201,7 +201,7 @@ export class Drill {
 
   /** `mosaik status`, the page and the log say the same of this node, each in time. */
   async #isTold(code: string, { name }: Member, sinceMs: number, withinMs: number): Promise<void> {
-    const find = (problems: readonly PictureProblem[] = []): string | undefined =>
+    const find = (problems: readonly ProblemSummary[] = []): string | undefined =>
       problems.find((problem) => problem.code === code && problem.message.includes(name))?.message;
     /** What concerns one node alone has its name before the sentence, and not in its own log. */
     const isAbout = ({ message }: { readonly message: string }, member: Member): boolean =>
@@ -233,7 +233,7 @@ export class Drill {
   }
 
   async #isOver(code: string, { name }: Member): Promise<void> {
-    const isThere = ({ problems }: Picture): boolean =>
+    const isThere = ({ problems }: ClusterStatus): boolean =>
       problems.some((problem) => problem.code === code && problem.message.includes(name));
     await this.#until(`${code} of ${name} is over`, async () => !isThere(await this.#views.status()));
     this.#say(`${code} of ${name} is over`);

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import type { PagePicture } from "../../../src/cli/ui/page-picture.ts";
-import type { Picture } from "../../../src/inspection/index.ts";
+import type { DashboardData } from "../../../src/cli/ui/page-picture.ts";
+import type { ClusterStatus } from "../../../src/inspection/index.ts";
 
 /** The command, as the package has it. */
 const COMMAND = join(import.meta.dirname, "../../../dist/cli.js");
@@ -10,7 +10,7 @@ const COMMAND = join(import.meta.dirname, "../../../dist/cli.js");
 /** What people have before them: `mosaik status`, and the page of `mosaik ui`. */
 export class Views {
   /** What the page shows now. */
-  page: PagePicture | undefined;
+  page: DashboardData | undefined;
   readonly #env: NodeJS.ProcessEnv;
   #ui: ChildProcess | undefined;
 
@@ -34,7 +34,7 @@ export class Views {
   }
 
   /** What `mosaik status` says now. */
-  async status(): Promise<Picture> {
+  async status(): Promise<ClusterStatus> {
     const child = spawn(process.execPath, [COMMAND, "status", "--json"], { env: this.#env });
     const text = await child.stdout.setEncoding("utf8").toArray();
     return JSON.parse(text.join(""));

@@ -13,7 +13,7 @@ export interface StreamProcessOptions {
 }
 
 /** The figures of one consumer. */
-export interface Figures {
+export interface Stats {
   readonly received: number;
   readonly missed: number;
   readonly isOrdered: boolean;
@@ -26,7 +26,7 @@ const networks = await Promise.all(
   Array.from({ length: options.nodes }, () => Network.create("e2e streams", { logger: false, ...options.network })),
 );
 const producers: Producer<{ number: number }>[] = [];
-const figures: { -readonly [Name in keyof Figures]: Figures[Name] }[] = [];
+const stats: { -readonly [Name in keyof Stats]: Stats[Name] }[] = [];
 
 for (const network of networks) {
   if (options.produces !== undefined) {
@@ -34,7 +34,7 @@ for (const network of networks) {
   }
   for (let i = 0; i < options.consumers; i++) {
     const own = { received: 0, missed: 0, isOrdered: true, last: 0 };
-    figures.push(own);
+    stats.push(own);
     const consumer = network.streams.consume(Parcels);
     void (async () => {
       for await (const { value, missed } of consumer.messages()) {
@@ -48,7 +48,7 @@ for (const network of networks) {
 }
 
 process.on("message", async (message) => {
-  if (message === "figures") process.send?.(figures);
+  if (message === "figures") process.send?.(stats);
   if (message === "send") {
     const values = Array.from({ length: options.produces ?? 0 }, (_, i) => ({ number: i + 1 }));
     for (const producer of producers) void producer.sendMany(values);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { defineStream, Network, type NetworkOptions, type Producer } from "../../../src/index.ts";
 import { Children, forkProgram, kill, nextMessage } from "../../support/children.ts";
-import type { Figures, StreamProcessOptions } from "./stream-process.ts";
+import type { Stats, StreamProcessOptions } from "./stream-process.ts";
 
 // Sockets and time are real. Each wait has its own deadline, far beyond the time that it needs.
 const DEADLINE_MS = 90_000;
@@ -42,17 +42,17 @@ async function spawn(
   return child;
 }
 
-function figuresOf(child: ChildProcess): Promise<Figures[]> {
+function statsOf(child: ChildProcess): Promise<Stats[]> {
   child.send("figures");
   return nextMessage(child, within());
 }
 
 /** Waits until all consumers of a process have the value with this number. */
-async function untilLast(child: ChildProcess, number: number): Promise<Figures[]> {
+async function untilLast(child: ChildProcess, number: number): Promise<Stats[]> {
   const { signal } = within();
   for (;;) {
-    const figures = await figuresOf(child);
-    if (figures.every(({ last }) => last >= number)) return figures;
+    const stats = await statsOf(child);
+    if (stats.every(({ last }) => last >= number)) return stats;
     signal.throwIfAborted();
   }
 }
@@ -95,9 +95,9 @@ describe("streams over TLS, between processes", () => {
       within(),
     );
     for (const child of spawned) {
-      const figures = await untilLast(child, 500);
+      const stats = await untilLast(child, 500);
       deepEqual(
-        figures,
+        stats,
         Array.from({ length: 10 }, () => ({ received: 500, missed: 0, isOrdered: true, last: 500 })),
       );
     }
@@ -135,7 +135,7 @@ describe("streams over TLS, between processes", () => {
       await producer.send({ number, pad }, within());
       if (number % 8 === 0) await untilLast(other, number);
     }
-    deepEqual(await figuresOf(other), [{ received: count, missed: 0, isOrdered: true, last: count }]);
+    deepEqual(await statsOf(other), [{ received: count, missed: 0, isOrdered: true, last: count }]);
     stopped.kill("SIGCONT");
     const [late] = await untilLast(stopped, count);
     ok(late !== undefined && late.missed > 0 && late.isOrdered, "some were dropped");
@@ -158,8 +158,8 @@ describe("streams over TLS, between processes", () => {
     const sending = producer.send({ number: number + 1 }, within());
     stopped.kill("SIGKILL");
     await sending;
-    const figures = await untilLast(other, number + 1);
-    deepEqual(figures, [{ received: number + 1, missed: 0, isOrdered: true, last: number + 1 }]);
+    const stats = await untilLast(other, number + 1);
+    deepEqual(stats, [{ received: number + 1, missed: 0, isOrdered: true, last: number + 1 }]);
     await close(other);
     await producer.close();
   });

@@ -3,9 +3,9 @@ import {
   CollectionsState,
   collectionsMachine,
   KIND,
-  type Note,
   OPERATION_TYPES,
   type Operation,
+  type Precondition,
   type Write,
 } from "../../../src/collections/state/index.ts";
 import { captureState, restoreState } from "../../../src/collections/state/snapshot.ts";
@@ -121,9 +121,9 @@ function key(chance: FuzzRandom): Key {
   return chance.pick([() => text(chance, 6), () => chance.number(), () => -1.5, () => BigInt(chance.number())])();
 }
 
-function note(chance: FuzzRandom): Note {
+function note(chance: FuzzRandom): Precondition {
   const place = { collection: text(chance, 8), position: chance.number() };
-  return chance.pick<Note>([
+  return chance.pick<Precondition>([
     { type: "whole", ...place },
     { type: "key", key: key(chance), ...place },
     { type: "lease", key: key(chance), number: chance.number(), ...place },

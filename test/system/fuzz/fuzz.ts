@@ -53,7 +53,7 @@ export function fuzz(targets: readonly FuzzTarget[], inputs: number, seed: numbe
   for (let number = 0; number < inputs; number++) {
     const { target, chance, valid, count } = plans[number % plans.length] as (typeof plans)[number];
     const input = makeInput(chance, valid);
-    const verdict = judge(target, input);
+    const verdict = evaluate(target, input);
     count.inputs++;
     if (verdict === "accepted") count.accepted++;
     else if (verdict === "refused") count.refused++;
@@ -69,7 +69,7 @@ export function fuzz(targets: readonly FuzzTarget[], inputs: number, seed: numbe
 
 type Verdict = "accepted" | "refused" | { readonly reason: string };
 
-function judge(target: FuzzTarget, input: Uint8Array): Verdict {
+function evaluate(target: FuzzTarget, input: Uint8Array): Verdict {
   let verdict: Verdict = "refused";
   let leastMs = Number.POSITIVE_INFINITY;
   let leastBytes = Number.POSITIVE_INFINITY;

@@ -311,7 +311,7 @@ export function sessions(chance: FuzzRandom): SessionTable {
     table.begin(index, sessionKey(chance), id(chance) as PeerId);
     for (let number = 1; number <= chance.below(40); number++) {
       table.admit(index, number);
-      table.notePosition(index, number, 1 + chance.below(1000), chance.isOneIn(4));
+      table.recordPosition(index, number, 1 + chance.below(1000), chance.isOneIn(4));
     }
     if (chance.isOneIn(3)) table.end(index);
   }

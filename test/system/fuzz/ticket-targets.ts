@@ -3,7 +3,7 @@ import { TicketObjection } from "../../../src/discovery/index.ts";
 import { hashBytes } from "../../../src/identity/index.ts";
 import { decodeTdxTicket, encodeTdxTicket } from "../../../src/tdx/ticket/format.ts";
 import { readPemCertificates } from "../../../src/tickets/certificates/certificate.ts";
-import { endOfChain, flawOfLeaf } from "../../../src/tickets/certificates/chain.ts";
+import { endOfChain, problemWithLeaf } from "../../../src/tickets/certificates/chain.ts";
 import { decodeProof, encodeProof, readCertificate, readFields } from "../../../src/tickets/certificates/index.ts";
 import { audienceOf, JWT_CLASS, jwtValidator } from "../../../src/tickets/jwt/index.ts";
 import { checkSigningKey, readPublishedKeys } from "../../../src/tickets/jwt/keys.ts";
@@ -63,7 +63,7 @@ export const ticketTargets: readonly FuzzTarget[] = [
     make: (chance) => chance.pick(DERS),
     decode: (bytes) => {
       const shown = readCertificate(bytes);
-      flawOfLeaf(shown, NOW_MS);
+      problemWithLeaf(shown, NOW_MS);
       const endMs = endOfChain([CHAIN[0] ?? shown, shown], CHAIN.slice(-1), NOW_MS);
       return typeof endMs === "number" ? endMs : undefined;
     },
@@ -88,9 +88,9 @@ function judgeToken(data: Uint8Array): unknown {
   return orRefused(() => [validator.validate(ticket, PEER), validator.describe?.(ticket)]);
 }
 
-function orRefused(judge: () => unknown): unknown {
+function orRefused(evaluate: () => unknown): unknown {
   try {
-    return judge();
+    return evaluate();
   } catch (cause) {
     if (TicketObjection.is(cause)) return undefined;
     throw cause;

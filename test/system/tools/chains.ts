@@ -8,7 +8,7 @@ import { Certificate, type CertificateInit, x509 } from "../../support/access/au
 import { PEER } from "../../support/access/verdicts.ts";
 
 const HOUR = 3_600_000;
-const FLAWS: readonly CertificateInit[] = [
+const PROBLEMS: readonly CertificateInit[] = [
   { notAfterMs: Date.now() - HOUR },
   { notBeforeMs: Date.now() + HOUR },
   { pathLength: 0 },
@@ -34,11 +34,11 @@ export async function chainCases(parent: string, seed: number, count: number): P
   /** Certifies one authority's name and key by another: usually correctly, otherwise with a flaw, as a leaf, or with a different key. */
   const link = async (subject: number, issuer: number): Promise<Certificate> => {
     const [keyOf, by] = [authorities[subject], authorities[issuer]] as [Certificate, Certificate];
-    const kind = random.below(3) === 0 ? random.below(FLAWS.length + 2) : -1;
+    const kind = random.below(3) === 0 ? random.below(PROBLEMS.length + 2) : -1;
     const id = `${subject} ${issuer} ${kind}`;
     const make = (): Promise<Certificate> => {
-      if (kind === FLAWS.length) return by.leaf(keyOf.name, { keyOf, usage: x509.KeyUsageFlags.keyCertSign });
-      return by.authority(keyOf.name, kind > FLAWS.length ? {} : { keyOf, ...FLAWS[kind] });
+      if (kind === PROBLEMS.length) return by.leaf(keyOf.name, { keyOf, usage: x509.KeyUsageFlags.keyCertSign });
+      return by.authority(keyOf.name, kind > PROBLEMS.length ? {} : { keyOf, ...PROBLEMS[kind] });
     };
     return made.set(id, made.get(id) ?? (await make())).get(id) as Certificate;
   };

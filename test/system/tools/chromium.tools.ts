@@ -10,10 +10,10 @@ import { after, before, describe, it } from "node:test";
 import axe from "axe-core";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { readPage } from "../../../src/cli/ui/page-file.ts";
-import type { PagePicture } from "../../../src/cli/ui/page-picture.ts";
+import type { DashboardData } from "../../../src/cli/ui/page-picture.ts";
 import { PageServer } from "../../../src/cli/ui/page-server.ts";
 import { Network } from "../../../src/index.ts";
-import type { PictureRole } from "../../../src/inspection/index.ts";
+import type { RoleSummary } from "../../../src/inspection/index.ts";
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
 import { buildPage, startMosaik } from "../../features/cli/mosaik.ts";
 import { forkProgram, kill, nextMessage } from "../../support/children.ts";
@@ -270,7 +270,7 @@ describe("the page of a large network", () => {
     it(`fits 40 nodes and ${groupCount} groups, with ${nameLength === 1 ? "short" : "long"} names`, async () => {
       const server = await PageServer.listen(readPage(), 0);
       const ended = new AbortController();
-      const following = server.follow(async () => largePicture(groupCount, nameLength), 1_000, ended.signal);
+      const following = server.follow(async () => largeClusterStatus(groupCount, nameLength), 1_000, ended.signal);
       try {
         const large = await open(server.url);
         await large.page.locator("tbody tr", { hasText: "node-39" }).waitFor();
@@ -287,10 +287,10 @@ describe("the page of a large network", () => {
 });
 
 /** A picture of 40 nodes. Each group has three voters, and all others follow. All nodes read three streams, and each tenth one is slow. */
-function largePicture(groupCount: number, nameLength: number): PagePicture {
+function largeClusterStatus(groupCount: number, nameLength: number): DashboardData {
   const atMs = 1_800_000_000_000;
   const nameOf = (kind: string, at: number): string => `${kind.repeat(nameLength)}-${at}`;
-  const roleOf = (node: number, group: number): PictureRole =>
+  const roleOf = (node: number, group: number): RoleSummary =>
     node === group % 40 ? "leads" : (node - group + 4_000) % 40 < 3 ? "votes" : "follows";
   const groups = Array.from({ length: groupCount }, (_, at) => ({
     ...{

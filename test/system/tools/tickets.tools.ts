@@ -43,7 +43,7 @@ function ticketOf(chain: Chain): Promise<Ticket> {
 }
 
 /** @param reason - undefined for a chain that is accepted */
-async function judge(
+async function evaluate(
   chain: Chain,
   root: Chain,
   reason?: RegExp,
@@ -69,32 +69,32 @@ for (const options of [
 ]) {
   it(`accepts a chain of ${Object.values(options).join(" ")}`, async () => {
     const root = issue([], CA, options);
-    await judge(issue(issue(root, CA, options), LEAF, options), root);
+    await evaluate(issue(issue(root, CA, options), LEAF, options), root);
   });
 }
 
 it("refuses a foreign CA, a leaf as issuer, a path that is too long, weak keys and signatures, and unknown critical extensions", async () => {
   const root = issue([], CA);
-  await judge(issue(issue([], CA), LEAF), root, /not from a trusted CA/);
-  await judge(issue(issue(root, LEAF), LEAF), root, /is not allowed to issue/);
-  await judge(
+  await evaluate(issue(issue([], CA), LEAF), root, /not from a trusted CA/);
+  await evaluate(issue(issue(root, LEAF), LEAF), root, /is not allowed to issue/);
+  await evaluate(
     issue(issue(issue(root, "basicConstraints=critical,CA:TRUE,pathlen:0"), CA), LEAF),
     root,
     /exceeds a CA's path length limit/,
   );
-  await judge(issue(issue(root, CA, { key: "rsa:1024" }), LEAF), root, /weak or unsupported key/);
-  await judge(issue(root, LEAF, { signing: "-sha1" }), root, /weak algorithm/);
-  await judge(
+  await evaluate(issue(issue(root, CA, { key: "rsa:1024" }), LEAF), root, /weak or unsupported key/);
+  await evaluate(issue(root, LEAF, { signing: "-sha1" }), root, /weak algorithm/);
+  await evaluate(
     issue(issue(root, CA, { key: "rsa:2048" }), LEAF, { signing: "-sha1 -sigopt rsa_padding_mode:pss" }),
     root,
     /weak algorithm/,
   );
-  await judge(issue(issue(root, `${CA}\n1.2.3.4=critical,ASN1:NULL`), LEAF), root, /critical extension 1\.2\.3\.4/);
+  await evaluate(issue(issue(root, `${CA}\n1.2.3.4=critical,ASN1:NULL`), LEAF), root, /critical extension 1\.2\.3\.4/);
 });
 
 it("refuses name constraints, also those that the certificate meets", async () => {
   const root = issue([], CA);
-  await judge(
+  await evaluate(
     issue(issue(root, `${CA}\nnameConstraints=critical,permitted;DNS:orders`), LEAF),
     root,
     /name constraints/,

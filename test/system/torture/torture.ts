@@ -13,7 +13,7 @@ import { MEMBERS } from "./protocol.ts";
 import { SETTLE_MS, Storm } from "./storm.ts";
 import { findTools, mountTmpfs, type Tools, unmount } from "./tools.ts";
 import { countOf, Tracer } from "./tracer.ts";
-import { type Findings, judge, type Verdict } from "./verdict.ts";
+import { evaluate, type Findings, type Verdict } from "./verdict.ts";
 
 /** Members whose data directory is a small, dedicated file system, if this host can mount one. Their disks fill up. */
 const SMALL = { members: [0, 1], mebibytes: 192 } as const;
@@ -114,7 +114,7 @@ async function runFaults(
     if (peace.syncs !== undefined) tell({ type: "syncs", ...peace.syncs });
     const crashes = cluster.members.flatMap((member) => member.crashes);
     const stalls = [...storm.stalls, ...peace.stalls];
-    return judge({
+    return evaluate({
       minutes,
       operations: history.operations,
       faults: storm.counts,

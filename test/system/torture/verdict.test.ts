@@ -9,7 +9,7 @@ import { Bag } from "./bag.ts";
 import { HistoryFile, readHistory } from "./history-file.ts";
 import { Keys } from "./keys.ts";
 import { countOf } from "./tracer.ts";
-import { type Findings, judge } from "./verdict.ts";
+import { evaluate, type Findings } from "./verdict.ts";
 
 const FIELDS = ["client", "op", "key", "input", "output", "call", "return", "outcome"];
 
@@ -51,7 +51,7 @@ function findings(overrides: Partial<Findings> = {}): Findings {
 
 describe("the verdict", () => {
   it("is good, with the fields that are promised", () => {
-    const { summary, problems, exitCode } = judge(findings());
+    const { summary, problems, exitCode } = evaluate(findings());
     deepEqual(problems, []);
     equal(exitCode, 0);
     const { operations, ...rest } = summary;
@@ -103,7 +103,7 @@ describe("the verdict", () => {
   ];
   for (const [what, operations, says] of planted) {
     it(`is a violation where ${what}`, () => {
-      const { summary, problems, exitCode } = judge(findings({ operations: [...good(), ...operations] }));
+      const { summary, problems, exitCode } = evaluate(findings({ operations: [...good(), ...operations] }));
       equal(summary.checker, "violation");
       equal(exitCode, 1);
       match(problems.join("\n"), says);
@@ -132,7 +132,7 @@ describe("the verdict", () => {
   ];
   for (const [overrides, code, says] of wrong) {
     it(`is ${code} where ${says.source}`, () => {
-      const { problems, exitCode } = judge(findings(overrides));
+      const { problems, exitCode } = evaluate(findings(overrides));
       match(problems.join("\n"), says);
       equal(exitCode, code);
     });
@@ -142,7 +142,7 @@ describe("the verdict", () => {
     const operations = Array.from({ length: 10 }, good)
       .flat()
       .map((one, i) => ({ ...one, key: `r${i >> 8}` }));
-    const { summary, exitCode } = judge(
+    const { summary, exitCode } = evaluate(
       findings({
         minutes: 10,
         operations,

@@ -46,7 +46,7 @@ export interface Verdict {
   readonly exitCode: 0 | 1 | 3;
 }
 
-export function judge(findings: Findings): Verdict {
+export function evaluate(findings: Findings): Verdict {
   const { operations, faults, leftOut, replicasEqual, syncs } = findings;
   const check = checkLinearizability(operations, { stepsMax: 1_000_000 + operations.length * STEPS_PER_OPERATION });
   const wrong = [...wrongOf(check), ...wrongsOf(findings)];

@@ -1,12 +1,12 @@
 import { admittedText, objectionTexts } from "../../commands/admission-text.ts";
 import { endText } from "../../commands/status-text.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { byName, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
 /** The table of nodes, their tickets and expiry times. The texts quote tickets, so they are rendered without markup. */
-export function Admissions({ admissions = [], atMs }: PagePicture) {
+export function Admissions({ admissions = [], atMs }: DashboardData) {
   const rows = admissions.map((one) => ({ ...one, admitted: admittedText(one), against: objectionTexts(one) }));
   const [shown, more] = useFirst(
     rows.sort((a, b) => Number(a.against.length === 0) - Number(b.against.length === 0) || byName(a, b)),

@@ -20,18 +20,18 @@ function App() {
   const [news, setNews] = useState<PageState>({});
   const [isPaused, setPaused] = useState(false);
   useEffect(() => (isPaused ? undefined : follow(setNews)), [isPaused]);
-  const { picture, problem } = news;
-  const summary = problem === undefined ? picture?.summary : "no updates";
+  const { clusterStatus, problem } = news;
+  const summary = problem === undefined ? clusterStatus?.summary : "no updates";
   useEffect(() => {
-    document.title = picture === undefined ? "mosaik" : `${picture.network}: ${summary}`;
-  }, [picture?.network, summary]);
+    document.title = clusterStatus === undefined ? "mosaik" : `${clusterStatus.network}: ${summary}`;
+  }, [clusterStatus?.network, summary]);
   return (
     <>
       <header>
         <span class="brand">mosaik</span>
-        {picture !== undefined && (
+        {clusterStatus !== undefined && (
           <span class="seen">
-            {isPaused ? "paused at" : "as of"} {timeOf(picture.atMs)}
+            {isPaused ? "paused at" : "as of"} {timeOf(clusterStatus.atMs)}
           </span>
         )}
         <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
@@ -40,20 +40,20 @@ function App() {
       </header>
       <main>
         <Verdict {...news} />
-        {picture !== undefined && (
+        {clusterStatus !== undefined && (
           <>
-            <Problems {...picture} />
-            <Groups {...picture} />
-            <Nodes {...picture} />
-            <RelayedLinks {...picture} />
-            <Admissions {...picture} />
-            <History {...picture} />
-            <Events {...picture} />
-            <Queues {...picture} />
-            <Services {...picture} />
-            <Streams {...picture} />
-            <Locks {...picture} />
-            <Collections {...picture} />
+            <Problems {...clusterStatus} />
+            <Groups {...clusterStatus} />
+            <Nodes {...clusterStatus} />
+            <RelayedLinks {...clusterStatus} />
+            <Admissions {...clusterStatus} />
+            <History {...clusterStatus} />
+            <Events {...clusterStatus} />
+            <Queues {...clusterStatus} />
+            <Services {...clusterStatus} />
+            <Streams {...clusterStatus} />
+            <Locks {...clusterStatus} />
+            <Collections {...clusterStatus} />
           </>
         )}
       </main>

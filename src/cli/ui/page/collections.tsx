@@ -1,6 +1,6 @@
-import type { PictureCollections } from "../../../inspection/index.ts";
+import type { CollectionsSummary } from "../../../inspection/index.ts";
 import { sizeOf } from "../../commands/status-text.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { Bar, byName, countOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;
@@ -10,11 +10,11 @@ const LISTED = 6;
 const FULL = 0.8;
 
 /** The section shows what each group of collections holds, and how full it is. */
-export function Collections({ groups }: PagePicture) {
+export function Collections({ groups }: DashboardData) {
   const used = groups.flatMap(({ id, name, collections }) =>
     collections === null || collections.count === 0 ? [] : [{ id, name, ...collections }],
   );
-  const isFull = ({ bytes, bytesMax }: PictureCollections) => bytes >= bytesMax * FULL;
+  const isFull = ({ bytes, bytesMax }: CollectionsSummary) => bytes >= bytesMax * FULL;
   const [shown, more] = useFirst(
     used.sort((a, b) => Number(isFull(b)) - Number(isFull(a)) || byName(a, b)),
     SHOWN,
@@ -55,7 +55,7 @@ export function Collections({ groups }: PagePicture) {
 }
 
 /** The largest ones come first, in steps of twice the size. A finer order would move them with each picture. */
-function Entries({ name: group, count, listed }: PictureCollections & { readonly name: string }) {
+function Entries({ name: group, count, listed }: CollectionsSummary & { readonly name: string }) {
   const size = ({ entries }: { readonly entries: number }) => Math.floor(Math.log2(entries + 1));
   const [shown, more] = useFirst(
     [...listed].sort((a, b) => size(b) - size(a) || byName(a, b)),

@@ -1,13 +1,13 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import type { PictureStream, PictureStreamLink } from "../../../inspection/index.ts";
+import type { StreamLinkSummary, StreamSummary } from "../../../inspection/index.ts";
 import { consumptionsOf } from "./consumptions.ts";
 
-function link(producer: string, consumer: string, share: number | null, more: Partial<PictureStreamLink> = {}) {
+function link(producer: string, consumer: string, share: number | null, more: Partial<StreamLinkSummary> = {}) {
   return { producer, consumer, consumerId: `id of ${consumer}`, sent: 10, missed: 0, queued: 0, share, ...more };
 }
 
-function stream(name: string, links: readonly PictureStreamLink[], consumers?: readonly string[]): PictureStream {
+function stream(name: string, links: readonly StreamLinkSummary[], consumers?: readonly string[]): StreamSummary {
   const namesOf = (end: "producer" | "consumer") => [...new Set(links.map((one) => one[end]))];
   return {
     ...{ name, links, sent: 0, missed: 0 },

@@ -1,4 +1,4 @@
-import type { PictureStream, PictureStreamLink } from "../../../inspection/index.ts";
+import type { StreamLinkSummary, StreamSummary } from "../../../inspection/index.ts";
 
 /** One consumer of a stream, with all producers that it is linked to. */
 export interface Consumption {
@@ -16,15 +16,15 @@ export interface Consumption {
 }
 
 /** Consumers by how much they miss, in steps of a tenth. A finer order would move the rows with each picture. */
-export function consumptionsOf(streams: readonly PictureStream[]): readonly Consumption[] {
+export function consumptionsOf(streams: readonly StreamSummary[]): readonly Consumption[] {
   const tenths = ({ share = 1 }: Consumption) => Math.floor(share * 10);
   return streams
     .flatMap((stream) => consumersOf(stream))
     .sort((a, b) => tenths(a) - tenths(b) || compare(a.stream, b.stream) || compare(a.name, b.name));
 }
 
-function consumersOf({ name: stream, producers, consumers, links }: PictureStream): readonly Consumption[] {
-  const known = new Map<string, PictureStreamLink[]>();
+function consumersOf({ name: stream, producers, consumers, links }: StreamSummary): readonly Consumption[] {
+  const known = new Map<string, StreamLinkSummary[]>();
   for (const link of links) known.set(link.consumerId, [...(known.get(link.consumerId) ?? []), link]);
   const linked = [...known].map(([id, own]) => ({
     ...{ stream, id, name: own[0]?.consumer, producers: [...new Set(own.map(({ producer }) => producer))].sort() },
@@ -43,7 +43,7 @@ function compare(a = "", b = ""): number {
 }
 
 /** Weights links by their total traffic, because the picture has no rates. */
-function shareOf(links: readonly PictureStreamLink[]): number | undefined {
+function shareOf(links: readonly StreamLinkSummary[]): number | undefined {
   let all = 0;
   let got = 0;
   for (const { share, sent, missed } of links) {
@@ -54,6 +54,6 @@ function shareOf(links: readonly PictureStreamLink[]): number | undefined {
   return all === 0 ? undefined : got / all;
 }
 
-function sumOf(links: readonly PictureStreamLink[], field: "missed" | "queued"): number {
+function sumOf(links: readonly StreamLinkSummary[], field: "missed" | "queued"): number {
   return links.reduce((sum, link) => sum + link[field], 0);
 }

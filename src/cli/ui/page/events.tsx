@@ -1,11 +1,11 @@
 import { lengthOf } from "../../commands/status-text.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
 /** What happened, the latest first. */
-export function Events({ events, atMs }: PagePicture) {
+export function Events({ events, atMs }: DashboardData) {
   const [shown, more] = useFirst([...events].reverse(), SHOWN);
   if (events.length === 0) return null;
   return (

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { PageServer } from "../page-server.ts";
 import { follow, type PageState } from "./feed.ts";
 
@@ -56,14 +56,14 @@ describe("the pictures of an open page", () => {
   it("stop while the tab is hidden, and go on when it is shown again", async () => {
     const ended = new AbortController();
     let looks = 0;
-    const look = async (): Promise<PagePicture> => ({ ...WELL, ...NOTHING, atMs: ++looks });
+    const look = async (): Promise<DashboardData> => ({ ...WELL, ...NOTHING, atMs: ++looks });
     const following = server.follow(look, 5, ended.signal);
     try {
-      equal((await next()).picture?.atMs, 1);
+      equal((await next()).clusterStatus?.atMs, 1);
       const hidden = next();
       tab.show(false);
-      const { picture, problem } = await hidden;
-      deepEqual([picture?.summary, problem], ["healthy", "Updates were paused while this tab was hidden."]);
+      const { clusterStatus, problem } = await hidden;
+      deepEqual([clusterStatus?.summary, problem], ["healthy", "Updates were paused while this tab was hidden."]);
       deepEqual(requests.map(isOpen), [false]);
       const shown = next();
       tab.show(true);
@@ -76,12 +76,12 @@ describe("the pictures of an open page", () => {
   });
 
   it("may take long: signs of life keep the connection, and what was well is old after a while", async ({ mock }) => {
-    const looks: ((picture: PagePicture) => void)[] = [];
+    const looks: ((clusterStatus: DashboardData) => void)[] = [];
     const ended = new AbortController();
     const following = server.follow(() => new Promise((resolve) => looks.push(resolve)), 0, ended.signal);
-    const answer = async (picture: PagePicture): Promise<void> => {
+    const answer = async (clusterStatus: DashboardData): Promise<void> => {
       while (looks.length === 0) await turn();
-      looks.shift()?.(picture);
+      looks.shift()?.(clusterStatus);
     };
     try {
       const first = next();
@@ -89,11 +89,11 @@ describe("the pictures of an open page", () => {
       equal((await first).problem, undefined);
       const startMs = performance.now();
       mock.method(performance, "now", () => startMs + 20_000);
-      const { picture, problem } = await next();
-      deepEqual([picture?.atMs, problem], [1, "The nodes have stopped responding."]);
+      const { clusterStatus, problem } = await next();
+      deepEqual([clusterStatus?.atMs, problem], [1, "The nodes have stopped responding."]);
       const second = next();
       await answer({ ...WELL, ...NOTHING, verdict: "unknown", atMs: 2 });
-      const { picture: later, problem: none } = await second;
+      const { clusterStatus: later, problem: none } = await second;
       deepEqual([later?.atMs, none, requests.map(isOpen)], [2, undefined, [true]]);
     } finally {
       ended.abort();

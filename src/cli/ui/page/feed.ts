@@ -1,10 +1,10 @@
 import { oneLine } from "../../output.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 
 /** What the page shows. */
 export interface PageState {
   /** The last picture. Undefined until the first one comes. */
-  readonly picture?: PagePicture | undefined;
+  readonly clusterStatus?: DashboardData | undefined;
   /** Why the picture is old, or why there is none. */
   readonly problem?: string | undefined;
 }
@@ -29,21 +29,21 @@ export function takeToken(): void {
  *
  * @returns a function that ends it
  */
-export function follow(tell: (news: PageState) => void): () => void {
-  let picture: PagePicture | undefined;
+export function follow(emit: (news: PageState) => void): () => void {
+  let clusterStatus: DashboardData | undefined;
   let ended = new AbortController();
   const update = (): void => {
     ended.abort();
     ended = new AbortController();
     const { signal } = ended;
-    const tellNews = (news: PageState): void => {
+    const emitUpdate = (news: PageState): void => {
       if (signal.aborted) return;
-      picture = news.picture ?? picture;
-      tell({ ...news, picture });
+      clusterStatus = news.clusterStatus ?? clusterStatus;
+      emit({ ...news, clusterStatus });
     };
     // Shown until the next picture arrives, so that a returning user sees it.
-    if (document.hidden) tellNews({ problem: "Updates were paused while this tab was hidden." });
-    else void followUntil(signal, tellNews);
+    if (document.hidden) emitUpdate({ problem: "Updates were paused while this tab was hidden." });
+    else void followUntil(signal, emitUpdate);
   };
   document.addEventListener("visibilitychange", update);
   update();
@@ -53,13 +53,13 @@ export function follow(tell: (news: PageState) => void): () => void {
   };
 }
 
-async function followUntil(ended: AbortSignal, tell: (news: PageState) => void): Promise<void> {
-  const failed = (problem: string): void => tell({ problem });
+async function followUntil(ended: AbortSignal, emit: (news: PageState) => void): Promise<void> {
+  const failed = (problem: string): void => emit({ problem });
   while (!ended.aborted) {
     const silence = new AbortController();
     let timer = setTimeout(() => silence.abort(), SILENCE_MS);
     /** When the last picture arrived. Undefined if no node had answered for it, because such a picture does not go stale. */
-    let pictureMs: number | undefined;
+    let clusterStatusMs: number | undefined;
     try {
       const headers = { authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` };
       const response = await fetch("/pictures", { headers, signal: AbortSignal.any([ended, silence.signal]) });
@@ -69,11 +69,11 @@ async function followUntil(ended: AbortSignal, tell: (news: PageState) => void):
           clearTimeout(timer);
           timer = setTimeout(() => silence.abort(), SILENCE_MS);
           if (line !== "") {
-            const picture = JSON.parse(line, plain) as PagePicture;
-            pictureMs = picture.verdict === "unknown" ? undefined : performance.now();
-            tell({ picture });
-          } else if (pictureMs !== undefined && performance.now() - pictureMs >= SILENCE_MS) {
-            pictureMs = undefined;
+            const clusterStatus = JSON.parse(line, plain) as DashboardData;
+            clusterStatusMs = clusterStatus.verdict === "unknown" ? undefined : performance.now();
+            emit({ clusterStatus });
+          } else if (clusterStatusMs !== undefined && performance.now() - clusterStatusMs >= SILENCE_MS) {
+            clusterStatusMs = undefined;
             failed("The nodes have stopped responding.");
           }
         });

@@ -1,13 +1,13 @@
-import type { PictureGroup } from "../../../inspection/index.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { GroupSummary } from "../../../inspection/index.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { byName, countOf, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 /** Above this number, dots are harder to read than digits. */
 const DOTS_MAX = 9;
 
-export function Groups({ groups }: PagePicture) {
-  const urgencyOf = ({ takesWrites, missing }: PictureGroup) => (takesWrites ? (missing.length > 0 ? 1 : 2) : 0);
+export function Groups({ groups }: DashboardData) {
+  const urgencyOf = ({ takesWrites, missing }: GroupSummary) => (takesWrites ? (missing.length > 0 ? 1 : 2) : 0);
   const [shown, more] = useFirst(
     [...groups].sort((a, b) => urgencyOf(a) - urgencyOf(b) || byName(a, b)),
     SHOWN,
@@ -41,7 +41,7 @@ export function Groups({ groups }: PagePicture) {
   );
 }
 
-function GroupRow({ name, takesWrites, leader, voters, votersConnected, missing, lag, perSecond }: PictureGroup) {
+function GroupRow({ name, takesWrites, leader, voters, votersConnected, missing, lag, perSecond }: GroupSummary) {
   const [level, state] = !takesWrites
     ? (["down", "cannot accept writes"] as const)
     : votersConnected < voters

@@ -1,14 +1,14 @@
-import type { PictureEvent } from "../../../inspection/index.ts";
+import type { EventSummary } from "../../../inspection/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
 import type { PageGroupHistory } from "../page-history.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { countOf, useFirst } from "./parts.tsx";
 import { delayOf, extremesOf, minutesOf, PLOT, pathsOf, twoDigitsOf } from "./plot.ts";
 
 const SHOWN = 3;
 
 /** Plots each group's recent write rate and latency. All plotted data is also available as text. */
-export function History({ history, events, atMs }: PagePicture) {
+export function History({ history, events, atMs }: DashboardData) {
   const [shown, more] = useFirst(history?.groups ?? [], SHOWN);
   if (history === undefined) return null;
   const { fromMs, stepMs, leftOut } = history;
@@ -53,13 +53,13 @@ export function History({ history, events, atMs }: PagePicture) {
   );
 }
 
-interface Mark extends PictureEvent {
+interface Mark extends EventSummary {
   readonly sign: "silent" | "leads";
   /** Where it is in the plot, from 0 to 1. */
   readonly part: number;
 }
 
-function signOf({ type, code }: PictureEvent): Mark["sign"] | undefined {
+function signOf({ type, code }: EventSummary): Mark["sign"] | undefined {
   if (type === "leader") return "leads";
   return type === "began" && (code === "voter-lost" || code === "no-quorum") ? "silent" : undefined;
 }

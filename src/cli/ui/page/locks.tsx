@@ -1,12 +1,12 @@
-import type { PictureGroup, PictureLock } from "../../../inspection/index.ts";
+import type { GroupSummary, LockSummary } from "../../../inspection/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { countOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;
 
 /** The section shows who holds which lock, and how many calls wait for it. */
-export function Locks({ groups, atMs }: PagePicture) {
+export function Locks({ groups, atMs }: DashboardData) {
   const locks = locksOf(groups);
   const [shown, more] = useFirst(locks, SHOWN);
   const count = groups.reduce((sum, { collections }) => sum + (collections?.lockCount ?? 0), 0);
@@ -62,12 +62,12 @@ export function Locks({ groups, atMs }: PagePicture) {
   );
 }
 
-function hasLocks({ collections }: PictureGroup): boolean {
+function hasLocks({ collections }: GroupSummary): boolean {
   return collections?.listed.some(({ kind }) => kind === "locks") === true;
 }
 
 /** Returns the most wanted locks first, then those that have been held for longest. */
-export function locksOf(groups: readonly PictureGroup[]): readonly (PictureLock & { readonly group: PictureGroup })[] {
+export function locksOf(groups: readonly GroupSummary[]): readonly (LockSummary & { readonly group: GroupSummary })[] {
   return groups
     .flatMap((group) => (group.collections?.locks ?? []).map((lock) => ({ ...lock, group })))
     .sort((a, b) => b.waiting - a.waiting || a.sinceMs - b.sinceMs || a.token - b.token);

@@ -1,6 +1,6 @@
-import type { PictureNode, PictureRole } from "../../../inspection/index.ts";
+import type { NodeSummary, RoleSummary } from "../../../inspection/index.ts";
 import { addressText, lengthOf, sizeOf } from "../../commands/status-text.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { byName, useFirst } from "./parts.tsx";
 
 const SHOWN = 60;
@@ -8,7 +8,7 @@ const SHOWN = 60;
 const COLUMNS_MAX = 4;
 
 /** The table of nodes and their role in each group. */
-export function Nodes({ nodes, groups, atMs }: PagePicture) {
+export function Nodes({ nodes, groups, atMs }: DashboardData) {
   const [shown, more] = useFirst(
     [...nodes].sort((a, b) => Number(a.hasAnswered) - Number(b.hasAnswered) || byName(a, b)),
     SHOWN,
@@ -66,7 +66,7 @@ export function Nodes({ nodes, groups, atMs }: PagePicture) {
   );
 }
 
-const ROLE_LABELS: Readonly<Record<PictureRole, string>> = {
+const ROLE_LABELS: Readonly<Record<RoleSummary, string>> = {
   silent: "unreachable",
   leads: "leader",
   votes: "voter",
@@ -74,7 +74,7 @@ const ROLE_LABELS: Readonly<Record<PictureRole, string>> = {
   member: "member",
 };
 
-function Role({ role, count }: { readonly role: PictureRole; readonly count?: number }) {
+function Role({ role, count }: { readonly role: RoleSummary; readonly count?: number }) {
   return (
     <span class={`role ${role}`}>
       <i class={role} /> {ROLE_LABELS[role]}
@@ -83,9 +83,9 @@ function Role({ role, count }: { readonly role: PictureRole; readonly count?: nu
   );
 }
 
-const ROLES: readonly PictureRole[] = ["silent", "leads", "votes", "follows", "member"];
+const ROLES: readonly RoleSummary[] = ["silent", "leads", "votes", "follows", "member"];
 
-function Roles({ groups }: PictureNode) {
+function Roles({ groups }: NodeSummary) {
   const counts = ROLES.map((role) => ({ role, count: groups.filter((one) => one.role === role).length }));
   return (
     <span>
@@ -106,7 +106,7 @@ function Life({
   memoryBytes,
   diskFreeBytes,
   atMs,
-}: PictureNode & { readonly atMs: number }) {
+}: NodeSummary & { readonly atMs: number }) {
   if (!hasAnswered) {
     return (
       <td colSpan={3} class="reason">

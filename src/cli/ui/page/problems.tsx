@@ -1,6 +1,6 @@
 import { lengthOf } from "../../commands/status-text.ts";
 import { shellWord } from "../../shell-word.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { Command, Sentence, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
@@ -8,7 +8,7 @@ const SHOWN = 12;
 const COMMANDS_MAX = 4;
 
 /** Lists problems with their duration and fix, in the same words as `mosaik status`. */
-export function Problems({ problems, notes, atMs, statusOptions }: PagePicture) {
+export function Problems({ problems, notes, atMs, statusOptions }: DashboardData) {
   const [shown, more] = useFirst(problems, SHOWN);
   const [shownNotes, moreNotes] = useFirst(notes, SHOWN);
   if (problems.length + notes.length === 0) return null;

@@ -1,5 +1,5 @@
 import { lengthOf, queuesOf } from "../../commands/status-text.ts";
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { byName, countOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
@@ -14,7 +14,7 @@ const COUNTS = [
 ] as const;
 
 /** The table of job queues. Those whose jobs have no worker come first. */
-export function Queues({ groups }: PagePicture) {
+export function Queues({ groups }: DashboardData) {
   const { queues, unlisted } = queuesOf(groups);
   const rows = queues.map((queue) => ({
     ...queue,

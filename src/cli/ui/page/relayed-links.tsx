@@ -1,10 +1,10 @@
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
 /** The table of nodes that are connected through a relay. */
-export function RelayedLinks({ relayedLinks = [] }: PagePicture) {
+export function RelayedLinks({ relayedLinks = [] }: DashboardData) {
   const [shown, more] = useFirst(relayedLinks, SHOWN);
   if (relayedLinks.length === 0) return null;
   return (

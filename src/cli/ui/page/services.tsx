@@ -1,4 +1,4 @@
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { countOf, namesOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
@@ -11,7 +11,7 @@ const COUNTS = [
 ] as const;
 
 /** The table of services. Those without a server come first. */
-export function Services({ services }: PagePicture) {
+export function Services({ services }: DashboardData) {
   const sorted = [...services].sort((a, b) => Math.sign(a.servers.length) - Math.sign(b.servers.length));
   const [shown, more] = useFirst(sorted, SHOWN);
   if (services.length === 0) return null;

@@ -1,11 +1,11 @@
-import type { PagePicture } from "../page-picture.ts";
+import type { DashboardData } from "../page-picture.ts";
 import { consumptionsOf } from "./consumptions.ts";
 import { Bar, countOf, namesOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
 /** The table of stream consumers and their missed values, slowest first. */
-export function Streams({ streams, nodes }: PagePicture) {
+export function Streams({ streams, nodes }: DashboardData) {
   const [shown, more] = useFirst(consumptionsOf(streams), SHOWN);
   if (streams.length === 0) return null;
   const addressOf = (id: string | undefined) => nodes.find((node) => node.id === id)?.address;

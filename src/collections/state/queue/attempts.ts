@@ -5,10 +5,10 @@ import { deleteJob, endJob, replaceJob } from "./lifecycle.ts";
 import { backlogBytesLeft } from "./memory.ts";
 import { nextStartMs, startsLeft, withStarts } from "./rate.ts";
 import {
-  type Enlistment,
   JobDraft,
   type JobRecord,
   type LaneRecord,
+  type Registration,
   type SlotRecord,
   type StoredAttempt,
   type StoredFailure,
@@ -33,25 +33,25 @@ export type AttemptOutcome =
   | { readonly type: "returned" };
 
 /** How many jobs the queue's own limits let a worker start now. */
-export function startsAllowed(queue: QueueCollection, { limit }: Enlistment, timeMs: number): number {
+export function startsAllowed(queue: QueueCollection, { limit }: Registration, timeMs: number): number {
   if (queue.isPaused) return 0;
   const free = limit.running === 0 ? Number.POSITIVE_INFINITY : limit.running - queue.indexes.slots.size;
   return Math.max(0, Math.min(free, startsLeft(queue.starts, limit.rate, timeMs)));
 }
 
 /** Starts up to `wanted` jobs. @returns how many */
-export function takeJobs(edit: QueueEdit, enlistment: Enlistment, wanted: number): number {
+export function takeJobs(edit: QueueEdit, registration: Registration, wanted: number): number {
   const { store, queue } = edit;
-  const max = Math.min(wanted, startsAllowed(queue, enlistment, store.timeMs));
-  const attempt = { token: store.position, worker: enlistment.id, peer: enlistment.peer, startedAtMs: store.nowMs };
+  const max = Math.min(wanted, startsAllowed(queue, registration, store.timeMs));
+  const attempt = { token: store.position, worker: registration.id, peer: registration.peer, startedAtMs: store.nowMs };
   let count = 0;
   for (let steps = LIMITS.jobsPerCommandMax; steps > 0 && count < max; steps--) {
     const next = queue.indexes.ready.first;
     if (next === undefined) break;
     if (next.type === "job") start(edit, next, attempt, count++);
-    else if (startInLane(edit, next, enlistment, attempt, count)) count++;
+    else if (startInLane(edit, next, registration, attempt, count)) count++;
   }
-  queue.starts = withStarts(queue.starts, enlistment.limit.rate, store.timeMs, count);
+  queue.starts = withStarts(queue.starts, registration.limit.rate, store.timeMs, count);
   return count;
 }
 
@@ -59,7 +59,7 @@ export function takeJobs(edit: QueueEdit, enlistment: Enlistment, wanted: number
 function startInLane(
   edit: QueueEdit,
   lane: LaneRecord,
-  { limitPerKey }: Enlistment,
+  { limitPerKey }: Registration,
   attempt: StoredAttempt,
   index: number,
 ): boolean {
@@ -96,7 +96,7 @@ export function releaseSlot(edit: QueueEdit, slot: SlotRecord): void {
 }
 
 /** Records the outcome of a running job. It needs no room: what does not fit is left out. */
-export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, enlistment: Enlistment): void {
+export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, registration: Registration): void {
   const { store, queue } = edit;
   const copies = 1 + queue.waitersOf(job.id).length;
   if (outcome.type === "returned") return putBack(edit, job, undefined, undefined);
@@ -105,16 +105,16 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     const { result } = outcome;
     const fits = result === "" || store.bytes + copies * result.length <= store.bytesMax;
     const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
-    if (!fits && isAwaited) return endAttempt(edit, job, lossOf(job, NO_ROOM), enlistment);
-    const ended = endJob(edit, job, { state: "done", result }, enlistment);
+    if (!fits && isAwaited) return endAttempt(edit, job, lossOf(job, NO_ROOM), registration);
+    const ended = endJob(edit, job, { state: "done", result }, registration);
     if (!fits && ended !== undefined) deleteJob(edit, ended);
     return;
   }
   const { reason, detail } = outcome.failure;
   const fits = copies * detail.length <= backlogBytesLeft(store);
   const failure = fits ? outcome.failure : { reason, detail: "" };
-  if (outcome.isFinal || job.attempts >= enlistment.attempts)
-    endJob(edit, job, { state: "failed", failure }, enlistment);
+  if (outcome.isFinal || job.attempts >= registration.attempts)
+    endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure);
 }
 

@@ -131,20 +131,20 @@ export class QueueCollection implements Collection {
     // Whether an ended job can be dropped depends on its edges.
     const parent = record.type === "edge" ? this.entries.get(record.id) : undefined;
     if (parent?.hasEnded) this.#indexEnded(parent, -1);
-    if (before !== undefined) this.#index(before, -1);
-    if (after !== undefined) this.#index(after, 1);
+    if (before !== undefined) this.#updateIndexes(before, -1);
+    if (after !== undefined) this.#updateIndexes(after, 1);
     if (parent?.hasEnded) this.#indexEnded(parent, 1);
     if (record.type !== "job") return;
     if (after === undefined) this.entries.delete(record.id);
     else this.entries.set(record.id, record);
   }
 
-  /** Tells the leader's schedules when the queue next needs `expire`. @param hasRung - an alarm was taken from its schedule, and must be set again */
-  setAlarms(store: Store, hasRung = false): void {
+  /** Tells the leader's schedules when the queue next needs `expire`. @param hasAlarmFired - an alarm was taken from its schedule, and must be set again */
+  setAlarms(store: Store, hasAlarmFired = false): void {
     const { delayed, finished, failures, timedLanes, outcomes } = this.indexes;
     const dropMs = Math.min(finished.first?.wakeAtMs ?? NEVER, failures.first?.wakeAtMs ?? NEVER);
     const expiresAt = Math.min(delayed.first?.wakeAtMs ?? NEVER, Math.ceil(dropMs / DROP_STEP_MS) * DROP_STEP_MS);
-    if (hasRung || expiresAt !== (this.#wallAlarm?.expiresAt ?? NEVER)) {
+    if (hasAlarmFired || expiresAt !== (this.#wallAlarm?.expiresAt ?? NEVER)) {
       if (this.#wallAlarm !== undefined) store.onUntimed(this.name, this.#wallAlarm);
       this.#wallAlarm = expiresAt === NEVER ? undefined : { expiresAt };
       if (this.#wallAlarm !== undefined) store.onTimed(this.name, ALARM.wall, this.#wallAlarm);
@@ -153,7 +153,7 @@ export class QueueCollection implements Collection {
     // Only a queue that is otherwise empty needs to forget its starts.
     const startsMs = (this.bytes === 0 && this.starts.endsMs) || NEVER;
     const dueMs = Math.min(laneMs, outcomes.first?.dueMs ?? NEVER, startsMs);
-    if (hasRung || dueMs !== (this.#groupAlarm?.dueMs ?? NEVER)) {
+    if (hasAlarmFired || dueMs !== (this.#groupAlarm?.dueMs ?? NEVER)) {
       if (this.#groupAlarm !== undefined) store.onUntimed(this.name, this.#groupAlarm);
       this.#groupAlarm = dueMs === NEVER ? undefined : { dueMs };
       if (this.#groupAlarm !== undefined) store.onTimed(this.name, ALARM.group, this.#groupAlarm);
@@ -223,7 +223,7 @@ export class QueueCollection implements Collection {
     return job && contentOf(job);
   }
 
-  #index(record: QueueRecord, sign: 1 | -1): void {
+  #updateIndexes(record: QueueRecord, sign: 1 | -1): void {
     const { indexes } = this;
     const bytes = recordBytes(record);
     this.bytes += sign * bytes;

@@ -4,10 +4,10 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/ind
 import { LIFETIME_MS_MAX } from "../lifetimes.ts";
 import { readPriority } from "../ranking.ts";
 import {
-  type Enlistment,
   type JobName,
   type JobSpec,
   NO_JOBS,
+  type Registration,
   type Retention,
   type StoredFailure,
   type StoredLimit,
@@ -108,17 +108,17 @@ export function readRetention(reader: ByteReader): Retention {
   return { keepDoneMs: readMs(reader), keepFailedMs: readMs(reader), bytesMax: reader.varint() };
 }
 
-export function writeEnlistment(writer: ByteWriter, enlistment: Enlistment): void {
-  const { id, peer, leaseMs, concurrency, attempts, limit, limitPerKey } = enlistment;
+export function writeRegistration(writer: ByteWriter, registration: Registration): void {
+  const { id, peer, leaseMs, concurrency, attempts, limit, limitPerKey } = registration;
   writer.varint(id).id(peer).varint(leaseMs).varint(concurrency).varint(attempts);
   for (const { running, rate } of [limit, limitPerKey]) {
     writer.varint(running).varint(rate?.count ?? 0);
     if (rate !== undefined) writer.varint(rate.perMs);
   }
-  writeRetention(writer, enlistment);
+  writeRetention(writer, registration);
 }
 
-export function readEnlistment(reader: ByteReader): Enlistment {
+export function readRegistration(reader: ByteReader): Registration {
   return {
     id: reader.varint(),
     peer: reader.id() as PeerId,

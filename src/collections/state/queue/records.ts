@@ -147,7 +147,7 @@ export interface Retention {
 }
 
 /** What a worker says about itself, and about the queue as it has defined it. */
-export interface Enlistment extends Retention {
+export interface Registration extends Retention {
   /** Random. */
   readonly id: number;
   readonly peer: PeerId;
@@ -160,7 +160,7 @@ export interface Enlistment extends Retention {
 
 export interface WorkerRecord {
   readonly type: "worker";
-  readonly enlistment: Enlistment;
+  readonly enlistment: Registration;
   /** Its slots. */
   readonly running: number;
   /** How many slots it wants at most. 0 while it closes. */

@@ -3,18 +3,18 @@ import type { PeerId } from "../../../identity/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/index.ts";
 import { readPriority } from "../ranking.ts";
 import {
-  readEnlistment,
   readFailure,
   readId,
   readLane,
   readMany,
   readName,
+  readRegistration,
   readResult,
   readSpec,
-  writeEnlistment,
   writeFailure,
   writeLane,
   writeName,
+  writeRegistration,
   writeSpec,
 } from "./encoding.ts";
 import { BUCKETS_MAX, NO_STARTS, type RateWindow } from "./rate.ts";
@@ -58,12 +58,12 @@ const FORMATS: { readonly [T in SnapshotRecord["type"]]: RecordFormat<Extract<Sn
   },
   worker: {
     write(writer, { enlistment, running, slotsMax, heardMs, tookAt }) {
-      writeEnlistment(writer, enlistment);
+      writeRegistration(writer, enlistment);
       writer.varint(running).varint(slotsMax).varint(heardMs).varint(tookAt);
     },
     read: (reader) => ({
       type: "worker",
-      enlistment: readEnlistment(reader),
+      enlistment: readRegistration(reader),
       running: reader.varint(),
       slotsMax: reader.varint(),
       heardMs: reader.varint(),

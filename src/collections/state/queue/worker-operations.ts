@@ -7,25 +7,25 @@ import { type AttemptOutcome, endAttempt, HANDED_BACK, releaseSlot, removeWorker
 import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import {
-  readEnlistment,
   readFailure,
   readId,
   readMany,
   readMs,
+  readRegistration,
   readResult,
-  writeEnlistment,
   writeFailure,
+  writeRegistration,
 } from "./encoding.ts";
 import { endJob } from "./lifecycle.ts";
-import { type Enlistment, JobDraft, type WorkerRecord } from "./records.ts";
+import { JobDraft, type Registration, type WorkerRecord } from "./records.ts";
 import { dropFinished } from "./upkeep.ts";
 
 // What workers do to a queue. These are duties, which a queued transaction cannot block. Sending one twice does no harm.
 
 /** Adds a worker. The answer is false if the queue has too many. */
-export interface Enlist extends Operation {
+export interface Register extends Operation {
   readonly code: 50;
-  readonly enlistment: Enlistment;
+  readonly enlistment: Registration;
 }
 
 export interface SlotReport {
@@ -61,8 +61,8 @@ export interface WriteAttempt extends Operation {
 const kind = KIND.queue;
 const COMMON = { command: "write", kinds: [kind], isDuty: true };
 
-export function enlistWorker(collection: string, enlistment: Enlistment): Enlist {
-  return { code: 50, kind, collection, enlistment };
+export function registerWorker(collection: string, registration: Registration): Register {
+  return { code: 50, kind, collection, enlistment: registration };
 }
 export function workInQueue(collection: string, work: Omit<Work, keyof Operation>): Work {
   const { worker, reports, step, slotsMax } = work;
@@ -75,12 +75,12 @@ export function finishJob(collection: string, key: string, token: number, value:
   return { code: 53, kind, collection, key, token, value };
 }
 
-const enlist = operationType<Enlist>({
+const register = operationType<Register>({
   ...COMMON,
   code: 50,
   keyOf: () => undefined,
-  write: (writer, { enlistment }) => writeEnlistment(writer, enlistment),
-  read: (reader, { collection }) => enlistWorker(collection, readEnlistment(reader)),
+  write: (writer, { enlistment }) => writeRegistration(writer, enlistment),
+  read: (reader, { collection }) => registerWorker(collection, readRegistration(reader)),
   // Only the queue itself, if it does not exist.
   growthOf: () => 0,
   apply: (store, { collection, enlistment }) =>
@@ -176,7 +176,7 @@ const finish = operationType<WriteAttempt>({
     }),
 });
 
-export const WORKER_OPERATIONS = [enlist, work, save, finish];
+export const WORKER_OPERATIONS = [register, work, save, finish];
 
 export function isWriteAttempt({ code }: Operation): boolean {
   return code === save.code || code === finish.code;

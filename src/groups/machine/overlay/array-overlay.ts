@@ -53,7 +53,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     this.#refuseNamed(key);
     const method = this.#isFrozen ? undefined : MOVING.get(key);
     const inherited: unknown = Reflect.get(this.#prototype, key, receiver);
-    return method === undefined ? inherited : this.#moving(method, inherited as Method);
+    return method === undefined ? inherited : this.#wrapMovingMethod(method, inherited as Method);
   }
 
   set(_target: unknown[], key: PropertyKey, value: unknown, receiver: object): boolean {
@@ -61,7 +61,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     if (this.#isFrozen) return false;
     const index = indexOf(key);
     if (index !== undefined) {
-      this.#change(index, this.#views.keep(value));
+      this.#setItem(index, this.#views.keep(value));
       if (index >= this.#length) this.#length = index + 1;
     } else if (key === "length") {
       // For an invalid length, this throws the same error as the real array.
@@ -87,7 +87,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     if (index === undefined) return key !== "length";
     if (this.#itemAt(index) === HOLE) return true;
     if (this.#isFrozen) return false;
-    this.#change(index, HOLE);
+    this.#setItem(index, HOLE);
     return true;
   }
 
@@ -135,7 +135,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     return index < this.#kept && index in this.#items ? this.#items[index] : HOLE;
   }
 
-  #change(index: number, item: unknown): void {
+  #setItem(index: number, item: unknown): void {
     this.#changed ??= new Map();
     this.#changed.set(index, item);
   }
@@ -152,7 +152,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
   }
 
   /** Makes `#items` a copy with all changes in it. */
-  #copy(): unknown[] {
+  #materialize(): unknown[] {
     if (this.#isCopy) this.#items.length = this.#kept;
     else this.#items = this.#items.slice(0, this.#kept);
     this.#isCopy = true;
@@ -165,11 +165,11 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     return this.#items;
   }
 
-  #moving(method: MovingMethod, inherited: Method): Method {
+  #wrapMovingMethod(method: MovingMethod, inherited: Method): Method {
     const overlay = this;
     return function (this: unknown, ...args: unknown[]): unknown {
       if (this !== overlay.#proxy) return Reflect.apply(inherited, this, args);
-      const items = overlay.#copy();
+      const items = overlay.#materialize();
       try {
         return method(items, args, overlay.#views, this);
       } finally {

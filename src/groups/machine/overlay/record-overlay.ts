@@ -44,7 +44,7 @@ export class RecordOverlay implements ProxyHandler<object> {
     }
     if (field === undefined && this.#isFixed) return false;
     this.#delta ??= new Delta();
-    this.#delta.set(key, this.#views.keep(value), this.#ofBase(key) !== undefined);
+    this.#delta.set(key, this.#views.keep(value), this.#baseField(key) !== undefined);
     return true;
   }
 
@@ -55,7 +55,7 @@ export class RecordOverlay implements ProxyHandler<object> {
   }
 
   deleteProperty(_target: object, key: PropertyKey): boolean {
-    const field = this.#ofBase(key);
+    const field = this.#baseField(key);
     if (field?.configurable === false) return false;
     this.#delta ??= new Delta();
     this.#delta.delete(key, field !== undefined);
@@ -106,14 +106,14 @@ export class RecordOverlay implements ProxyHandler<object> {
 
   /** The field with its current value, as the overlay stores it. */
   #fieldOf(key: PropertyKey): PropertyDescriptor | undefined {
-    const field = this.#ofBase(key);
+    const field = this.#baseField(key);
     if (this.#delta?.values.has(key) !== true) return field;
     const value = this.#delta.values.get(key);
     return field === undefined ? { value, writable: true, enumerable: true, configurable: true } : { ...field, value };
   }
 
   /** The field of the base. Undefined if it has none, or if that was deleted. */
-  #ofBase(key: PropertyKey): PropertyDescriptor | undefined {
+  #baseField(key: PropertyKey): PropertyDescriptor | undefined {
     if (this.#delta?.removed.has(key) === true) return undefined;
     const field = Reflect.getOwnPropertyDescriptor(this.#base, key);
     if (field !== undefined && !("value" in field)) return this.#views.giveUp("a field with a getter");

@@ -140,10 +140,10 @@ export class TableOverlay implements ProxyHandler<Table> {
   }
 
   #has(key: unknown): boolean {
-    return this.#delta?.added.has(key) === true || this.#isOfBase(key);
+    return this.#delta?.added.has(key) === true || this.#isInBase(key);
   }
 
-  #isOfBase(key: unknown): boolean {
+  #isInBase(key: unknown): boolean {
     return this.#base.has(key) && this.#delta?.removed.has(key) !== true;
   }
 
@@ -156,14 +156,14 @@ export class TableOverlay implements ProxyHandler<Table> {
 
   #set(key: unknown, value: unknown): unknown {
     this.#delta ??= new Delta();
-    this.#delta.set(key, value, this.#isOfBase(key));
+    this.#delta.set(key, value, this.#isInBase(key));
     return this.#proxy;
   }
 
   #delete(key: unknown): boolean {
     if (!this.#has(key)) return false;
     this.#delta ??= new Delta();
-    this.#delta.delete(key, this.#isOfBase(key));
+    this.#delta.delete(key, this.#isInBase(key));
     return true;
   }
 

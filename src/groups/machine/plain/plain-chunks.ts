@@ -111,7 +111,7 @@ export class PlainPieces implements IterableIterator<unknown> {
       }
       if (holes > 0) {
         level.held = item;
-        return this.#holes(level, holes);
+        return this.#encodeHoles(level, holes);
       }
       level.length += 1;
       if (isOpened) return this.#open(value as Container, level);
@@ -126,14 +126,14 @@ export class PlainPieces implements IterableIterator<unknown> {
     const next = level.items.next();
     if (next.done === true) return undefined;
     if (level.kind !== "record" || next.value[0] !== "__proto__") return next.value;
-    throw refusal(`${this.#nameOf(level)}.__proto__ is not allowed, because it would be mistaken for the prototype`);
+    throw refusal(`${this.#pathOf(level)}.__proto__ is not allowed, because it would be mistaken for the prototype`);
   }
 
   #open(value: object, parent: Level | undefined): PlainPiece {
     const kind = containerKindOf(value);
     // The path is only built for an error, because it is long in a deep state.
     const name = (): string =>
-      parent === undefined ? "state" : this.#nameOf(parent) + stepOf(parent.kind, parent.key);
+      parent === undefined ? "state" : this.#pathOf(parent) + stepOf(parent.kind, parent.key);
     if (kind === undefined) {
       this.#named = () => [[name(), value]];
       return [FILL, [value]];
@@ -142,29 +142,29 @@ export class PlainPieces implements IterableIterator<unknown> {
     if (this.#containers.has(container)) throw refusal(`${name()} is a circular reference`);
     this.#containers.add(container);
     this.#levels.push({ container, kind, items: itemsOf(container, kind), held: undefined, key: undefined, length: 0 });
-    const told = kind === "set" ? new Set<never>() : KIND[kind];
+    const reported = kind === "set" ? new Set<never>() : KIND[kind];
     if (parent === undefined || parent.kind === "array" || parent.kind === "set") {
-      this.#named = () => [[name(), told]];
-      return [OPEN, told];
+      this.#named = () => [[name(), reported]];
+      return [OPEN, reported];
     }
     const { key } = parent;
     this.#named = () => [
-      [name(), told],
+      [name(), reported],
       [`the key of ${name()}`, key],
     ];
-    return [OPEN, told, key];
+    return [OPEN, reported, key];
   }
 
-  #holes(level: Level, count: number): PlainPiece {
+  #encodeHoles(level: Level, count: number): PlainPiece {
     level.length += count;
     const hole = new Array(1);
-    this.#named = () => [[this.#nameOf(level), hole]];
+    this.#named = () => [[this.#pathOf(level), hole]];
     return [HOLES, count, hole];
   }
 
   #close(level: Level): PlainPiece {
     const holes = level.kind === "array" ? (level.container as unknown[]).length - level.length : 0;
-    if (holes > 0) return this.#holes(level, holes);
+    if (holes > 0) return this.#encodeHoles(level, holes);
     this.#levels.pop();
     this.#containers.delete(level.container);
     this.#named = () => [];
@@ -172,7 +172,7 @@ export class PlainPieces implements IterableIterator<unknown> {
   }
 
   /** The path of a container that is open. */
-  #nameOf(level: Level): string {
+  #pathOf(level: Level): string {
     const at = this.#levels.indexOf(level);
     return `state${this.#levels
       .slice(0, at)
@@ -181,7 +181,7 @@ export class PlainPieces implements IterableIterator<unknown> {
   }
 
   #itemNames(level: Level, start: number, items: readonly unknown[]): readonly Named[] {
-    const name = this.#nameOf(level);
+    const name = this.#pathOf(level);
     if (level.kind === "array" || level.kind === "set") {
       return items.map((value, at) => [name + stepOf(level.kind, start + at), value]);
     }

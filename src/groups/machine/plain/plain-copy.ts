@@ -38,9 +38,9 @@ class Copier {
   }
 
   #copyOf(source: object): object {
-    const known = this.#placeOf(source);
+    const known = this.#indexOfSource(source);
     if (known !== undefined) return this.#copies[known] as object;
-    const copy = this.#begin(source);
+    const copy = this.#createEmptyCopy(source);
     this.#places?.set(source, this.#sources.length);
     this.#sources.push(source);
     this.#copies.push(copy);
@@ -51,7 +51,7 @@ class Copier {
     return isObject(value) ? this.#copyOf(value) : value;
   }
 
-  #placeOf(source: object): number | undefined {
+  #indexOfSource(source: object): number | undefined {
     if (this.#places === undefined) {
       if (this.#sources.length < SEARCHED_ONE_BY_ONE_MAX) {
         const place = this.#sources.indexOf(source);
@@ -62,7 +62,7 @@ class Copier {
     return this.#places.get(source);
   }
 
-  #begin(source: object): object {
+  #createEmptyCopy(source: object): object {
     switch (kindOf(source)) {
       case "record": {
         const copy: Record<string, unknown> = { ...source };
@@ -78,9 +78,9 @@ class Copier {
         return copy;
       }
       case "map":
-        return this.#beginTable(new Map(), source as Table);
+        return this.#queueTable(new Map(), source as Table);
       case "set":
-        return this.#beginTable(new Set(), source as Table);
+        return this.#queueTable(new Set(), source as Table);
       case "date":
         return new ((source as Date).constructor as DateConstructor)((source as Date).getTime());
       case "typed":
@@ -93,7 +93,7 @@ class Copier {
     }
   }
 
-  #beginTable(copy: Table, source: Table): Table {
+  #queueTable(copy: Table, source: Table): Table {
     this.#tables.push([copy, source]);
     return copy;
   }

@@ -47,7 +47,7 @@ export class AccountUsage implements Usage {
     checkSum(home, "shows");
   }
 
-  judge(home: Home): void {
+  evaluate(home: Home): void {
     checkSum(home, "has at last");
     const transfers = new Set(home.group.collection(Transfers));
     const lost = [...this.#done].filter((id) => !transfers.has(id));

@@ -96,7 +96,7 @@ export class BurstUsage implements Usage {
     return group.collection(Fleeting).size === 0;
   }
 
-  judge(home: Home): void {
+  evaluate(home: Home): void {
     for (const slots of this.#slots.values()) checkSlots(home, slots);
   }
 

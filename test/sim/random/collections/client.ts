@@ -43,7 +43,7 @@ export interface Usage {
   /** Checks what this member shows in this turn. @throws RunViolation */
   look?(client: Client): void;
   /** Checks the last state, once no client calls any more and all members are equal. @throws RunViolation */
-  judge(member: Home): void;
+  evaluate(member: Home): void;
 }
 
 /** What is known of a call. `failed`: it had no effect. */

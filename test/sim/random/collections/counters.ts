@@ -34,7 +34,7 @@ export class CounterUsage implements Usage {
     count.highest = Math.max(count.highest, result);
   }
 
-  judge({ group, node }: Home): void {
+  evaluate({ group, node }: Home): void {
     for (const [key, { told, unknown }] of this.#counts) {
       const sum = group.collection(Counters).get(key) ?? 0;
       if (sum >= told.size && sum <= told.size + unknown) continue;

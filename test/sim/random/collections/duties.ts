@@ -22,10 +22,10 @@ export class DutyUsage implements Usage {
   }
 
   look({ home }: Client): void {
-    this.judge(home);
+    this.evaluate(home);
   }
 
-  judge({ group, node }: Home): void {
+  evaluate({ group, node }: Home): void {
     const [one, two] = [group.collection(Day).get(), group.collection(Night).get()];
     if (one === undefined || two === undefined) return;
     throw new RunViolation("transactions", `${one} and ${two} both took the last day off, as ${node.name} shows`);

@@ -54,7 +54,7 @@ export class LedgerUsage implements Usage {
     };
   }
 
-  judge(home: Home): void {
+  evaluate(home: Home): void {
     this.checkpoint()(home);
   }
 }

@@ -56,7 +56,7 @@ export class LockUsage implements Usage {
       let polls = client.random.between(JOB_MS.from, JOB_MS.to) / POLL_MS;
       return this.hold(client, JOB_KEY, () => polls-- > 0);
     };
-    return { operate, judge: () => {} };
+    return { operate, evaluate: () => {} };
   }
 
   /** Waits for the lock, and holds it until it is lost, the run ends, or `isWanted` returns false. */
@@ -86,7 +86,7 @@ export class LockUsage implements Usage {
   }
 
   /** All clients have released their locks, so none is left. */
-  judge({ group, node }: Home): void {
+  evaluate({ group, node }: Home): void {
     for (const key of this.#keys) {
       const holders = group.collection(defineLocks(LOCKS)).holders(key);
       if (holders.length > 0) throw new RunViolation("locks", `${key} is held on ${node.name}, and nobody holds it`);

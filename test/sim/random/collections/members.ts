@@ -142,7 +142,7 @@ export class Members {
 
   #noteStore(node: SimulatedNode): void {
     this.#stores++;
-    this.cast.noteStore(node);
+    this.cast.recordStore(node);
   }
 
   /** Opens the group as applications do. The simulator has a separate handle. */

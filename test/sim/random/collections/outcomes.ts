@@ -48,7 +48,7 @@ export class OutcomeUsage implements Usage {
     await client.unlessDead(asked, asking);
   }
 
-  judge({ group, node }: Home): void {
+  evaluate({ group, node }: Home): void {
     for (const [id, answer] of this.#answers) {
       if (group.collection(Attempts).has(id) === answer.isApplied) continue;
       const [said, found] = answer.isApplied ? ["applied", "lacks"] : ["not applied", "has"];

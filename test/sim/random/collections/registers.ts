@@ -48,7 +48,7 @@ export class RegisterUsage implements Usage {
     if (isAlive(client.home)) this.#see(client.home, key);
   }
 
-  judge(home: Home): void {
+  evaluate(home: Home): void {
     for (const key of this.#keys) {
       const end = this.#history.begin(0, "read", key);
       end.ok(mapOf(home).get(key) ?? null);

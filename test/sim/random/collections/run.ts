@@ -183,6 +183,6 @@ class CollectionsRun {
       );
     }
     await members.checkEqualStates();
-    for (const home of homes) for (const usage of this.#usages) usage.judge(home);
+    for (const home of homes) for (const usage of this.#usages) usage.evaluate(home);
   }
 }

@@ -86,7 +86,7 @@ export class SessionUsage implements Usage {
     return [...mapOf(home).keys()].every((key) => mapOf(home).entry(key)?.expiresInMs === undefined);
   }
 
-  judge(home: Home): void {
+  evaluate(home: Home): void {
     for (const key of this.#ends.keys()) if (!mapOf(home).has(key)) this.checkEnd(key, home);
   }
 

@@ -55,7 +55,7 @@ export class StockUsage implements Usage {
     else await this.#take(client);
   }
 
-  judge({ group, node }: Home): void {
+  evaluate({ group, node }: Home): void {
     const items = new Set(this.#stock.items(group));
     const what = `the ${this.#stock.name} on ${node.name}`;
     for (const item of items) {

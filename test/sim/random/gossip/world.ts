@@ -296,7 +296,7 @@ export class GossipWorld {
     if (kind === FRAME.digest) return this.#apply(node, gossip.onDigest(from, decodeDigest(payload), now));
     if (kind === FRAME.want) return this.#apply(node, gossip.onWant(from, GOSSIP_FRAMES.want.decode(payload), now));
     for (const news of decodeNews(payload, NETWORK)) {
-      this.#apply(node, gossip.take(from, news, gossip.judge(news, now), now));
+      this.#apply(node, gossip.take(from, news, gossip.classify(news, now), now));
     }
   }
 

@@ -179,7 +179,7 @@ class HistoryRun {
   readonly #briefLocks: Usage = {
     operate: (client) =>
       this.#locks.withLock(client, { key: `${client.random.below(8)}`, waits: false }, async () => {}),
-    judge: () => {},
+    evaluate: () => {},
   };
 
   /** Waits until all three members vote and the group serves writes and locks. Then each member must have all acknowledged writes. */

@@ -107,7 +107,7 @@ export class Ledger {
   }
 
   /** Checks a member once all queues have drained. @throws RunViolation */
-  judge(home: Home, isSerial: (queue: QueueName) => boolean): void {
+  evaluate(home: Home, isSerial: (queue: QueueName) => boolean): void {
     const finishes = home.group.collection(Finishes);
     for (const [name, count] of finishes) {
       const isTick = name.startsWith("ticks");

@@ -36,8 +36,8 @@ export class Producers implements Usage {
     await Promise.all(Array.from({ length: count }, () => (choice <= 4 ? this.#push(client) : this.#add(client))));
   }
 
-  judge(home: Home): void {
-    this.#stage.ledger.judge(home, (queue) => this.#stage.handlers.isSerial(queue));
+  evaluate(home: Home): void {
+    this.#stage.ledger.evaluate(home, (queue) => this.#stage.handlers.isSerial(queue));
   }
 
   async #push(client: Client): Promise<void> {

@@ -71,7 +71,7 @@ class JobsRun {
     context.isOver = true;
     await members.expect("all producers end", HEAL_MS, () => members.areClientsDone);
     await this.#drain();
-    for (const home of members.homes) this.#producers.judge(home);
+    for (const home of members.homes) this.#producers.evaluate(home);
     await members.reachSamePosition();
     await members.checkEqualStates();
     await closeAll(context);

@@ -1,7 +1,7 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import type { GroupCode } from "../../../../src/groups/index.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
-import { type Flaw, type Release, workloadMachine } from "./workload-machine.ts";
+import { type Problem, type Release, workloadMachine } from "./workload-machine.ts";
 
 export const USUAL: Release = { isMended: true, version: 1 };
 const FLAWED: Release = { isMended: false, version: 1 };
@@ -15,7 +15,7 @@ const DISPUTES_MAX = 4;
 /** The state machine of a run, and how it changes. */
 export interface BuildPlan {
   /** The reasons why some commands throw. */
-  readonly flaws: readonly Flaw[];
+  readonly flaws: readonly Problem[];
   /**
    * Names of the nodes on which `frail` commands throw. They are a minority, since the effect of a command is promised only while a majority can
    * apply it.
@@ -41,16 +41,16 @@ const HISTORIES: readonly Pick<BuildPlan, "releases" | "code">[] = [
  */
 export function drawBuilds(
   random: SeededRandom,
-  founders: readonly string[],
+  initialMembers: readonly string[],
   expect: number,
   isUpdated: boolean,
 ): BuildPlan {
-  const flaws = random.pick<readonly Flaw[]>([[], ["always"], ["always", "frail"], ["frail"]]);
+  const problems = random.pick<readonly Problem[]>([[], ["always"], ["always", "frail"], ["frail"]]);
   // One of three voters, or two of five.
   const weak = new Set<string>();
-  while (flaws.includes("frail") && weak.size < Math.floor((expect - 1) / 2)) weak.add(random.pick(founders));
+  while (problems.includes("frail") && weak.size < Math.floor((expect - 1) / 2)) weak.add(random.pick(initialMembers));
   const history = isUpdated && random.chance(1, 2) ? random.pick(HISTORIES) : NO_DEPLOY;
-  return { ...history, flaws: history.releases.includes(FLAWED) ? [...flaws, "former"] : flaws, weak };
+  return { ...history, flaws: history.releases.includes(FLAWED) ? [...problems, "former"] : problems, weak };
 }
 
 /** The builds that nodes run. A process keeps the release of its start. */
@@ -59,7 +59,7 @@ export class Builds {
   readonly #plan: BuildPlan;
   readonly #running = new Map<string, Release>();
   #next = 1;
-  #isUnderWay = false;
+  #isInFlight = false;
   #disputes = 0;
   #drifting: SimulatedNode | undefined;
 
@@ -78,16 +78,16 @@ export class Builds {
     return this.#next === this.#plan.releases.length;
   }
 
-  get isUnderWay(): boolean {
-    return this.#isUnderWay;
+  get isInFlight(): boolean {
+    return this.#isInFlight;
   }
 
   /** Begins a deploy: each process that starts from now on has the next release. @returns a function that ends the deploy */
   deploy(): () => void {
     if (!this.isLast) this.#next++;
-    this.#isUnderWay = true;
+    this.#isInFlight = true;
     return () => {
-      this.#isUnderWay = false;
+      this.#isInFlight = false;
     };
   }
 
@@ -120,22 +120,22 @@ export class Builds {
    *
    * @param isCounted - the command has an id, so it does no harm if its outcome is unknown for a while
    */
-  drawFlaw(random: SeededRandom, isCounted: boolean): Flaw | undefined {
+  drawFlaw(random: SeededRandom, isCounted: boolean): Problem | undefined {
     const { flaws } = this.#plan;
     if (flaws.length === 0 || !random.chance(1, 12)) return undefined;
-    const flaw = random.pick(flaws);
-    const isDisputed = flaw === "frail" || (flaw === "former" && !this.#isUniform);
-    if ((flaw === "former" && !isCounted) || (isDisputed && this.#disputes >= DISPUTES_MAX)) return "always";
+    const problem = random.pick(flaws);
+    const isDisputed = problem === "frail" || (problem === "former" && !this.#isUniform);
+    if ((problem === "former" && !isCounted) || (isDisputed && this.#disputes >= DISPUTES_MAX)) return "always";
     if (isDisputed) this.#disputes++;
-    return flaw;
+    return problem;
   }
 
   /**
    * True if an acknowledged command with this flaw keeps its effect, whichever member dies next. A command that throws in the former release does not
    * keep it during a deploy: the members that know the effect may be a minority.
    */
-  isPromised(flaw: Flaw | undefined): boolean {
-    return flaw !== "former" || (this.release.isMended && this.#isUniform);
+  isPromised(problem: Problem | undefined): boolean {
+    return problem !== "former" || (this.release.isMended && this.#isUniform);
   }
 
   get #isUniform(): boolean {

@@ -60,7 +60,7 @@ export class GroupMembers {
   }
 
   /** Counts one more store. Twice as many as a group needs may be enough for two groups. */
-  noteStore(node: SimulatedNode): void {
+  recordStore(node: SimulatedNode): void {
     this.#groupId ??= this.groupOf(node).id;
     if (!this.#observers.has(node.name) && ++this.#stores >= 2 * this.#expect)
       this.#simulation.invariants.allowRivals();

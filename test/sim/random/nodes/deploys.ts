@@ -8,7 +8,7 @@ import type { Episode, GroupEpisodeContext, NodeEpisodeContext } from "./scene.t
  */
 export const deploy: Episode<NodeEpisodeContext> = async (scene) => {
   const { simulation, random, builds } = scene;
-  if (builds.isLast || builds.isUnderWay) return;
+  if (builds.isLast || builds.isInFlight) return;
   simulation.trace.add("sim", "a deploy begins");
   const end = builds.deploy();
   const isWhole = builds.isLast || random.chance(2, 3);

@@ -7,10 +7,10 @@ import { WORKLOAD_GROUP, type WorkloadGroup } from "./workload.ts";
 const FIND_MS = 60_000;
 const MEND_MS = 60_000;
 
-/** The node on which the command has another effect. With `isTold` the result of the command shows the difference, otherwise only the state does. */
+/** The node on which the command has another effect. With `isReported` the result of the command shows the difference, otherwise only the state does. */
 interface Drift {
   readonly node: SimulatedNode;
-  readonly isTold: boolean;
+  readonly isReported: boolean;
 }
 
 /** A part of what `network.inspect()` returns. */
@@ -31,11 +31,11 @@ export async function driftApart(acts: LastActs, builds: Builds): Promise<void> 
   if (node === undefined) return;
   // With two voters neither of them is a minority. A third one gets no vote while its disk is full.
   const voters = cast.groupOf(node).members.filter(({ role }) => role === "voter");
-  if (voters.length > 2) await play(acts, builds, { node, isTold: random.chance(1, 2) });
+  if (voters.length > 2) await play(acts, builds, { node, isReported: random.chance(1, 2) });
   cast.release(node);
 }
 
-async function play(acts: LastActs, builds: Builds, { node, isTold }: Drift): Promise<void> {
+async function play(acts: LastActs, builds: Builds, { node, isReported }: Drift): Promise<void> {
   const { simulation, cast, expect } = acts;
   const { faults, trace } = simulation;
   const group = cast.groupOf(node);
@@ -44,7 +44,7 @@ async function play(acts: LastActs, builds: Builds, { node, isTold }: Drift): Pr
   // This stays for the rest of the run: a leader may report the difference after all replicas are equal again.
   simulation.mayDiffer = true;
   const end = builds.drift(node);
-  const { position } = await group.execute({ note: isTold }, { timeoutMs: 10_000 });
+  const { position } = await group.execute({ note: isReported }, { timeoutMs: 10_000 });
   await expect("the one that drifts applies its command", () => group.position >= position);
   end();
   // When another command throws, the state is built again from the log. The difference may then be gone before anybody saw it.
@@ -68,10 +68,10 @@ function hasSnapshotPending({ network }: SimulatedNode): boolean {
 
 /** True if all members have applied the command, with the same effect. */
 async function areEqual({ simulation, cast }: LastActs): Promise<boolean> {
-  const notes = await Promise.all(simulation.nodes.map((node) => notesOf(cast.groupOf(node))));
+  const notes = await Promise.all(simulation.nodes.map((node) => preconditionsOf(cast.groupOf(node))));
   return notes[0] !== 0 && notes.every((count) => count === notes[0]);
 }
 
-async function notesOf(group: WorkloadGroup): Promise<number> {
+async function preconditionsOf(group: WorkloadGroup): Promise<number> {
   return (await group.query("all", { consistency: "weak" })).result.notes ?? 0;
 }

@@ -26,10 +26,10 @@ const PRIVATE_ADDRESS = "192.168.7.2:7000";
 const DIRECT_WITHIN_MS = 90_000;
 
 /** Leaves at least two initial members behind NAT, so that they need a relay between them. */
-export function drawNat(random: SeededRandom, founders: readonly string[]): NatPlan {
-  const first = random.pick(founders);
-  const hasTwo = founders.length > 3 && random.chance(1, 2);
-  const relays = hasTwo ? [first, random.pick(founders.filter((name) => name !== first))] : [first];
+export function drawNat(random: SeededRandom, initialMembers: readonly string[]): NatPlan {
+  const first = random.pick(initialMembers);
+  const hasTwo = initialMembers.length > 3 && random.chance(1, 2);
+  const relays = hasTwo ? [first, random.pick(initialMembers.filter((name) => name !== first))] : [first];
   const [isNatShared, hasSameAddress] = [random.chance(1, 2), random.chance(1, 2)];
   const faults: FaultKind[] = ["nat", "relayed", "relay-loss"];
   // Even without a NAT, others cannot dial a node at an address that is also their own.
@@ -41,15 +41,15 @@ export function drawNat(random: SeededRandom, founders: readonly string[]): NatP
 export class Nats {
   readonly #simulation: Simulation;
   readonly #plan: NatPlan;
-  readonly #founders: readonly string[];
+  readonly #initialMembers: readonly string[];
   /** The number of open circuits of each relay's current process. */
   readonly #circuits = new Map<SimulatedNode, { count: number }>();
   #isOneGone = false;
 
-  constructor(simulation: Simulation, plan: NatPlan, founders: readonly string[]) {
+  constructor(simulation: Simulation, plan: NatPlan, initialMembers: readonly string[]) {
     this.#simulation = simulation;
     this.#plan = plan;
-    this.#founders = founders;
+    this.#initialMembers = initialMembers;
     if (plan.relays.length === 0) return;
     simulation.trace.add("sim", `all nodes but ${plan.relays.join(" and ")} are behind NAT`);
     simulation.onTransport = (node, transport) => this.#observe(node, transport);
@@ -64,15 +64,15 @@ export class Nats {
     const { relays } = this.#plan;
     if (relays.includes(name)) return { relay: true };
     if (relays.length === 0 || bootstrap !== "addresses") return {};
-    return { bootstrap: relays.map((relay) => this.#simulation.addressOf(this.#founders.indexOf(relay))) };
+    return { bootstrap: relays.map((relay) => this.#simulation.addressOf(this.#initialMembers.indexOf(relay))) };
   }
 
   hostOf(name: string): HostOptions {
     const { relays, isNatShared, hasSameAddress } = this.#plan;
     if (relays.length === 0 || relays.includes(name)) return {};
-    if (this.#founders.includes(name))
+    if (this.#initialMembers.includes(name))
       return { nat: name, privateAddress: hasSameAddress ? PRIVATE_ADDRESS : undefined };
-    return { nat: isNatShared ? this.#founders.find((founder) => !relays.includes(founder)) : name };
+    return { nat: isNatShared ? this.#initialMembers.find((initialMember) => !relays.includes(initialMember)) : name };
   }
 
   /** False if the other nodes need one of these to reach each other. */

@@ -158,19 +158,19 @@ function steady(random: SeededRandom): StylePlan {
 }
 
 function churn(random: SeededRandom): StylePlan {
-  const founders = NAMES.slice(0, 3);
+  const initialMembers = NAMES.slice(0, 3);
   const joiners = NAMES.slice(3, 3 + random.pick([1, 2, 2]));
   const observers = random.chance(1, 4) && joiners.length > 1 ? joiners.slice(-1) : [];
   return {
     style: "churn",
     expect: 3,
-    founders,
+    founders: initialMembers,
     firstSide: 0,
     joiners,
     isDurable: true,
     isStormyStart: random.chance(1, 4),
     tuning: drawTuning(random),
-    leadershipOf: preferences(random, founders),
+    leadershipOf: preferences(random, initialMembers),
     observers: new Set(observers),
     faults: [...some(random, WORLD_FAULTS), ...MEMBERSHIP_FAULTS],
   };
@@ -206,12 +206,12 @@ function rivals(random: SeededRandom): StylePlan {
 
 function disks(random: SeededRandom): StylePlan {
   const faults: readonly FaultKind[] = [...DISK_FAULTS, "crash", "power-loss", "restart"];
-  const founders = NAMES.slice(0, 3);
+  const initialMembers = NAMES.slice(0, 3);
   return {
     ...steady(random),
     style: "disks",
     expect: 3,
-    founders,
+    founders: initialMembers,
     isStormyStart: false,
     leadershipOf: new Map(),
     faults,

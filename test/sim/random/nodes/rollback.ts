@@ -35,7 +35,7 @@ export async function rollBack(acts: LastActs): Promise<void> {
   simulation.invariants.distrust(member);
   node.disk.putBack(copy);
   await node.restart();
-  cast.noteStore(node);
+  cast.recordStore(node);
   onRestarted(node);
   await expect("who was rolled back starts over", () => cast.isOnline(node) && cast.presentOf(node) !== undefined);
   cast.release(node);

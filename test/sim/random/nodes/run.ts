@@ -74,7 +74,7 @@ export async function runNodes(seed: number, options: NodeRunOptions = {}): Prom
   let hasFailed = false;
   try {
     await simulation.world.run(() => run.play());
-    run.judge();
+    run.evaluate();
   } catch (failure) {
     cause = failure;
     hasFailed = true;
@@ -148,7 +148,7 @@ class NodeRun {
   }
 
   /** Checks the histories of all clients, after the run. */
-  judge(): void {
+  evaluate(): void {
     this.#records.checkHistories();
   }
 
@@ -160,7 +160,7 @@ class NodeRun {
     if (!isStormyStart && divide === undefined) await this.#expectMeeting(FORM_MS);
     if (!isStormyStart) await this.#expect("all are online after the start", FORM_MS, () => this.#cast.areAllOnline);
     for (const node of this.#simulation.nodes) this.#startClients(node);
-    if (isStormyStart) await this.#sufferWhileFounding();
+    if (isStormyStart) await this.#sufferWhileFormation();
     if (divide === undefined) return;
     await this.#simulation.sleep(this.#random.between(500, 4_000));
     this.#simulation.networkFaults.end(divide);
@@ -191,7 +191,7 @@ class NodeRun {
     return divide;
   }
 
-  async #sufferWhileFounding(): Promise<void> {
+  async #sufferWhileFormation(): Promise<void> {
     const running: Promise<void>[] = [];
     for (let i = this.#random.between(1, 4); i > 0; i--) {
       running.push(this.#run(this.#random.pick(STORM)));
@@ -293,7 +293,7 @@ class NodeRun {
       : { leadership: leadershipOf.get(node.name), expect: node.name === wrongExpectOf ? expect + 1 : expect };
     const options: RoleOptions & OpenOptions = { ...role, tuning: this.plan.tuning };
     node.join(WORKLOAD_GROUP, { ...options, machine: () => this.#builds.machineOf(node) });
-    this.#cast.noteStore(node);
+    this.#cast.recordStore(node);
     this.#waits.watch(node, "closed", this.#cast.groupOf(node).closed);
   }
 
@@ -341,7 +341,7 @@ class NodeRun {
           const mayMove = !this.#cast.isOnline(node) && this.#cast.groupOf(node).position === 0;
           return incarnation === undefined || mayMove ? undefined : this.#records.of(incarnation);
         },
-        fellows: () => {
+        members: () => {
           const incarnation = this.#cast.incarnationOf(node);
           const members = incarnation === undefined ? [] : this.#cast.membersOf(incarnation);
           return members.filter((member) => this.#cast.isIn(member));
@@ -356,7 +356,7 @@ class NodeRun {
 
   /** @param kind - counts once the node is online again */
   #onRestarted(node: SimulatedNode, kind: FaultKind = "restart"): void {
-    if (!this.plan.isDurable || kind === "lost-disk" || kind === "lost-store") this.#cast.noteStore(node);
+    if (!this.plan.isDurable || kind === "lost-disk" || kind === "lost-store") this.#cast.recordStore(node);
     if (!this.#cast.isIn(node)) return;
     if (this.#isFaulty) this.#startClients(node);
     const group = this.#cast.groupOf(node);
@@ -394,8 +394,8 @@ class NodeRun {
     }
     const alive = nodes.filter((node) => !lost.includes(node));
     const before = alive.map((node) => this.#cast.groupOf(node).position);
-    const goOn = () => alive.every((node, i) => this.#cast.groupOf(node).position >= (before[i] ?? 0) + 5);
-    await this.#expect(`the others go on without ${lost.map(({ name }) => name)}`, HEAL_MS, goOn);
+    const proceed = () => alive.every((node, i) => this.#cast.groupOf(node).position >= (before[i] ?? 0) + 5);
+    await this.#expect(`the others go on without ${lost.map(({ name }) => name)}`, HEAL_MS, proceed);
     for (const node of lost) {
       if (node.isUp) continue;
       await node.restart();

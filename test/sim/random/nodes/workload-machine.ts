@@ -7,7 +7,7 @@ import { defineMachine } from "../../../../src/groups/index.ts";
  * - `former`: it has a bug that a later release has fixed
  * - `frail`: one member lacks something, such as stack or memory
  */
-export type Flaw = "always" | "former" | "frail";
+export type Problem = "always" | "former" | "frail";
 
 /** The properties of a release. */
 export interface Release {
@@ -36,30 +36,31 @@ interface WorkloadState {
 }
 
 interface Flawed {
-  readonly flaw?: Flaw | undefined;
+  readonly problem?: Problem | undefined;
 }
 
 /** The machine that random runs replicate: registers, lists, and a counter of ids that are used once. */
 export function workloadMachine({ isMended, isFrail, isDrifting, version }: Build) {
-  const breakDown = (flaw: Flaw | undefined, input: unknown): void => {
-    const isBroken = flaw === "always" || (flaw === "former" && !isMended) || (flaw === "frail" && isFrail(`${input}`));
+  const breakDown = (problem: Problem | undefined, input: unknown): void => {
+    const isBroken =
+      problem === "always" || (problem === "former" && !isMended) || (problem === "frail" && isFrail(`${input}`));
     if (isBroken) throw withoutPaths(new TypeError(`${input} is more than this build can take`));
   };
-  const count = (state: WorkloadState, { id, flaw }: Flawed & { id: string }, inForce: number): number => {
+  const count = (state: WorkloadState, { id, problem }: Flawed & { id: string }, inForce: number): number => {
     const { counts } = state;
     const times = (counts[id] ?? 0) + 1;
     counts[id] = times;
     if (inForce === 2) state.late = (state.late ?? 0) + 1;
-    breakDown(flaw, id);
+    breakDown(problem, id);
     return times;
   };
   const machine = defineMachine("workload", {
     version,
     state: (): WorkloadState => ({ registers: {}, lists: {}, counts: {} }),
     commands: {
-      write: ({ registers }, { key, value, flaw }: Flawed & { key: string; value: number }) => {
+      write: ({ registers }, { key, value, problem }: Flawed & { key: string; value: number }) => {
         registers[key] = value;
-        breakDown(flaw, value);
+        breakDown(problem, value);
         return null;
       },
       cas: ({ registers }, input: { key: string; expected: number | null; new: number }) => {
@@ -67,9 +68,9 @@ export function workloadMachine({ isMended, isFrail, isDrifting, version }: Buil
         registers[input.key] = input.new;
         return true;
       },
-      append: ({ lists }, { key, element, flaw }: Flawed & { key: string; element: number }) => {
+      append: ({ lists }, { key, element, problem }: Flawed & { key: string; element: number }) => {
         lists[key] = [...(lists[key] ?? []), element];
-        breakDown(flaw, element);
+        breakDown(problem, element);
         return null;
       },
       /** @param isTold - the result shows the count, and so the difference, if there is one */

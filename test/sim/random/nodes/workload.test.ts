@@ -38,7 +38,7 @@ test("a client stops with its process, even if that dies while another is being 
     id: 1,
     waits: new PendingCalls(sleep),
     record: () => ({ history: new History(() => world.nowUs), ledger: new Ledger() }),
-    fellows: () => [bob],
+    members: () => [bob],
   });
   let callsInLife = 0;
   await world.run(async () => {

@@ -6,7 +6,7 @@ import type { OperationEnd } from "../../linearizability/history.ts";
 import type { Builds } from "./builds.ts";
 import type { Record } from "./records.ts";
 import type { PendingCalls } from "./waits.ts";
-import type { Flaw, workloadMachine } from "./workload-machine.ts";
+import type { Problem, workloadMachine } from "./workload-machine.ts";
 
 export type WorkloadGroup = Group<ReturnType<typeof workloadMachine>>;
 export const WORKLOAD_GROUP = "workload";
@@ -25,7 +25,7 @@ export interface ClientOptions {
   /** Returns the record of the incarnation that the node is in. Undefined if nothing can be asked yet. */
   readonly record: () => Record | undefined;
   /** Returns the members of that incarnation. Each can be asked for the outcome of a command. */
-  readonly fellows: () => readonly SimulatedNode[];
+  readonly members: () => readonly SimulatedNode[];
   /** True while no client should start an operation. */
   readonly isHushed?: (() => boolean) | undefined;
   /** Draws the flaws of the client's commands. */
@@ -48,7 +48,7 @@ export class Client {
   readonly #id: number;
   readonly #waits: PendingCalls;
   readonly #record: () => Record | undefined;
-  readonly #fellows: () => readonly SimulatedNode[];
+  readonly #members: () => readonly SimulatedNode[];
   readonly #builds: Builds | undefined;
   readonly #isHushed: (() => boolean) | undefined;
   readonly #random: SeededRandom;
@@ -66,7 +66,7 @@ export class Client {
     this.#id = options.id;
     this.#waits = options.waits;
     this.#record = options.record;
-    this.#fellows = options.fellows;
+    this.#members = options.members;
     this.#builds = options.builds;
     this.#isHushed = options.isHushed;
     this.#random = options.simulation.random.fork(`client/${options.id}`);
@@ -128,9 +128,9 @@ export class Client {
 
   #write(record: Record, key: string): Promise<void> {
     const value = this.#unique();
-    return this.#insist(record, (flaw) => ({
+    return this.#insist(record, (problem) => ({
       end: record.history.begin(this.#id, "write", key, value),
-      call: this.#group.execute({ write: { key, value, flaw } }, { timeoutMs: TIMEOUT_MS }),
+      call: this.#group.execute({ write: { key, value, problem } }, { timeoutMs: TIMEOUT_MS }),
     }));
   }
 
@@ -146,27 +146,27 @@ export class Client {
 
   #append(record: Record, key: string): Promise<void> {
     const element = this.#unique();
-    return this.#insist(record, (flaw) => ({
+    return this.#insist(record, (problem) => ({
       end: record.history.begin(this.#id, "append", key, element),
-      call: this.#group.execute({ append: { key, element, flaw } }, { timeoutMs: TIMEOUT_MS }),
+      call: this.#group.execute({ append: { key, element, problem } }, { timeoutMs: TIMEOUT_MS }),
     }));
   }
 
   #count(record: Record): Promise<void> {
     const id = `${this.#id}-${this.#unique()}`;
     const { acknowledged, unknown } = record.ledger;
-    const end = (flaw: Flaw | undefined): OperationEnd => ({
+    const end = (problem: Problem | undefined): OperationEnd => ({
       ok: () => {
-        if (this.#builds?.isPromised(flaw) === false) return;
+        if (this.#builds?.isPromised(problem) === false) return;
         unknown.delete(id);
         acknowledged.add(id);
       },
       fail: () => unknown.delete(id),
       unknown: () => {},
     });
-    const call = (flaw: Flaw | undefined): Attempt => {
+    const call = (problem: Problem | undefined): Attempt => {
       unknown.add(id);
-      return { end: end(flaw), call: this.#group.execute({ count: { id, flaw } }, { timeoutMs: TIMEOUT_MS }) };
+      return { end: end(problem), call: this.#group.execute({ count: { id, problem } }, { timeoutMs: TIMEOUT_MS }) };
     };
     return this.#insist(record, call, { isCounted: true });
   }
@@ -174,11 +174,11 @@ export class Client {
   /** Sends a command that threw once more, and at last without its flaw, as a caller may do. The command has at most one effect. */
   async #insist(
     record: Record,
-    attempt: (flaw: Flaw | undefined) => Attempt,
+    attempt: (problem: Problem | undefined) => Attempt,
     { isCounted = false } = {},
   ): Promise<void> {
-    const flaw = this.#builds?.drawFlaw(this.#random, isCounted);
-    for (const tried of flaw === undefined ? [undefined] : [flaw, flaw, undefined]) {
+    const problem = this.#builds?.drawFlaw(this.#random, isCounted);
+    for (const tried of problem === undefined ? [undefined] : [problem, problem, undefined]) {
       const { end, call } = attempt(tried);
       const hasThrown = (await this.#settle(record, call, end, () => null)) === "command-failed";
       if (hasThrown && tried === undefined) this.#fail("a command failed that throws nowhere");
@@ -222,7 +222,7 @@ export class Client {
 
   /** Asks any member for the outcome of a command. The answer is believed, and the history and the counts show whether it was true. */
   async #ask(receipt: Receipt, end: OperationEnd): Promise<void> {
-    const nodes = this.#fellows();
+    const nodes = this.#members();
     if (nodes.length === 0) return end.unknown();
     const node = this.#random.pick(nodes);
     const group = node.group(WORKLOAD_GROUP) as unknown as WorkloadGroup;

@@ -84,7 +84,7 @@ export class CoreClients {
     const { voters = [] } = node.raft ?? {};
     const { name } = this.#random.pick(this.#world.nodes);
     const changed = voters.includes(name) ? voters.filter((voter) => voter !== name) : [...voters, name];
-    // A voter that never leads needs another voter. Bare members have no `LastResortLead` that would lead for it.
+    // A voter that never leads needs another voter. Bare members have no `LastResortCampaign` that would lead for it.
     if (changed.every((voter) => voter === this.#world.plan.neverLeads)) return;
     this.#world.trace(`change ${node.name} ${changed}`);
     const data = Buffer.from(changed.join(","));

@@ -23,14 +23,14 @@ export class Receiver extends Program {
   }
 
   async run(): Promise<void> {
-    const { random, simulation, judge, waits, hostility } = this.stage;
+    const { random, simulation, evaluate, waits, hostility } = this.stage;
     while (this.isAlive) {
       const messages = this.#consumer.messages({ keepOpen: true })[Symbol.asyncIterator]();
       for (;;) {
         const { done, value } = await waits.watch(this.node, "messages", messages.next());
         if (done === true) return;
-        if (hostility.isHostile(value.from)) hostility.judge.onMessage(this.record, value);
-        else judge.onMessage(this.record, value, simulation.world.nowUs);
+        if (hostility.isHostile(value.from)) hostility.evaluate.onMessage(this.record, value);
+        else evaluate.onMessage(this.record, value, simulation.world.nowUs);
         // After the heal no program is slow, since a link alone holds more small values than a slow program reads in a minute.
         const isSlow = this.#slowMs > 0 && !this.stage.isHealed;
         if (isSlow && random.chance(1, 2)) await pauseOf(this.node, this.#slowMs);

@@ -48,9 +48,9 @@ export async function runStreams(
     cause = failure;
     hasFailed = true;
   }
-  const { judge, hostility, plan } = run.stage;
-  const { operations, values } = judge;
-  const hostile = { peers: plan.hostiles, links: hostility.lines, received: hostility.judge.received };
+  const { evaluate, hostility, plan } = run.stage;
+  const { operations, values } = evaluate;
+  const hostile = { peers: plan.hostiles, links: hostility.lines, received: hostility.evaluate.received };
   return { ...simulation.report(verdictOf(hasFailed, cause), operations), values, hostile };
 }
 
@@ -76,7 +76,7 @@ class StreamRun {
     this.stage = {
       simulation,
       plan,
-      judge: new StreamJudge(!plan.isStormy),
+      evaluate: new StreamJudge(!plan.isStormy),
       waits: new PendingCalls((ms) => simulation.sleep(ms)),
       random: simulation.random.fork("stream-programs"),
       hostility: new Hostility(),

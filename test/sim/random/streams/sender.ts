@@ -43,12 +43,12 @@ export class Sender extends Program {
       await pauseOf(this.node, random.between(5, 300));
       if (this.stage.isHealed || !this.isAlive) continue;
       if (random.chance(1, 8)) this.#changeHandles();
-      if (random.chance(1, 25)) await this.#beginAnew();
+      if (random.chance(1, 25)) await this.#restart();
     }
   }
 
   #begin(): ProducerRecord {
-    const record = this.stage.judge.begin(this.stream.lagging, this.node.peerId);
+    const record = this.stage.evaluate.begin(this.stream.lagging, this.node.peerId);
     this.#handles = [this.#open()];
     return record;
   }
@@ -73,7 +73,7 @@ export class Sender extends Program {
   }
 
   /** Closes all handles, which ends every waiting `send`, and opens a new producer. */
-  async #beginAnew(): Promise<void> {
+  async #restart(): Promise<void> {
     const { random, waits } = this.stage;
     if (random.chance(1, 2)) for (let i = random.between(1, 5); i > 0; i--) this.#send();
     const handles = this.#handles;
@@ -90,7 +90,7 @@ export class Sender extends Program {
   }
 
   async #offer(): Promise<void> {
-    const { random, judge, waits, isHealed } = this.stage;
+    const { random, evaluate, waits, isHealed } = this.stage;
     const { record } = this;
     const producer = random.pick(this.#handles);
     const place = ++record.offered;
@@ -99,16 +99,16 @@ export class Sender extends Program {
     record.waiting++;
     try {
       if (random.chance(1, 4)) {
-        judge.settle(record, place, producer.trySend(parcel) === "queued" ? "taken" : "refused");
+        evaluate.settle(record, place, producer.trySend(parcel) === "queued" ? "taken" : "refused");
         return;
       }
       const controller = new AbortController();
       const isImpatient = !isHealed && random.chance(1, 3);
       if (isImpatient) this.node.machine.env.after(random.between(1, 3_000), () => controller.abort(GIVEN_UP));
       await waits.watch(this.node, "send", producer.send(parcel, { signal: controller.signal }));
-      judge.settle(record, place, "taken");
+      evaluate.settle(record, place, "taken");
     } catch (error) {
-      judge.settle(record, place, "refused");
+      evaluate.settle(record, place, "refused");
       expectEnd(error);
     }
   }

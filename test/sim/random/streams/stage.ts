@@ -10,7 +10,7 @@ import type { StreamPlan } from "./plan.ts";
 export interface StreamRunContext {
   readonly simulation: Simulation;
   readonly plan: StreamPlan;
-  readonly judge: StreamJudge;
+  readonly evaluate: StreamJudge;
   readonly waits: PendingCalls;
   readonly random: SeededRandom;
   readonly hostility: Hostility;

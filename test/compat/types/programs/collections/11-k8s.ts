@@ -11,12 +11,12 @@ const network = await Network.create("orders", {
 const shop = network.collections.join("orders", { expect: 3, tuning: { removeDeadAfterMs: 600_000 } });
 const orders = shop.collection(defineMap<string, { cents: number }>("orders"));
 const theme = shop.collection(defineCell<"light" | "dark">("theme"));
-const founder = shop.collection(defineOnce<string>("founder"));
+const initialMember = shop.collection(defineOnce<string>("founder"));
 process.once("SIGTERM", () => void network.close({ signal: AbortSignal.timeout(20_000) }));
 process.on("SIGUSR2", () => void pipeline(shop.export(), createWriteStream("/backup/orders"))); // one position of all three
 await network.when.ready({ signal: AbortSignal.timeout(120_000) });
-await founder.set(network.peerId);
-console.log(await founder.value(), shop.position, shop.members.length);
+await initialMember.set(network.peerId);
+console.log(await initialMember.value(), shop.position, shop.members.length);
 await orders.set("o-1", { cents: 1_200 });
 void shop.whileLeader(async ({ signal }) => {
   while (!signal.aborted) await network.clock.sleep(60_000, { signal });

@@ -25,7 +25,7 @@ const STUBBORN: readonly (readonly Answer[])[] = [
       type: "let in",
       script: {
         name: "cutting at once",
-        standing: "fair",
+        verdict: "fair",
         run: (line, lane) => {
           line.accept(lane, 1);
           void line.link.close(CLOSE.cancelled, "no reason");
@@ -124,12 +124,12 @@ export class Answers {
       return { payload: random.chance(1, 10) ? random.bytes(100) : NOTHING };
     };
     const line = await this.#peer.admit(connection, accept, { conduct: script.name });
-    if (script.standing === "doubtful") line.strains();
-    if (script.standing === "broken") line.breaks();
+    if (script.verdict === "doubtful") line.strains();
+    if (script.verdict === "broken") line.breaks();
     const last = this.#lanes.get(key);
     // Only a doubtful script continues the last lane, since a consumer notices a sequence that goes back only in a lane that it knows.
     const lane =
-      script.standing === "doubtful" && last !== undefined ? last : Buffer.from(random.bytes(16)).toString("hex");
+      script.verdict === "doubtful" && last !== undefined ? last : Buffer.from(random.bytes(16)).toString("hex");
     this.#lanes.set(key, lane);
     await script.run(line, lane);
   }

@@ -4,7 +4,7 @@ import { HostileJudge } from "./judge.ts";
 
 /** The hostile peers of a run, and the checks that they need. */
 export class Hostility {
-  readonly judge = new HostileJudge();
+  readonly evaluate = new HostileJudge();
   readonly dials = new DialWatch();
   readonly #ids = new Set<PeerId>();
   #lines = 0;

@@ -22,7 +22,7 @@ const PUT_OUT: readonly number[] = [
 ];
 
 /** `fair`: all that was sent is valid. `doubtful`: the honest peer decides. `broken`: the honest peer must end the link. */
-type Standing = "fair" | "doubtful" | "broken";
+type LinkState = "fair" | "doubtful" | "broken";
 
 export interface LineOptions {
   /** The number of this line in the run, from 1. */
@@ -47,7 +47,7 @@ export class HostileLine {
   readonly conduct: string;
   readonly random: SeededRandom;
   readonly sleep: (ms: number) => Promise<void>;
-  #standing: Standing = "fair";
+  #standing: LinkState = "fair";
   #isOver = false;
   /** The number of parcels that this line sent. */
   sent = 0;

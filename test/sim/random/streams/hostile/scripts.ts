@@ -176,12 +176,12 @@ const BROKEN: Record<string, Script> = {
 
 export interface NamedScript {
   readonly name: string;
-  readonly standing: "fair" | "doubtful" | "broken";
+  readonly verdict: "fair" | "doubtful" | "broken";
   readonly run: Script;
 }
 
-function named(scripts: Record<string, Script>, standing: NamedScript["standing"]): NamedScript[] {
-  return Object.entries(scripts).map(([name, run]) => ({ name, standing, run }));
+function named(scripts: Record<string, Script>, standing: NamedScript["verdict"]): NamedScript[] {
+  return Object.entries(scripts).map(([name, run]) => ({ name, verdict: standing, run }));
 }
 
 export const SCRIPTS: readonly NamedScript[] = [

@@ -95,7 +95,7 @@ export class ReleasedConsumer {
 
   /** @throws DecodeError, RunViolation */
   #take(decoder: StreamDecoder, kind: number, payload: Uint8Array): void {
-    const { judge, simulation } = this.#o.stage;
+    const { evaluate, simulation } = this.#o.stage;
     if (kind === STREAM_FRAME.accept) {
       checkAccept(payload);
       return decoder.onAccept(payload);
@@ -103,6 +103,6 @@ export class ReleasedConsumer {
     if (kind !== STREAM_FRAME.values) throw new DecodeError(`a frame of kind ${kind}`);
     decoder.onValues(payload);
     for (let next = decoder.next(); next !== undefined; next = decoder.next())
-      judge.onMessage(this.record, next.message as Message<Parcel>, simulation.world.nowUs);
+      evaluate.onMessage(this.record, next.message as Message<Parcel>, simulation.world.nowUs);
   }
 }

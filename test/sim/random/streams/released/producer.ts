@@ -31,7 +31,7 @@ export class ReleasedProducer {
     this.#stage = stage;
     this.node = node;
     this.stream = stream;
-    this.record = stage.judge.begin(stream.lagging, node.peerId);
+    this.record = stage.evaluate.begin(stream.lagging, node.peerId);
   }
 
   async run(): Promise<void> {
@@ -71,7 +71,7 @@ export class ReleasedProducer {
   }
 
   #send(): void {
-    const { judge } = this.#stage;
+    const { evaluate } = this.#stage;
     const lanes = [...this.#lanes.values()];
     const isFull = lanes.some(({ links }) => [...links.values()].includes(false));
     if (this.stream.lagging === "wait" && isFull) return;
@@ -79,7 +79,7 @@ export class ReleasedProducer {
     const parcel = { life: this.record.life, place, pad: "" };
     this.record.waiting++;
     const isRefused = oddOf(place) !== undefined;
-    judge.settle(this.record, place, isRefused ? "refused" : "taken");
+    evaluate.settle(this.record, place, isRefused ? "refused" : "taken");
     if (isRefused) return;
     for (const lane of lanes) if (lane.parity === undefined || fits(parcel, lane.parity)) this.#sendOn(lane, parcel);
   }
