@@ -2,7 +2,7 @@ import { type CollectionGroup, defineMap, type Lifetime, type ReplicatedMap } fr
 import { writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { readFrom, readIfReady, type StoreOptions } from "./options.ts";
-import { PendingWrites } from "./own-writes.ts";
+import { PendingWrites } from "./pending-writes.ts";
 
 /** The hits in a key's current window, and the time until that window ends. */
 export type HitWindow = Readonly<{ hits: number; leftMs: number }>;

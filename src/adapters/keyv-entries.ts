@@ -10,7 +10,7 @@ import {
 import { LIMITS } from "../env/index.ts";
 import { storedKey } from "./keys.ts";
 import { readFrom, type StoreOptions } from "./options.ts";
-import { PendingWrites } from "./own-writes.ts";
+import { PendingWrites } from "./pending-writes.ts";
 
 type Outcome = PromiseSettledResult<boolean>;
 

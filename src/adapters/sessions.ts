@@ -10,7 +10,7 @@ import { badOption, type Options } from "../env/index.ts";
 import { type ExpiringWrite, ttlUntil, writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./options.ts";
-import { PendingWrites } from "./own-writes.ts";
+import { PendingWrites } from "./pending-writes.ts";
 
 /** Options of `sessionStore`. */
 export type SessionOptions = StoreOptions &

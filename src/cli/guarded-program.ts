@@ -10,8 +10,8 @@ import {
   sendOrder,
   spawnGuard,
   thisMoment,
-} from "./guard.ts";
-import { canShareTerminal, type Family, killFamily } from "./process-family.ts";
+} from "./process-guard.ts";
+import { canShareTerminal, type Family, killFamily } from "./process-tree.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 /** What allows a program to run. */

@@ -5,8 +5,8 @@
  */
 import { whenAborted } from "../env/index.ts";
 import { EXIT } from "./cli-command.ts";
-import { GUARD, runGuard } from "./guard.ts";
 import { main } from "./main.ts";
+import { GUARD, runGuard } from "./process-guard.ts";
 import { EndSignals } from "./signals.ts";
 
 const FLUSH_MS = 1_000;

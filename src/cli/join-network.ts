@@ -4,9 +4,9 @@ import type { NodeSearch } from "../inspection/index.ts";
 import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
+import { adviceIfRefused } from "./inspect-network.ts";
 import { searchNodes, sourcesOf } from "./search-nodes.ts";
 import type { Settings } from "./settings.ts";
-import { adviceIfRefused } from "./visit-network.ts";
 
 const ADVICE = {
   "no-node": "start a node there, or check `--at` or MOSAIK_BOOTSTRAP",

@@ -3,7 +3,7 @@ import type { Codec, CollectionGroup, Network } from "../index.ts";
 import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
-import { inspectNetwork } from "./visit-network.ts";
+import { inspectNetwork } from "./inspect-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const GRACE_MS = 500;

@@ -2,7 +2,7 @@ import { type Env, tryWithin } from "../env/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
 import { type JobPage, jobItem, jobItems } from "./queue/job-content.ts";
-import { type QueueNumbers, queueNumbers } from "./queue/queue-figures.ts";
+import { type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
 

@@ -1,5 +1,5 @@
 import type { PeerId } from "../identity/index.ts";
-import { lacksWorker, type QueueNumbers, queueNumbers } from "./queue/queue-figures.ts";
+import { lacksWorker, type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
 

@@ -64,9 +64,9 @@ export {
 } from "./problems.ts";
 export { bindMethods, requireCalls, showAs } from "./public-objects.ts";
 export type { Conditions, Deadline, Handle, OneOrMore, Options, Wait } from "./public-types.ts";
-export { onOtherHost } from "./real/other-host.ts";
 export { hashSeed, hostName, isNodeRuntime, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
 export { type RunningEnv, runningEnv } from "./real/running-env.ts";
+export { onOtherHost } from "./real/simulated-locale.ts";
 export { TIMER_MS_MAX } from "./real/system-timer.ts";
 export { isRejection, Rejection } from "./rejection.ts";
 export { VERSION } from "./version.ts";
@@ -77,11 +77,11 @@ export { orAborted, whenAborted, whenAnyAborted, withAnySignal } from "./waits/a
 export { allowUnhandled, isClosedOrAborted } from "./waits/allow-unhandled.ts";
 export { type Backoff, backoffMs, jitterMs } from "./waits/backoff.ts";
 export { ConditionWaits } from "./waits/condition-waits.ts";
+export { atEndOfTurn, queueMicrotask } from "./waits/end-of-tick.ts";
 export { explainTimeout } from "./waits/explain-timeout.ts";
 export { OpenWaits } from "./waits/open-waits.ts";
 export { alignedDelayMs, Scope } from "./waits/scope.ts";
 export { SharedTimers } from "./waits/shared-timers.ts";
-export { BACKGROUND_SLICES, type SliceRule, Slices } from "./waits/slices.ts";
 export { BufferedSubscription, type EventBuffer, type Subscription, SubscriptionQueue } from "./waits/subscription.ts";
+export { BACKGROUND_SLICES, type SliceRule, Slices } from "./waits/time-slices.ts";
 export { endsWithin, tryWithin, withTimeout } from "./waits/timeout.ts";
-export { atEndOfTurn, queueMicrotask } from "./waits/turn.ts";

@@ -7,7 +7,7 @@
  */
 export { hash, hashBytes, ID_BYTES, idOfName, type PeerId, UniqueId } from "./ids.ts";
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
+export { parseKeyJson, problemWithTokenText, savedText, savedToken, unquotedText } from "./normalize-text.ts";
 export { countPemBlocks, isPem, pemBlocks, problemWithKeyText } from "./pem.ts";
-export { parseKeyJson, problemWithTokenText, savedText, savedToken, unquotedText } from "./saved-text.ts";
 export { plainSecret, problemWithSecret, Secret, secretsOf } from "./secret.ts";
 export { HeldProofs, SecretProofs } from "./secret-proofs.ts";

@@ -1,10 +1,10 @@
 import { checkName, type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { Secret, UniqueId } from "../identity/index.ts";
 import { REFUSAL, type ReadRequest } from "./frames.ts";
+import { VisitError } from "./inspection-client.ts";
 import { nodeNames } from "./node-names.ts";
 import type { ReadCollection } from "./read-collection.ts";
 import type { ReceivedReport, Survey, Surveyor } from "./survey.ts";
-import { VisitError } from "./visit.ts";
 
 /** Why a collection could not be read. */
 export type ReadFailure =

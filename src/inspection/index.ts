@@ -5,18 +5,7 @@
  * payloads or secrets, and include keys and values only when a collection is requested. `InspectionClient` is the client, and `server/` runs in the
  * node. `docs/internals/inspection.md` has the frames and their limits.
  */
-export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";
-export { INSPECTION_PROTOCOL, TOPIC } from "./frames.ts";
-export {
-  type GroupReport,
-  type NodeReport,
-  type PeerReport,
-  type QueueReport,
-  type ReportedProblem,
-  readReport,
-} from "./node-report.ts";
-export { type BootstrapSources, NodeSearch, openSearch, splitBootstrap } from "./node-search.ts";
-export { type OpenSurvey, openSurvey, type SurveyTarget } from "./open-survey.ts";
+
 export {
   aheadMs,
   type ClusterStatus,
@@ -27,20 +16,32 @@ export {
   type NodeSummary,
   type ProblemSummary,
   type RoleSummary,
-} from "./picture.ts";
-export type { AdmissionSummary, ObjectionSummary } from "./picture-access.ts";
-export type { CollectionsSummary, LockSummary } from "./picture-collections.ts";
-export type { RotationSummary } from "./picture-rotation.ts";
-export type { ServiceSummary } from "./picture-services.ts";
-export type { StreamLinkSummary, StreamSummary } from "./picture-streams.ts";
-export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
-export { repeatWhileBusy } from "./repeat-while-busy.ts";
-export type { GroupHistory } from "./reported-history.ts";
-export { type ReceivedReport, type Survey, Surveyor, type SurveyorOptions, type Unasked } from "./survey.ts";
+} from "./cluster-status.ts";
+export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";
+export { INSPECTION_PROTOCOL, TOPIC } from "./frames.ts";
 export {
   InspectionClient,
   type InspectionClientOptions,
   type InspectionFailure,
   InspectionLink,
   VisitError,
-} from "./visit.ts";
+} from "./inspection-client.ts";
+export {
+  type GroupReport,
+  type NodeReport,
+  type PeerReport,
+  type QueueReport,
+  type ReportedProblem,
+  readReport,
+} from "./node-report.ts";
+export { type BootstrapSources, NodeSearch, openSearch, splitBootstrap } from "./node-search.ts";
+export { type OpenSurvey, openSurvey, type SurveyTarget } from "./open-survey.ts";
+export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
+export { repeatWhileBusy } from "./repeat-while-busy.ts";
+export type { GroupHistory } from "./reported-history.ts";
+export type { AdmissionSummary, ObjectionSummary } from "./status-access.ts";
+export type { CollectionsSummary, LockSummary } from "./status-collections.ts";
+export type { RotationSummary } from "./status-rotation.ts";
+export type { ServiceSummary } from "./status-services.ts";
+export type { StreamLinkSummary, StreamSummary } from "./status-streams.ts";
+export { type ReceivedReport, type Survey, Surveyor, type SurveyorOptions, type Unasked } from "./survey.ts";

@@ -3,9 +3,9 @@ import { type Logger, type OneOrMore, realEnv, silentLogger } from "../env/index
 import { Identity, idOfName, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
+import { InspectionClient } from "./inspection-client.ts";
 import type { NodeSearch } from "./node-search.ts";
 import { Surveyor } from "./survey.ts";
-import { InspectionClient } from "./visit.ts";
 
 export interface SurveyTarget {
   /** The name of the network, as in `Network.create`. */

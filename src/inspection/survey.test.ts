@@ -4,10 +4,10 @@ import { FakeSearch } from "../../test/features/inspection/fake-search.ts";
 import { type Env, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, MemoryNetwork } from "../transport/index.ts";
+import { InspectionClient } from "./inspection-client.ts";
 import { NodeSearch } from "./node-search.ts";
 import { InspectionServer } from "./server/inspection-server.ts";
 import { type Survey, Surveyor } from "./survey.ts";
-import { InspectionClient } from "./visit.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const PATIENCE_MS = 1_500;

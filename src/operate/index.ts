@@ -4,10 +4,10 @@
  * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `AdminServer` listens in the node, and `askNode` connects from
  * a different process. `messages.ts` defines the protocol, and `group-tasks.ts` runs the tasks.
  */
-export { askNode } from "./ask-node.ts";
+export { askNode } from "./admin-client.ts";
+export { AdminServer } from "./admin-server.ts";
 export { type OperatedNode, performTask } from "./group-tasks.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
-export { AdminServer } from "./operator-desk.ts";
 export type { RecoveryPlan } from "./recover.ts";
 export type { RemovalPlan } from "./remove.ts";
 export { checkBackup, checkRoomFor, type FoundGroup } from "./restore.ts";

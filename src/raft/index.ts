@@ -16,13 +16,14 @@
  *
  * `raft.ts` dispatches inputs to the roles. `log.ts`, `append.ts` (how a follower compares its log), `progress.ts` and
  * `replication.ts` (a leader's followers), `election.ts`, `read-index.ts`, `configuration.ts`, `durability.ts` and
- * `quorum.ts` each implement one part. `rest.ts` replaces the heartbeats of hibernating groups.
+ * `quorum.ts` each implement one part. `hibernation-heartbeat.ts` replaces the heartbeats of hibernating groups.
  * `docs/internals/raft.md` explains the design.
  */
+
+export { type Beat, HibernationHeartbeat, type RestSession, type SeatChange } from "./hibernation-heartbeat.ts";
 export { decodeLeaderAnnouncement } from "./lease.ts";
 export { bytesOf } from "./log.ts";
 export { mergePendingMessages } from "./pending-messages.ts";
 export { majority } from "./quorum.ts";
 export { Raft } from "./raft.ts";
-export { type Beat, HibernationHeartbeat, type RestSession, type SeatChange } from "./rest.ts";
 export * from "./types.ts";

@@ -1,5 +1,5 @@
 import { atEndOfTurn, CallMap, type Scope } from "../env/index.ts";
-import type { DeadlineTimer } from "./alarm.ts";
+import type { DeadlineTimer } from "./deadline-timer.ts";
 
 /** Handlers may block the event loop for this long, plus the time of one of them. */
 const SLICE_MS = 4;

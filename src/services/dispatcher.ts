@@ -3,13 +3,13 @@ import { LIMITS, mosaikError, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { CapturedContext } from "../tracing/index.ts";
 import { tryValidate } from "../wire/index.ts";
-import { DeadlineTimer } from "./alarm.ts";
 import { errorOf, noReply, noServer } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
+import { DeadlineTimer } from "./deadline-timer.ts";
 import { MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
-import { StallDetector } from "./wake-up.ts";
+import { StallDetector } from "./stall-detector.ts";
 
 /** How often an idempotent call is sent again after its link broke or its server became unresponsive. */
 const REPEATS_MAX = 2;

@@ -2,7 +2,7 @@ import { type Env, mosaikError } from "../env/index.ts";
 import { ID_BYTES, UniqueId } from "../identity/index.ts";
 import type { Entry, Index } from "../raft/index.ts";
 import { DerivedBytes } from "./derived-bytes.ts";
-import { InMemoryStorageBase } from "./held-storage.ts";
+import { InMemoryStorageBase } from "./in-memory-base.ts";
 import { StoreState } from "./store-state.ts";
 import type { SnapshotPlace, SnapshotWriter, StorageFactory, StoreId, Successor } from "./types.ts";
 

@@ -31,9 +31,9 @@ import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
 import { RefusedPeers } from "./refused-peers.ts";
 import { withProgress } from "./route-race.ts";
 import { Routes, setNewest, type Ways } from "./routes.ts";
-import { UnresponsiveHosts } from "./silent-hosts.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
+import { UnresponsiveHosts } from "./unresponsive-hosts.ts";
 
 export interface EndpointOptions {
   readonly env: Env;

@@ -4,9 +4,9 @@ import type { PeerId } from "../../identity/index.ts";
 import { internalsOf, type Network, type NodeInternals } from "../../network/index.ts";
 import { type ClusterMessage, type Data, type SocketEnvelope, TYPE } from "./protocol.ts";
 import { type RecoveryOptions, SessionRecovery } from "./recovery.ts";
-import { throttledWarn, type Warn } from "./reporter.ts";
 import { Requests, type ServerRequest, TIMEOUT_MS } from "./requests.ts";
-import { Roster } from "./roster.ts";
+import { Roster } from "./server-roster.ts";
+import { throttledWarn, type Warn } from "./throttled-warn.ts";
 import { packEnvelope, SocketTransport } from "./transport.ts";
 
 const CHECK_IDLE_MS = 500;

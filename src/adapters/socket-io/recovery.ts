@@ -2,7 +2,7 @@ import { type CollectionGroup, defineMap, type ReplicatedMap } from "../../colle
 import { LIMITS } from "../../env/index.ts";
 import type { Network } from "../../network/index.ts";
 import { type ClusterMessage, type Flags, type Packet, type SentSelection, TYPE } from "./protocol.ts";
-import type { Warn } from "./reporter.ts";
+import type { Warn } from "./throttled-warn.ts";
 import { pack, plainFieldsOf, unpack } from "./values.ts";
 
 export type RecoveryOptions = Readonly<{ group: CollectionGroup; durationMs: number }>;

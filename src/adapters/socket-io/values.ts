@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { types } from "node:util";
 import { LIMITS, mosaikError } from "../../env/index.ts";
 import { decodeMessagePack, encodeMessagePack } from "../../wire/index.ts";
-import type { Warn } from "./reporter.ts";
+import type { Warn } from "./throttled-warn.ts";
 
 /** Leaves a few levels for the envelope. */
 const DEPTH_MAX = LIMITS.valueDepthMax - 16;

@@ -1,11 +1,11 @@
 import { orAborted } from "../../env/index.ts";
+import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { operateNode } from "../operate-node.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
-import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../whole-file.ts";
 
 export const backup = defineCommand({
   name: "backup",

@@ -1,6 +1,6 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
+import { inspectNetwork } from "../inspect-network.ts";
 import { oneLine } from "../output.ts";
-import { inspectNetwork } from "../visit-network.ts";
 import { type Check, diskChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
 
 /** The timeout for the remaining nodes once one has answered. */

@@ -1,9 +1,9 @@
 import type { QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
+import { inspectNetwork } from "../inspect-network.ts";
 import { jsonText, oneLine } from "../output.ts";
 import { tagged } from "../typed-json.ts";
-import { inspectNetwork } from "../visit-network.ts";
 import { readFailureOf } from "./get.ts";
 import type { JobsOptions } from "./jobs.ts";
 import { JOB_COLUMNS, lengthOf, queueTable, table } from "./status-text.ts";

@@ -1,9 +1,9 @@
 import type { Network } from "../../index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
 import { wrongUsage } from "../failure.ts";
-import type { ProgramEnd } from "../guard.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
+import type { ProgramEnd } from "../process-guard.ts";
 import { countOf, durationMs, LISTEN_OPTIONS } from "../settings.ts";
 
 const EXPECT_MAX = 5;

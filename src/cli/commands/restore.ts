@@ -1,6 +1,7 @@
 import { existsSync, promises as files } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { FoundGroup } from "../../operate/index.ts";
+import { writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { operateGroup } from "../operate-node.ts";
@@ -8,7 +9,6 @@ import { isPipe, isStandardInput, readPipe } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 import { shellWord } from "../shell-word.ts";
-import { writeWholeFile } from "../whole-file.ts";
 
 export const restore = defineCommand({
   name: "restore",

@@ -1,6 +1,6 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
+import { inspectNetwork } from "../inspect-network.ts";
 import { countOf } from "../settings.ts";
-import { inspectNetwork } from "../visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const GRACE_MS = 1_500;

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ReceivedReport } from "../../inspection/index.ts";
+import { type Point, RememberedHistory } from "./history-cache.ts";
 import { type PageHistory, pageHistoryOf } from "./page-history.ts";
-import { type Point, RememberedHistory } from "./remembered-history.ts";
 
 /** A multiple of the step, so that the points below are at its ends. */
 const NOW_MS = 1_800_000_000_000;

@@ -1,5 +1,5 @@
 import type { GroupSummary } from "../../inspection/index.ts";
-import type { Point } from "./remembered-history.ts";
+import type { Point } from "./history-cache.ts";
 
 /** The last quarter of an hour, in steps of equal length. */
 export interface PageHistory {

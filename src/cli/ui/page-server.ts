@@ -5,8 +5,8 @@ import { orAborted } from "../../env/index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
 import { jsonText } from "../output.ts";
+import type { DashboardData } from "./dashboard-data.ts";
 import { securityPolicyOf } from "./page-file.ts";
-import type { DashboardData } from "./page-picture.ts";
 
 const HOST = "127.0.0.1";
 /** The host names that a local browser may use. Any port is accepted, because it may be forwarded. */

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ClusterStatus, clusterStatusOf } from "../../inspection/index.ts";
 import { ELECTION, withAdvice } from "../commands/status.ts";
-import type { CommandSurvey } from "../visit-network.ts";
+import type { CommandSurvey } from "../inspect-network.ts";
+import type { DashboardData } from "./dashboard-data.ts";
+import { RememberedHistory } from "./history-cache.ts";
 import { type PageHistory, pageHistoryOf } from "./page-history.ts";
-import type { DashboardData } from "./page-picture.ts";
-import { RememberedHistory } from "./remembered-history.ts";
 
 /** Nodes send their whole event log, so events and history are requested only once in this many surveys. */
 const POLLS_PER_HISTORY = 10;

@@ -3,7 +3,7 @@ import type { Positioned } from "../../groups/index.ts";
 import type { Precondition } from "../state/index.ts";
 import type { Access, Request } from "./access.ts";
 import type { TransactionDraft } from "./draft.ts";
-import { conditionFailed } from "./refusals.ts";
+import { conditionFailed } from "./rejection-errors.ts";
 
 /** The `Access` of a transaction. Writes go to the draft and return nothing. */
 export class DraftAccess implements Access {

@@ -10,7 +10,7 @@ import {
   type Precondition,
   type Store,
 } from "../state/index.ts";
-import { withRefusalErrors } from "./refusals.ts";
+import { withRefusalErrors } from "./rejection-errors.ts";
 
 /** Reading more keys than this counts as reading the whole collection. */
 const RECORDED_KEYS_MAX = 4_096;

@@ -7,7 +7,7 @@ import {
   type Operation,
   type Schedule,
 } from "../state/index.ts";
-import { piecesOf } from "./pieces.ts";
+import { piecesOf } from "./command-batches.ts";
 
 /** A failed removal, for example after a loss of leadership, is retried after this time. */
 const AGAIN_AFTER_MS = 2_000;

@@ -1,5 +1,5 @@
 import type { Env, Timer } from "../../env/index.ts";
-import { ShortestTime } from "../shortest-time.ts";
+import { ShortestTime } from "../min-duration.ts";
 
 /** A reading of both of this host's clocks. The monotonic clock may stop while the host is suspended. */
 export interface ClockReading {

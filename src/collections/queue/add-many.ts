@@ -1,6 +1,6 @@
 import type { Wait } from "../../env/index.ts";
 import type { Access } from "../member/access.ts";
-import { refusalError } from "../member/refusals.ts";
+import { refusalError } from "../member/rejection-errors.ts";
 import type { SendBatch } from "../member/send-many.ts";
 import {
   type AddJob,

@@ -25,9 +25,9 @@ import {
   type WriteAttempt,
 } from "../state/queue/index.ts";
 import { type On, transact } from "../transaction.ts";
+import type { AttemptFailures } from "./attempt-failures.ts";
 import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
 import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcomes.ts";
-import type { AttemptFailures } from "./troubles.ts";
 import type { Job } from "./types.ts";
 
 const POSTPONED = Symbol.for("mosaik.postponed");

@@ -10,10 +10,10 @@ import {
   startFollowing,
   takeItems,
 } from "../state/queue/index.ts";
+import { SLICE_US } from "./handler-pacer.ts";
 import type { QueueHost } from "./host.ts";
 import { type QueueParts, textOf } from "./options.ts";
 import { storedFailure } from "./outcomes.ts";
-import { SLICE_US } from "./pacer.ts";
 import { QueueTask } from "./task.ts";
 
 export interface FollowSettings {

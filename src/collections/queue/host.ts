@@ -14,7 +14,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Heartbeat } from "../member/heartbeat.ts";
 import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";
 import type { QueueRecord } from "../state/queue/index.ts";
-import { HandlerPacer, type Starter } from "./pacer.ts";
+import { HandlerPacer, type Starter } from "./handler-pacer.ts";
 
 /** How long a close waits for running jobs. */
 const DRAIN_MS = 5_000;

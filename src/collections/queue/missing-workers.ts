@@ -1,6 +1,6 @@
 import type { Clock, ProblemReporter } from "../../env/index.ts";
 import type { QueueCollection } from "../state/queue/index.ts";
-import { lacksWorker } from "./queue-figures.ts";
+import { lacksWorker } from "./queue-stats.ts";
 
 /** Long enough for a deploy that replaces all workers. */
 const GRACE_US = 60_000_000;

@@ -1,6 +1,6 @@
 import { LIMITS, MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
-import { piecesOf } from "../member/pieces.ts";
+import { piecesOf } from "../member/command-batches.ts";
 import type { ItemChange } from "../state/index.ts";
 import { type EndWait, endWait, type QueueRecord, queueIn, type WaiterRecord } from "../state/queue/index.ts";
 import type { QueueHost } from "./host.ts";

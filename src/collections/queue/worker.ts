@@ -22,11 +22,11 @@ import {
   workInQueue,
 } from "../state/queue/index.ts";
 import { Attempt, type AttemptOwner } from "./attempt.ts";
+import { AttemptFailures } from "./attempt-failures.ts";
 import { HAND_BACK_MS } from "./host.ts";
+import { LocalRateLimits } from "./local-rate-limits.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
-import { LocalRateLimits } from "./own-rates.ts";
 import { QueueTask } from "./task.ts";
-import { AttemptFailures } from "./troubles.ts";
 
 const ENDED_LATE =
   "a handler has outlasted its lease, so its job may run again: if handlers block the event loop, lower `concurrency` or raise `leaseMs`";

@@ -1,7 +1,7 @@
 import type { Operation } from "./command.ts";
-import { fits } from "./growth.ts";
 import { KIND } from "./kind-codes.ts";
 import { outrunsFollower } from "./list-operations.ts";
+import { fits } from "./memory-growth.ts";
 import { queueIn } from "./queue/collection.ts";
 import { type AddJob, isAddJob } from "./queue/job-operations.ts";
 import { backlogBytesLeft, backlogBytesMax, type FullBacklog, overdraftBytesMax } from "./queue/memory.ts";

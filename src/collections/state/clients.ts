@@ -1,4 +1,4 @@
-import { CallResults } from "./answers.ts";
+import { CallResults } from "./call-results.ts";
 import type { Write } from "./command.ts";
 
 /** An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes. */

@@ -4,8 +4,8 @@ import { peer } from "../../../test/support/groups/kit.ts";
 import fc from "../../../test/support/property.ts";
 import { SEEDS } from "../../../test/support/seeds.ts";
 import type { Operation } from "./command.ts";
-import { expire, forgetClient, setBound } from "./duties.ts";
 import { KIND } from "./kind-codes.ts";
+import { expire, forgetClient, setBound } from "./maintenance-operations.ts";
 
 const MAP = { kind: KIND.map, collection: "map" } as const;
 const LOCKS = { kind: KIND.locks, collection: "locks" } as const;

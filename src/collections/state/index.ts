@@ -6,12 +6,13 @@
  *
  * Each kind of collection has a file with its data and one with its operations. `kinds.ts` is the registry of all kinds.
  */
-export type { CallOutcome } from "./answers.ts";
+
 export { type CachePut, cacheBytesMax } from "./cache-operations.ts";
+export type { CallOutcome } from "./call-results.ts";
 export type { Collection, ContentItem } from "./collection.ts";
 export type { LeasePrecondition, Operation, Precondition, Write, WriteAnswer } from "./command.ts";
-export { EXPIRED_KEYS_MAX, expire, forgetClient, isMaintenance, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
+export { type Needs, SILENT_MS } from "./key-wait-queue.ts";
 export { KeyedCollection } from "./keyed.ts";
 export {
   type Add,
@@ -26,17 +27,26 @@ export {
 export { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
 export { assertKind, KINDS } from "./kinds.ts";
 export { LayeredStore } from "./layered-store.ts";
+export { LeasedKeyIndex } from "./leased-key-index.ts";
 export { type EndKey, endKey, givesLease } from "./leased-key-operations.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
-export { type Needs, SILENT_MS } from "./line.ts";
 export { ListCollection, type ListCursor, type ListItem } from "./list.ts";
 export { type ListSplice, type Push, pushItem, spliceItems, type TakeItem, takeItem } from "./list-operations.ts";
 export { type Acquire, acquireLock, type Release, releaseLock } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
+export {
+  EXPIRED_KEYS_MAX,
+  expire,
+  forgetClient,
+  isMaintenance,
+  isUrgent,
+  setBound,
+  stayInLine,
+} from "./maintenance-operations.ts";
 export { entryBytes } from "./memory.ts";
+export { hasRoom, type MemoryLimit, noRoom } from "./memory-limit.ts";
 export { operationType } from "./operation.ts";
-export { LeasedKeyIndex } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export {
   type Rank,
@@ -51,8 +61,7 @@ export {
   unrankKey,
   unrankKeys,
 } from "./ranking-operations.ts";
-export { RepeatEncoder, type UnconditionalWrite } from "./repeats.ts";
-export { hasRoom, type MemoryLimit, noRoom } from "./room.ts";
+export { RepeatEncoder, type UnconditionalWrite } from "./repeated-writes.ts";
 export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";

@@ -1,9 +1,9 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
+import { ChunkedArray } from "./chunked-array.ts";
 import type { Collection, ContentItem } from "./collection.ts";
 import { KIND } from "./kind-codes.ts";
 import { itemBytes } from "./memory.ts";
-import { ChunkedArray } from "./sequence.ts";
 
 /** An immutable item of a list. */
 export interface ListItem {

@@ -1,12 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
+import { ChunkedArray } from "./chunked-array.ts";
 import type { Collection, ContentItem } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
 import { KIND } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { rankedBytes } from "./memory.ts";
-import { ChunkedArray } from "./sequence.ts";
 
 /** An immutable item of a priority queue. */
 export interface RankedItem {

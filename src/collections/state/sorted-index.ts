@@ -1,4 +1,4 @@
-import { ChunkedArray } from "./sequence.ts";
+import { ChunkedArray } from "./chunked-array.ts";
 
 /** Immutable items in a fixed order. No two may compare as equal. A copy costs little. */
 export class SortedIndex<T> {

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Operation } from "./command.ts";
-import { setBound, stayInLine } from "./duties.ts";
 import { KIND } from "./kind-codes.ts";
+import { setBound, stayInLine } from "./maintenance-operations.ts";
 
 const remove = (collection: string, key: string): Operation =>
   ({ code: 2, kind: KIND.map, collection, key }) as Operation;

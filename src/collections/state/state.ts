@@ -2,7 +2,6 @@ import { Rejection } from "../../env/index.ts";
 import type { ApplyContext } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
-import { keptOutcome } from "./answers.ts";
 import { checkBacklog } from "./backlog.ts";
 import {
   type CachePut,
@@ -13,24 +12,25 @@ import {
   fitsAfterEviction,
   isCacheWrite,
 } from "./cache-operations.ts";
+import { keptOutcome } from "./call-results.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import type { Operation, Precondition, Write, WriteAnswer } from "./command.ts";
-import { fits } from "./growth.ts";
+import { ExpiredLeases } from "./expired-leases.ts";
+import { KeyWaitQueue, type Needs } from "./key-wait-queue.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { checkSums, type KeyOperation, removeIfDue } from "./keyed-operations.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
-import { ExpiredLeases } from "./lapses.ts";
+import type { LeasedKeyIndex } from "./leased-key-index.ts";
 import type { ExpiredLease, Lifetime } from "./lifetimes.ts";
-import { KeyWaitQueue, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
 import { addedBytesMax, collectionBytes } from "./memory.ts";
+import { fits } from "./memory-growth.ts";
 import type { OperationType } from "./operation.ts";
-import type { LeasedKeyIndex } from "./own-keys.ts";
 import { QueueCollection } from "./queue/collection.ts";
+import { expireInQueue } from "./queue/maintenance.ts";
 import { isStartFollowing } from "./queue/source-operations.ts";
-import { expireInQueue } from "./queue/upkeep.ts";
 import { Schedule } from "./schedule.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";

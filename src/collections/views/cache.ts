@@ -2,7 +2,7 @@ import { LIMITS, MosaikError, mosaikError } from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection } from "../definition.ts";
 import { checkKey } from "../keys.ts";
 import type { Access, Request } from "../member/access.ts";
-import type { Reservation } from "../member/headroom.ts";
+import type { Reservation } from "../member/cache-headroom.ts";
 import { asBoolean, ENVELOPE_BYTES, encodedBytesMax } from "../member/writes.ts";
 import { lifetimeOf } from "../options.ts";
 import { writeMethods } from "../read-only.ts";

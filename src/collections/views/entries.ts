@@ -2,7 +2,7 @@ import { badOption, checkNotPromise, type Subscription } from "../../env/index.t
 import type { Schema } from "../../wire/index.ts";
 import { type Key, parseKey } from "../keys.ts";
 import type { Access, Request } from "../member/access.ts";
-import { conditionFailed } from "../member/refusals.ts";
+import { conditionFailed } from "../member/rejection-errors.ts";
 import { sendMany } from "../member/send-many.ts";
 import {
   ALL_OPTIONS,

@@ -5,7 +5,7 @@ import { type CollectionDefinition, defineCollection, unknownIn } from "../defin
 import { type Key, parseKey } from "../keys.ts";
 import type { Lease } from "../lease.ts";
 import type { Access } from "../member/access.ts";
-import type { HeldLease, LockRequest } from "../member/claim.ts";
+import type { HeldLease, LockRequest } from "../member/lock-claim.ts";
 import { checkMethodOptions, type Method, NO_OPTIONS, ownedBy } from "../member/writes.ts";
 import { type KeyOptions, leaseMsOf } from "../options.ts";
 import { writeMethods } from "../read-only.ts";

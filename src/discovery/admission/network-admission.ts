@@ -5,9 +5,9 @@ import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
 import type { Catalog, DirectoryChange, LocalEntry, PeerEntry } from "../catalog/index.ts";
 import { DISCOVERY_PROTOCOL, encodeNews, encodeTickets, FRAME } from "../gossip/index.ts";
 import { type AdmissionRule, asList, describePeer, isRestrictive } from "../options/index.ts";
-import { AdmissionGate, refusalFor } from "./entrance.ts";
-import { VerdictCache } from "./standings.ts";
+import { AdmissionGate, refusalFor } from "./admission-gate.ts";
 import { ADMITTED, bareCredentials, type Credentials, evaluate, type PeerVerdict } from "./verdict.ts";
+import { VerdictCache } from "./verdict-cache.ts";
 
 /**
  * After a peer rejects this node, only discovery dials it for this long. Streams and groups assume that a rejection

@@ -2,8 +2,8 @@ import type { Env, Logger, ProblemReporter, Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { type AdmissionRule, isRestrictive } from "../options/index.ts";
-import { VerdictCache } from "./standings.ts";
 import { ADMITTED, type Credentials, type PeerVerdict } from "./verdict.ts";
+import { VerdictCache } from "./verdict-cache.ts";
 
 export interface RuleWatchOptions {
   /** As `checkAdmissionRule` returns it. */

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { atEndOfTurn, queueMicrotask } from "../waits/end-of-tick.ts";
 import { Scope } from "../waits/scope.ts";
-import { atEndOfTurn, queueMicrotask } from "../waits/turn.ts";
 import { realEnv } from "./real-env.ts";
 
 describe("the real environment", () => {

@@ -1,5 +1,5 @@
 import { LinkedList } from "../linked-list.ts";
-import { queueMicrotask } from "./turn.ts";
+import { queueMicrotask } from "./end-of-tick.ts";
 
 /** The one event listener of a signal, with all callbacks that wait for its abort. */
 class AbortListener {

@@ -38,6 +38,7 @@ import type {
 } from "../machine/types.ts";
 import type { GroupMember } from "../member/group-member.ts";
 import type { Reset, Watch } from "../member/member-events.ts";
+import { watchUse } from "./abort-signal-use.ts";
 import {
   addHints,
   CALL,
@@ -51,7 +52,6 @@ import {
 } from "./call-checks.ts";
 import { ClientCalls } from "./client-calls.ts";
 import { checkGroupUpdate } from "./join-options.ts";
-import { watchUse } from "./signal-use.ts";
 import type { Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
 import { mayStayUnhandledIn } from "./unhandled-errors.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { peer } from "../../../test/support/groups/kit.ts";
 import type { MosaikError } from "../../env/index.ts";
 import { CallPack } from "./call-pack.ts";
-import { MemberStats } from "./member-figures.ts";
+import { MemberStats } from "./member-stats.ts";
 import { type LeaderConnection, Proposer } from "./proposer.ts";
 
 const SESSION = 5;

@@ -3,7 +3,7 @@ import type { ByteWriter } from "../../wire/index.ts";
 import type { NumberedBatch } from "../log/batches.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch } from "../replica/replica.ts";
-import type { MemberStats } from "./member-figures.ts";
+import type { MemberStats } from "./member-stats.ts";
 import { resultOf } from "./pending-call.ts";
 import type { Proposed, Submission } from "./proposer.ts";
 

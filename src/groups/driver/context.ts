@@ -13,7 +13,7 @@ import type { Compatibility } from "./compatibility.ts";
 import type { DiskSpace } from "./disk-space.ts";
 import type { GroupMonitor } from "./group-monitor.ts";
 import type { KnownVoters } from "./known-voters.ts";
-import type { MemberStats } from "./member-figures.ts";
+import type { MemberStats } from "./member-stats.ts";
 import type { PendingRestores } from "./pending-restores.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Timing } from "./raft-driver.ts";

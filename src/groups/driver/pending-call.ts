@@ -3,7 +3,7 @@ import type { CommandTrace, Span } from "../../tracing/index.ts";
 import type { CommandBatch } from "../log/batches.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/replica.ts";
-import type { MemberStats } from "./member-figures.ts";
+import type { MemberStats } from "./member-stats.ts";
 import type { Submission } from "./proposer.ts";
 
 /**

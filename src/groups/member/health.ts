@@ -6,16 +6,16 @@ import type { CustomCalls, IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import type { MemberContext, MemberOptions } from "../driver/context.ts";
 import { restoresBefore, type Seen } from "../formation/formation-rules.ts";
-import type { GroupFormation } from "../formation/founder.ts";
-import { couldLead } from "../leader/last-resort-lead.ts";
+import type { GroupFormation } from "../formation/group-formation.ts";
+import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/status.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { OwningMember } from "../raft-node/owning-member.ts";
 import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
-import { PairWarning } from "./pair-warning.ts";
 import { RoleProblems } from "./role-problems.ts";
-import { UnresponsiveVoters } from "./silent-voters.ts";
+import { PairWarning } from "./two-voter-warning.ts";
+import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 
 /** Starts and restarts take less than this. A longer wait is logged. */
 const WAITING_QUIET_MS = 10_000;

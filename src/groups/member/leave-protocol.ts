@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/context.ts";
-import type { GroupFormation } from "../formation/founder.ts";
+import type { GroupFormation } from "../formation/group-formation.ts";
 import { supportsSpreading } from "../leader/chosen-leader.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";

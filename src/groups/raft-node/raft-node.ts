@@ -24,7 +24,7 @@ import { AuthorCheck } from "../leader/author-check.ts";
 import { CommandCheck, type CommandsAnswer } from "../leader/command-check.ts";
 import { DelayedAppends } from "../leader/delayed-appends.ts";
 import { GroupClock } from "../leader/group-clock.ts";
-import { LastResortCampaign } from "../leader/last-resort-lead.ts";
+import { LastResortCampaign } from "../leader/last-resort-campaign.ts";
 import { LeadOffer } from "../leader/lead-offer.ts";
 import { LeaderDuties } from "../leader/leader-duties.ts";
 import { votersTarget } from "../leader/membership.ts";

@@ -13,7 +13,7 @@ import type { Bond } from "../peers/bond.ts";
 import type { SnapshotFrame, SyncFrame } from "../peers/frames.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Snapshotter } from "../replica/snapshotter.ts";
-import { SnapshotStagger } from "./snapshot-turns.ts";
+import { SnapshotStagger } from "./snapshot-stagger.ts";
 
 /** Takes snapshots of this member's state, sends them to others, and fetches one if this member needs it. */
 export class Snapshots {

@@ -5,7 +5,7 @@ import type { GroupRegistry, JoinedMember } from "../../groups/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { exportedFor, REFUSAL, type ReadRequest } from "../frames.ts";
-import { decideOn } from "./visitor-gate.ts";
+import { decideOn } from "./inspector-gate.ts";
 
 /** Why a node rejects a request to read a collection. */
 export class ReadRefusal extends Error {

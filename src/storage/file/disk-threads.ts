@@ -1,9 +1,9 @@
 import { Worker } from "node:worker_threads";
 import { atEndOfTurn, type Env, type Timer } from "../../env/index.ts";
+import { TickShare } from "./event-loop-share.ts";
 import { JobSlots } from "./job-slots.ts";
 import type { DiskJob, JobRunner } from "./system-calls.ts";
 import { SlotState, THREAD_PROGRAM, type ThreadData } from "./thread-program.ts";
-import { TickShare } from "./tick-share.ts";
 
 /** As many as Node's pool has by default. */
 const THREADS_MAX = 4;

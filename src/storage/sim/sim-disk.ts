@@ -1,7 +1,7 @@
 import { assert, type Env, mosaikError, type SeededRandom } from "../../env/index.ts";
 import { ID_BYTES, type UniqueId } from "../../identity/index.ts";
 import type { Entry, Index } from "../../raft/index.ts";
-import { InMemoryStorageBase } from "../held-storage.ts";
+import { InMemoryStorageBase } from "../in-memory-base.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
 import { StoreState } from "../store-state.ts";
 import type { SnapshotPlace, SnapshotWriter, StorageFactory, StorageWrite, Successor } from "../types.ts";

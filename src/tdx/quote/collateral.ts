@@ -4,7 +4,7 @@ import { LIMITS } from "../../env/index.ts";
 import { itemsOf, readPemCertificates, readTime, readValue, TAG } from "../../tickets/certificates/index.ts";
 import { fieldAt, parseJsonObject } from "../../tickets/host/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { hashOf, kindOfAuthority } from "./screen.ts";
+import { hashOf, kindOfAuthority } from "./prechecks.ts";
 
 /**
  * What Intel publishes for one kind of platform, in the form that dcap-qvl stores. Chains are PEM, revocation lists and signatures are hex, and

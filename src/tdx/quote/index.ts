@@ -1,10 +1,10 @@
 /**
  * The layout of a TDX quote, and its verification up to Intel's root.
  *
- * `@phala/dcap-qvl` gives the verdict, in a worker thread. It is slow, so `screen.ts` first rejects whatever no genuine processor has signed.
+ * `@phala/dcap-qvl` gives the verdict, in a worker thread. It is slow, so `prechecks.ts` first rejects whatever no genuine processor has signed.
  */
 export type { Collateral, CollateralSource } from "./collateral.ts";
 export { type ParsedQuote, parseQuote } from "./layout.ts";
-export { RecentValues } from "./recent.ts";
+export { RecentValues } from "./lru-cache.ts";
 export { QuoteVerifier, type TcbStatus, type VerifiedQuote } from "./verifier.ts";
 export { type RootOptions, verifyQuote } from "./verify-quote.ts";

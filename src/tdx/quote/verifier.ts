@@ -7,10 +7,10 @@ import { type CollateralSource, type DatedCollateral, undecided } from "./collat
 import { CollateralCache, type CollateralSupply } from "./collateral-cache.ts";
 import { checkServiceUrl, fetchCollateral } from "./collateral-service.ts";
 import { parseQuote } from "./layout.ts";
+import { RecentValues } from "./lru-cache.ts";
+import { hashOf, QuoteScreen } from "./prechecks.ts";
 import { locateQvl } from "./qvl-package.ts";
 import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
-import { RecentValues } from "./recent.ts";
-import { hashOf, QuoteScreen } from "./screen.ts";
 
 /** A verdict lasts between one and two times this. If many ended together, their peers would be disconnected while they wait for the thread. */
 const VERDICT_MS_MIN = 12 * 3_600_000;

@@ -3,7 +3,7 @@ import { types } from "node:util";
 import { badOption, checkFields, kindOf, type Options, runningEnv } from "../../env/index.ts";
 import type { Measurements } from "../measurements.ts";
 import type { Collateral, CollateralSource } from "./collateral.ts";
-import { RecentValues } from "./recent.ts";
+import { RecentValues } from "./lru-cache.ts";
 import { QuoteVerifier, type TcbStatus } from "./verifier.ts";
 
 const SHARED_MAX = 8;

@@ -8,9 +8,9 @@ import { type CircuitRoute, type Splices, TOKEN_MARK } from "../splices.ts";
 import type { Address, Protocol, TransportCounters } from "../types.ts";
 import { plainHost, TlsConnection } from "./connection.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
-import { readToken, TcpLeg } from "./leg.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 import { checkPeer } from "./peer-check.ts";
+import { readToken, TcpLeg } from "./relay-leg.ts";
 import { EventReader } from "./socket-reader.ts";
 
 const NO_IPV6: readonly string[] = ["EAFNOSUPPORT", "EADDRNOTAVAIL"];

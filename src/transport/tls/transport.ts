@@ -24,8 +24,8 @@ import { Acceptor, type AcceptorOptions } from "./acceptor.ts";
 import { makeCredentials, makeSecureContext } from "./certificate.ts";
 import type { TlsConnection } from "./connection.ts";
 import { type DialerOptions, dialAddress, dialThrough, probeHost, resolveHost, sendToken } from "./dialer.ts";
-import { joinLegs, type TcpLeg } from "./leg.ts";
 import { OpenSockets } from "./open-sockets.ts";
+import { joinLegs, type TcpLeg } from "./relay-leg.ts";
 import { resolveService } from "./service-records.ts";
 
 export interface TlsTransportOptions {

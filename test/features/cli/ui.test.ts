@@ -5,7 +5,7 @@ import { type IncomingMessage, request } from "node:http";
 import { connect, createServer } from "node:net";
 import { after, before, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { DashboardData } from "../../../src/cli/ui/page-picture.ts";
+import type { DashboardData } from "../../../src/cli/ui/dashboard-data.ts";
 import { PageServer } from "../../../src/cli/ui/page-server.ts";
 import { Network } from "../../../src/index.ts";
 import { openSurvey } from "../../../src/inspection/index.ts";

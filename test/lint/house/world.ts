@@ -49,9 +49,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // While a command runs, this file replaces them by the group's time and random numbers.
   { path: /^src\/groups\/machine\/determinism\.ts$/, names: names("globalThis Date Math") },
   // `checkMachine` changes the time zone and the default locale while it runs.
-  { path: /^src\/env\/real\/other-host\.ts$/, names: names("globalThis Date Intl process") },
+  { path: /^src\/env\/real\/simulated-locale\.ts$/, names: names("globalThis Date Intl process") },
   // The end of a turn, which is the same in every run.
-  { path: /^src\/env\/waits\/turn\.ts$/, names: names("node:process queueMicrotask") },
+  { path: /^src\/env\/waits\/end-of-tick\.ts$/, names: names("node:process queueMicrotask") },
   // Virtual time is built on Node's own turns, and detects code that bypasses it.
   {
     path: /^src\/env\/virtual\//,
@@ -85,7 +85,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // Checks what the runtime supports and permits.
   { path: /^src\/network\/runtime\.ts$/, names: names("node:fs node:tls process") },
   // The socket of a data directory, on both sides.
-  { path: /^src\/operate\/(operator-desk|ask-node)\.ts$/, names: names("node:fs node:net process") },
+  { path: /^src\/operate\/(admin-server|admin-client)\.ts$/, names: names("node:fs node:net process") },
   // Decides only which buffer holds an entry, which nothing can observe.
   { path: /^src\/groups\/log\/entry-arena\.ts$/, names: names("WeakRef") },
   // A schedule passes dates to a cron library.

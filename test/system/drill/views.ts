@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import type { DashboardData } from "../../../src/cli/ui/page-picture.ts";
+import type { DashboardData } from "../../../src/cli/ui/dashboard-data.ts";
 import type { ClusterStatus } from "../../../src/inspection/index.ts";
 
 /** The command, as the package has it. */

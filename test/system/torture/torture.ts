@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SeededRandom } from "../../../src/env/index.ts";
 import { BankClients } from "./bank/bank-clients.ts";
-import { type BankFindings, countsOfBank, judgeBank } from "./bank/judge.ts";
+import { type BankFindings, countsOfBank, judgeBank } from "./bank/checker.ts";
 import { bundle } from "./bundle.ts";
 import { Cluster } from "./cluster.ts";
 import { Crowd } from "./crowd.ts";

@@ -1,6 +1,6 @@
 import { type CheckResult, checkLinearizability } from "../../sim/linearizability/checker.ts";
 import type { Operation } from "../../sim/linearizability/history.ts";
-import type { BankVerdict } from "./bank/judge.ts";
+import type { BankVerdict } from "./bank/checker.ts";
 import type { Crash } from "./node-process.ts";
 
 /** Steps of the checker for each operation, on average, before it gives up. */

@@ -1,6 +1,6 @@
 import { admittedText, objectionTexts } from "../../commands/admission-text.ts";
 import { endText } from "../../commands/status-text.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { byName, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;

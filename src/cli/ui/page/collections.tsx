@@ -1,6 +1,6 @@
 import type { CollectionsSummary } from "../../../inspection/index.ts";
 import { sizeOf } from "../../commands/status-text.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { Bar, byName, countOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;

@@ -1,5 +1,5 @@
 import { lengthOf } from "../../commands/status-text.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { useFirst } from "./parts.tsx";
 
 const SHOWN = 12;

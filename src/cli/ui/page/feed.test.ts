@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { PageServer } from "../page-server.ts";
 import { follow, type PageState } from "./feed.ts";
 

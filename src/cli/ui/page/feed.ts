@@ -1,5 +1,5 @@
 import { oneLine } from "../../output.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 
 /** What the page shows. */
 export interface PageState {

@@ -1,5 +1,5 @@
 import type { GroupSummary } from "../../../inspection/index.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { byName, countOf, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;

@@ -1,6 +1,6 @@
 import type { GroupSummary, LockSummary } from "../../../inspection/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { countOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;

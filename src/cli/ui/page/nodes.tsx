@@ -1,6 +1,6 @@
 import type { NodeSummary, RoleSummary } from "../../../inspection/index.ts";
 import { addressText, lengthOf, sizeOf } from "../../commands/status-text.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { byName, useFirst } from "./parts.tsx";
 
 const SHOWN = 60;

@@ -1,6 +1,6 @@
 import { lengthOf } from "../../commands/status-text.ts";
 import { shellWord } from "../../shell-word.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { Command, Sentence, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;

@@ -1,5 +1,5 @@
 import { lengthOf, queuesOf } from "../../commands/status-text.ts";
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { byName, countOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;

@@ -1,4 +1,4 @@
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import { useFirst } from "./parts.tsx";
 
 const SHOWN = 12;

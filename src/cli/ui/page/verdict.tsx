@@ -1,4 +1,4 @@
-import type { DashboardData } from "../page-picture.ts";
+import type { DashboardData } from "../dashboard-data.ts";
 import type { PageState } from "./feed.ts";
 import { Command, Sentence, Sign } from "./parts.tsx";
 

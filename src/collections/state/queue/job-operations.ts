@@ -8,6 +8,7 @@ import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./encoding.ts";
 import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./lifecycle.ts";
+import { dropFinished } from "./maintenance.ts";
 import {
   backlogBytesLeft,
   bulkBytesMax,
@@ -19,7 +20,6 @@ import {
 } from "./memory.ts";
 import { JOB_STATES, type JobRecord, type JobSpec, type JobState, type Retention } from "./records.ts";
 import { removeMark } from "./source-operations.ts";
-import { dropFinished } from "./upkeep.ts";
 
 // What producers and operators do to a queue. Like all its operations, these are sent only once the group is at version 2.
 

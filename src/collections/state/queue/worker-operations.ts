@@ -17,8 +17,8 @@ import {
   writeRegistration,
 } from "./encoding.ts";
 import { endJob } from "./lifecycle.ts";
+import { dropFinished } from "./maintenance.ts";
 import { JobDraft, type Registration, type WorkerRecord } from "./records.ts";
-import { dropFinished } from "./upkeep.ts";
 
 // What workers do to a queue. These are duties, which a queued transaction cannot block. Sending one twice does no harm.
 

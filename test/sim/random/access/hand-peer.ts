@@ -15,7 +15,7 @@ import { ByteWriter, type Link, type LinkClose } from "../../../../src/wire/inde
 import { type Member, sleep } from "./member.ts";
 import type { Forgery } from "./plan.ts";
 import { type AccessStage, violate } from "./stage.ts";
-import { secretsOfStranger } from "./strangers.ts";
+import { secretsOfStranger } from "./unauthenticated-peers.ts";
 import { NETWORK } from "./wiretap.ts";
 
 export const HAND_ADDRESS = "10.9.9.9:7000";

@@ -9,7 +9,7 @@ import { AccessModel, type Settings } from "./model.ts";
 import { drawAccessPlan, GUEST, NEWCOMER, OLD_SECRET, STRANGER, VOTERS } from "./plan.ts";
 import { type AccessStage, EFFECTS, type Effect, expectWithin } from "./stage.ts";
 import { Storm } from "./storm.ts";
-import { Stranger } from "./strangers.ts";
+import { Stranger } from "./unauthenticated-peers.ts";
 import { Wiretap } from "./wiretap.ts";
 
 /** Once all faults are over, all members know each other within this time: 5 s for a renewal, 30 s of back-off, and two dials of 5 s. */

@@ -3,7 +3,7 @@
  *
  * - `plan.ts` draws the plan of a seed.
  * - `sender.ts` and `receiver.ts` are the programs, `released/` is a 0.1.0 peer.
- * - `judge.ts` has the rules.
+ * - `checker.ts` has the rules.
  */
 export type { StreamInvariantName } from "../../invariants/index.ts";
 export { runStreams } from "./run.ts";

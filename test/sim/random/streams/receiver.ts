@@ -1,6 +1,6 @@
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import type { Channel, Consumer } from "../../../../src/streams/index.ts";
-import { ConsumerRecord } from "./judge.ts";
+import { ConsumerRecord } from "./checker.ts";
 import type { Parcel, ParcelStream } from "./plan.ts";
 import { Program, pauseOf, type StreamRunContext, streamIdOf } from "./stage.ts";
 

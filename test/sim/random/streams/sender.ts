@@ -1,6 +1,6 @@
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import type { Channel, Producer } from "../../../../src/streams/index.ts";
-import type { ProducerRecord } from "./judge.ts";
+import type { ProducerRecord } from "./checker.ts";
 import { oddOf, type Parcel, type ParcelStream } from "./plan.ts";
 import { expectEnd, GIVEN_UP, Program, pauseOf, type StreamRunContext } from "./stage.ts";
 

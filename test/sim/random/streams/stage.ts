@@ -2,8 +2,8 @@ import { MosaikError, type SeededRandom } from "../../../../src/env/index.ts";
 import { hash, UniqueId } from "../../../../src/identity/index.ts";
 import type { SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
 import type { PendingCalls } from "../nodes/waits.ts";
+import type { StreamJudge } from "./checker.ts";
 import type { Hostility } from "./hostile/hostility.ts";
-import type { StreamJudge } from "./judge.ts";
 import type { StreamPlan } from "./plan.ts";
 
 /** The state that the programs of one run share. */

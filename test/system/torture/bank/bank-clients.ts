@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import type { Cluster } from "../cluster.ts";
 import type { NodeProcess } from "../node-process.ts";
-import { type BankFindings, type StrongRead, type TransferAttempt, wrongBetween, wrongInPeace } from "./judge.ts";
+import { type BankFindings, type StrongRead, type TransferAttempt, wrongBetween, wrongInPeace } from "./checker.ts";
 import { ACCOUNTS, type Ledger, type Stamp, type Transfer } from "./protocol.ts";
 
 /** Clients that transfer without a lock, and those that take it first. */

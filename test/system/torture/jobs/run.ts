@@ -6,7 +6,7 @@ import { Cluster } from "../cluster.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { SETTLE_MS } from "../storm.ts";
 import { onGround, type TortureOptions } from "../torture.ts";
-import { judgeJobs } from "./judge.ts";
+import { judgeJobs } from "./checker.ts";
 import type { JobProgress } from "./protocol.ts";
 
 const BATCH = 500;

@@ -1,6 +1,6 @@
 import type { PeerId } from "../../../../../src/identity/index.ts";
+import { HostileJudge } from "./checker.ts";
 import { DialWatch } from "./dials.ts";
-import { HostileJudge } from "./judge.ts";
 
 /** The hostile peers of a run, and the checks that they need. */
 export class Hostility {

@@ -18,7 +18,7 @@ import {
 } from "../../../../../src/wire/index.ts";
 import { RunViolation } from "../../../invariants/index.ts";
 import { linkByHand } from "../by-hand.ts";
-import { ConsumerRecord } from "../judge.ts";
+import { ConsumerRecord } from "../checker.ts";
 import type { Parcel, ParcelStream } from "../plan.ts";
 import { type StreamRunContext, streamIdOf } from "../stage.ts";
 import { checkAccept } from "./words.ts";

@@ -5,7 +5,7 @@ import type { Connection, Transport } from "../../../../../src/transport/index.t
 import { acceptLink, DecodeError, HandshakeError } from "../../../../../src/wire/index.ts";
 import { RunViolation } from "../../../invariants/index.ts";
 import { linkByHand } from "../by-hand.ts";
-import type { ProducerRecord } from "../judge.ts";
+import type { ProducerRecord } from "../checker.ts";
 import type { ParcelStream } from "../plan.ts";
 import { type StreamRunContext, streamIdOf } from "../stage.ts";
 import { ReleasedConsumer } from "./consumer.ts";

@@ -2,7 +2,7 @@ import type { SimulatedNode } from "../../../../../src/sim/simulation.ts";
 import { encodeAccept, STREAM_FRAME } from "../../../../../src/streams/index.ts";
 import { ByteWriter, CLOSE, type Link, messagePack } from "../../../../../src/wire/index.ts";
 import { RunViolation } from "../../../invariants/index.ts";
-import type { ProducerRecord } from "../judge.ts";
+import type { ProducerRecord } from "../checker.ts";
 import { fits, oddOf, type Parcel, type ParcelStream, type Parity } from "../plan.ts";
 import type { StreamRunContext } from "../stage.ts";
 

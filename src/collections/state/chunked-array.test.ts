@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import fc from "../../../test/support/property.ts";
-import { ChunkedArray } from "./sequence.ts";
+import { ChunkedArray } from "./chunked-array.ts";
 
 test("a sequence does what an array does, and its copies stay as they were", () => {
   const splice = fc.record({ start: fc.nat(), deleted: fc.nat(1_500), added: fc.nat(1_500), copies: fc.boolean() });

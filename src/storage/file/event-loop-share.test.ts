@@ -1,7 +1,7 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
 import { clockOf } from "../../env/index.ts";
-import { TickShare } from "./tick-share.ts";
+import { TickShare } from "./event-loop-share.ts";
 
 function setUp() {
   const time = { ms: 1_000 };

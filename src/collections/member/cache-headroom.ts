@@ -10,7 +10,7 @@ import {
   type Put,
   type StoredEntry,
 } from "../state/index.ts";
-import { refusalError } from "./refusals.ts";
+import { refusalError } from "./rejection-errors.ts";
 
 export interface HeadroomOptions {
   /** Undefined while this member does not know the collections. */

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { encoded, Replicas } from "../../../test/features/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Operation } from "./command.ts";
-import { setBound } from "./duties.ts";
 import { KIND } from "./kind-codes.ts";
 import { OPERATION_TYPES } from "./machine.ts";
+import { setBound } from "./maintenance-operations.ts";
 import { captureState, restoreState } from "./snapshot.ts";
 
 const [ADA, DAN] = [UniqueId.from("ada") as PeerId, UniqueId.from("dan") as PeerId];

@@ -21,7 +21,7 @@ function answerOf<T>(child: ChildProcess, message: string | number): Promise<T> 
 }
 
 it("processes that each formed a group alone, and meet late, merge into one group in a later term", async () => {
-  const children = [1, 2, 3].map(() => forkProgram("test/system/e2e/founder-process.ts"));
+  const children = [1, 2, 3].map(() => forkProgram("test/system/e2e/initial-member-process.ts"));
   const begun = await Promise.all(
     children.map((child) =>
       nextMessage<{ address: string; term: number }>(child, { signal: AbortSignal.timeout(DEADLINE_MS) }),

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { clockOf } from "../env.ts";
-import { Slices } from "./slices.ts";
+import { Slices } from "./time-slices.ts";
 
 /** An event loop whose clock advances only by what the test does. */
 class Loop {

@@ -4,8 +4,8 @@ import { peer, store } from "../../../test/support/groups/kit.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
+import { LivenessCheck } from "./liveness-check.ts";
 import type { MembershipChange } from "./membership.ts";
-import { LivenessCheck } from "./roll-call.ts";
 
 const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId(peer(name), store(name))) as [
   MemberId,

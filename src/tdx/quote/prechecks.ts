@@ -16,7 +16,7 @@ import {
 import { DecodeError } from "../../wire/index.ts";
 import type { PlatformKind } from "./collateral.ts";
 import type { ParsedQuote } from "./layout.ts";
-import { RecentValues } from "./recent.ts";
+import { RecentValues } from "./lru-cache.ts";
 
 const SGX_EXTENSION = "1.2.840.113741.1.13.1";
 const FMSPC = `${SGX_EXTENSION}.4`;

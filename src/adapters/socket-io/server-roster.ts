@@ -2,7 +2,7 @@ import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Channel } from "../../streams/index.ts";
 import { type ClusterMessage, TYPE } from "./protocol.ts";
-import type { Warn } from "./reporter.ts";
+import type { Warn } from "./throttled-warn.ts";
 
 /** How long to wait for a node that advertises a server to connect. */
 const CONNECT_WITHIN_MS = 3_000;

@@ -1,7 +1,7 @@
 import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type AdmissionRule, areSameActivities, asList, isRestrictive } from "../options/index.ts";
-import { cannotEvaluate, ValidatorSetup } from "./preparation.ts";
+import { cannotEvaluate, ValidatorSetup } from "./validator-setup.ts";
 import {
   ADMITTED,
   areSameCredentials,

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { LIMITS, mosaikError, realEnv, Scope, silentLogger } from "../env/index.ts";
-import { askNode } from "./ask-node.ts";
+import { askNode } from "./admin-client.ts";
+import { AdminServer, type AdminServerOptions } from "./admin-server.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
-import { AdminServer, type AdminServerOptions } from "./operator-desk.ts";
 
 const REQUEST: OperatorRequest = { task: "lead", group: "orders", node: "ada", isForced: false };
 const never = new AbortController().signal;

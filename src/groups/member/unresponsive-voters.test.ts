@@ -6,7 +6,7 @@ import type { Timing } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
-import { UnresponsiveVoters } from "./silent-voters.ts";
+import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 
 const BOB = "bob" as MemberId;
 const TIMING = { heartbeatIntervalMs: 150, electionTimeoutMs: 1_000, electionFactor: 1 } as Timing;

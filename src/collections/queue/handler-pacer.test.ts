@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { clockOf } from "../../env/index.ts";
-import { HandlerPacer, SLICE_US } from "./pacer.ts";
+import { HandlerPacer, SLICE_US } from "./handler-pacer.ts";
 
 test("a worker is woken if the slice runs out between the start of a pass and its request", async () => {
   let [nowUs, wakes] = [0, 0];

@@ -1,5 +1,5 @@
 import type { Scope } from "../env/index.ts";
-import type { DeadlineTimer } from "./alarm.ts";
+import type { DeadlineTimer } from "./deadline-timer.ts";
 
 const CHECK_MS = 1_000;
 /** A gap between two checks that counts as a block. It is below `closeTimeoutMs`, after which a closing server is gone. */

@@ -2,7 +2,7 @@ import { test } from "node:test";
 import { Replicas } from "../../../test/features/collections/replicas.ts";
 import fc from "../../../test/support/property.ts";
 import { SEEDS } from "../../../test/support/seeds.ts";
-import { stayInLine } from "./duties.ts";
+import { stayInLine } from "./maintenance-operations.ts";
 
 test("copies of the state agree on whose turn it is, whatever calls need, and however often they try", () => {
   const step = fc.record({

@@ -14,9 +14,9 @@ import {
   REFUSAL,
   TOPIC,
 } from "./frames.ts";
+import { InspectionClient, VisitError } from "./inspection-client.ts";
 import { InspectionServer, type InspectionServerOptions } from "./server/inspection-server.ts";
 import type { Surveyor } from "./survey.ts";
-import { InspectionClient, VisitError } from "./visit.ts";
 
 const NETWORK = UniqueId.from("shop");
 const SECRET = "a secret that is long enough";

@@ -1,10 +1,10 @@
 import type { Key } from "../keys.ts";
-import { ShortestTime } from "../shortest-time.ts";
+import { ShortestTime } from "../min-duration.ts";
 import type { Operation } from "./command.ts";
+import { type ExpiredLeases, TOUCH } from "./expired-leases.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { KIND } from "./kind-codes.ts";
-import { type ExpiredLeases, TOUCH } from "./lapses.ts";
 import { type EndKey, endKey, type PutAgain } from "./leased-key-operations.ts";
 import type { ClientLease, LeasedKey, Lifetime } from "./lifetimes.ts";
 import type { Store } from "./store.ts";

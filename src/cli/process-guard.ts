@@ -10,8 +10,8 @@ import {
   signalFamily,
   signalOutsiders,
   signalProgram,
-} from "./process-family.ts";
-import { BROADCAST_MS, SignalWitness } from "./signal-witness.ts";
+} from "./process-tree.ts";
+import { BROADCAST_MS, SignalWitness } from "./signal-broadcast-detector.ts";
 import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
 /** Readings of two clocks that all processes of a host share. The monotonic one may pause while the host is suspended, and the other may jump. */

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type BankFindings, judgeBank, type TransferAttempt, wrongInPeace } from "./judge.ts";
+import { type BankFindings, judgeBank, type TransferAttempt, wrongInPeace } from "./checker.ts";
 import { ACCOUNTS, FIRST_BALANCE, type Ledger, type Posting, type TransferReply } from "./protocol.ts";
 
 const [FROM, TO] = ACCOUNTS as [string, string];

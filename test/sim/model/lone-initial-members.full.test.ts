@@ -11,7 +11,7 @@ import {
   type MergeViolation,
   mergeSteps,
   type World,
-} from "./lone-founders.ts";
+} from "./lone-initial-members.ts";
 
 const ALL: readonly MergeViolation[] = [
   "a command is given up",

@@ -1,7 +1,7 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { watchUse } from "./signal-use.ts";
+import { watchUse } from "./abort-signal-use.ts";
 
 test("who never looks at a signal is told from who does, in each way", async () => {
   const ways: readonly (readonly [string, (signal: AbortSignal) => unknown, boolean])[] = [

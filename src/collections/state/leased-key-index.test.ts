@@ -4,14 +4,14 @@ import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { peer } from "../../../test/support/groups/kit.ts";
 import { runtimeOf } from "../../groups/index.ts";
 import { ByteReader } from "../../wire/index.ts";
-import { expire } from "./duties.ts";
+import { readExpiredLeases } from "./expired-leases.ts";
 import type { KeyedCollection } from "./keyed.ts";
 import type { Delete } from "./keyed-operations.ts";
 import { KIND } from "./kind-codes.ts";
-import { readExpiredLeases } from "./lapses.ts";
+import { LeasedKeyIndex } from "./leased-key-index.ts";
 import type { Acquire } from "./lock-operations.ts";
 import { collectionsMachine } from "./machine.ts";
-import { LeasedKeyIndex } from "./own-keys.ts";
+import { expire } from "./maintenance-operations.ts";
 import { captureState } from "./snapshot.ts";
 import type { CollectionsState } from "./state.ts";
 

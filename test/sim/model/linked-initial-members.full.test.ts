@@ -1,6 +1,6 @@
 /**
  * Linked members that join with `expect: 1` at any time. The other models cannot show that they form one group: `formation.ts` has no clock and ignores
- * `afterDelays`, and `lone-founders.ts` starts after each member has formed its own group.
+ * `afterDelays`, and `lone-initial-members.ts` starts after each member has formed its own group.
  *
  * Time passes in ticks of half a bootstrap delay. A status arrives before the next tick, the first write takes any time, and an election up to two delays.
  */

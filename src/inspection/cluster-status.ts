@@ -2,13 +2,13 @@ import { pairText } from "../groups/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { nodeNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
-import { type AdmissionSummary, summarizeAdmissions } from "./picture-access.ts";
-import { type CollectionsSummary, summarizeCollections } from "./picture-collections.ts";
-import { type RotationSummary, summarizeRotation } from "./picture-rotation.ts";
-import { type ServiceSummary, summarizeServices } from "./picture-services.ts";
-import { type StreamSummary, summarizeStreams } from "./picture-streams.ts";
 import { problemKind } from "./problem-kinds.ts";
 import type { ReportedEvent } from "./reported-events.ts";
+import { type AdmissionSummary, summarizeAdmissions } from "./status-access.ts";
+import { type CollectionsSummary, summarizeCollections } from "./status-collections.ts";
+import { type RotationSummary, summarizeRotation } from "./status-rotation.ts";
+import { type ServiceSummary, summarizeServices } from "./status-services.ts";
+import { type StreamSummary, summarizeStreams } from "./status-streams.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
 /** Two nodes that have at least one link through a relay. All three are given by name. */

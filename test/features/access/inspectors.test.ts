@@ -14,7 +14,7 @@ import {
   Surveyor,
   TOPIC,
 } from "../../../src/inspection/index.ts";
-import { WAITING_MAX } from "../../../src/inspection/server/visitor-gate.ts";
+import { WAITING_MAX } from "../../../src/inspection/server/inspector-gate.ts";
 import { createEndpoint } from "../../../src/transport/index.ts";
 import { CLOSE } from "../../../src/wire/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";

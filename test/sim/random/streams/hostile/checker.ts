@@ -1,7 +1,7 @@
 import type { PeerId } from "../../../../../src/identity/index.ts";
 import type { Message } from "../../../../../src/streams/index.ts";
 import { RunViolation } from "../../../invariants/index.ts";
-import type { ConsumerRecord } from "../judge.ts";
+import type { ConsumerRecord } from "../checker.ts";
 import { isParcel, type Parcel } from "../plan.ts";
 
 interface Last {

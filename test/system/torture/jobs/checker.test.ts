@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { type JobFindings, judgeJobs } from "./judge.ts";
+import { type JobFindings, judgeJobs } from "./checker.ts";
 
 const GOOD: JobFindings = {
   count: 3,
