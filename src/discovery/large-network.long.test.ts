@@ -127,7 +127,7 @@ test("a large network soon finds a peer that has come behind its bootstrap name,
   });
 });
 
-test("that peers live is told in a few frames: to some neighbours at a time, and not to those that have told it", async (t) => {
+test("liveness is gossiped in a few frames: to some neighbours at a time, and not back to its senders", async (t) => {
   const bench = new Bench(6);
   await bench.world.run(async () => {
     const count = 40;

@@ -28,9 +28,9 @@ export interface PeerDirectory {
   producing(stream: UniqueId): readonly PeerEntry[];
   /** The other peers that announce this service, by id. */
   serving(service: UniqueId): readonly PeerEntry[];
-  /** Calls the listener after each change of another peer's entry or round trip, in the same tick. The reticked function unsubscribes. */
+  /** Calls the listener after each change of another peer's entry or round trip, in the same tick. The returned function unsubscribes. */
   onChange(listener: (change: DirectoryChange) => void): () => void;
-  /** Calls the listener after each change of the content of this node's entry, in the same tick. The reticked function unsubscribes. */
+  /** Calls the listener after each change of the content of this node's entry, in the same tick. The returned function unsubscribes. */
   onSelfChange(listener: () => void): () => void;
   /**
    * Adds a group to this node's entry, which goes to all neighbours at the end of the tick.

@@ -35,7 +35,7 @@ describe("errors of the registry", () => {
     equal(Error.stackTraceLimit, limit);
   });
 
-  it("are told from others, by code, and across copies of the package", async () => {
+  it("are distinguished from other errors, by code, and across copies of the package", async () => {
     equal(MosaikError.is(error), true);
     equal(MosaikError.is(error, "closed", "group-offline"), true);
     equal(MosaikError.is(error, "closed"), false);

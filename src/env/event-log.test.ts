@@ -5,7 +5,7 @@ import { EventLog, LIMITS, Problems, silentLogger } from "./index.ts";
 
 const clock = clockOf({ wallMs: () => 1_000, monotonicUs: () => 0 });
 
-test("events are numbered, and told from a number on", () => {
+test("events are numbered, and can be read from a given number", () => {
   const events = new EventLog(clock);
   events.add({ type: "leader", group: "orders", leader: "ada", term: 1 });
   events.add({ type: "began", code: "clock", key: "bob", group: undefined });

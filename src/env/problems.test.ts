@@ -64,7 +64,7 @@ test("a problem that is not heard of again ends by itself", () => {
   deepEqual(lines, ["warn eve was refused", "info resolved: eve was refused"]);
 });
 
-test("a problem that comes and goes does not fill the log, and is told in the end if it stays", () => {
+test("a flapping problem does not fill the log, and is eventually logged if it persists", () => {
   const { problems, lines, pass } = bench();
   for (let i = 0; i < 50; i++) {
     problems.begin("no-quorum", "", "no majority");

@@ -79,7 +79,7 @@ describe("an identity", () => {
     equal(verifySignature("00".repeat(32) as PeerId, message, signature), false);
   });
 
-  it("is judged by its own key, however many others have signed meanwhile", () => {
+  it("is verified with its own key, however many others have signed meanwhile", () => {
     const signers = Array.from({ length: 1_100 }, (_, number) =>
       Identity.fromSeed(new Uint8Array(ID_BYTES).fill(number & 0xff).fill(number >>> 8, 16)),
     );

@@ -114,7 +114,7 @@ test("a node that another one replaced at its address is not shown beside it", (
   deepEqual([nodes.map(({ name }) => name), notes], [["ada", "cyd"], []]);
 });
 
-test("a follower that does not see another one is no judge of it", () => {
+test("a follower does not report another follower that it cannot reach", () => {
   const reports = [
     report("ada", [orders([])]),
     report("bob", [orders(["cyd"])], [lost("cyd")]),
@@ -124,7 +124,7 @@ test("a follower that does not see another one is no judge of it", () => {
   deepEqual([verdict, groups[0]?.votersConnected], ["well", 3]);
 });
 
-test("one fact that concerns several groups is told once", () => {
+test("one fact that concerns several groups is reported once", () => {
   const jobs = { id: hash("jobs"), name: "jobs" };
   const message = lost("cyd").message.replace("orders", "jobs").replace("13:54", "13:55");
   const groups = [orders(["cyd"]), orders(["cyd"], jobs)];
@@ -176,12 +176,12 @@ test("members that wait for a leader say it once; one that is cut off from a wor
   deepEqual([verdict, problems.map(({ message }) => message)], ["degraded", ["cyd: 1 of 3 here"]]);
 });
 
-test("times of a node whose clock is wrong are told by the clock of this machine", () => {
+test("the times of a node with a wrong clock are converted to this host's clock", () => {
   const slow = { ...report("ada", [orders(["cyd"])], [lost("cyd")]), atMs: NOW_MS - 3_600_000 };
   equal(clusterStatusOf(survey([slow])).problems[0]?.sinceMs, NOW_MS - 8_000 + 3_600_000);
 });
 
-test("an event that several nodes tell of is one event, by the clock of this machine", () => {
+test("an event that several nodes report appears once, by the clock of this host", () => {
   const group = hash("orders");
   const leads = { type: "leader", group, leader: idOf("bob"), term: 3 };
   const silent = { type: "began", code: "voter-lost", key: idOf("cyd"), group };
@@ -219,7 +219,7 @@ test("a voter that crashes every few seconds is shown as lost and back each time
   );
 });
 
-test("events are told in words, also those of later versions", () => {
+test("events are described in words, even those of later versions", () => {
   const event = (code: string, key: string, type: string, at: number) => ({ type, code, key, atMs: NOW_MS + at });
   const told = [
     event("clock", idOf("bob"), "began", 1),

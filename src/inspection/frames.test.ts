@@ -56,7 +56,7 @@ test("a request with too long a name, key or proof is refused", () => {
   deepEqual([key, known], [undefined, undefined]);
 });
 
-test("the tickets of a visitor have these bytes, and are no larger than an entry", () => {
+test("the tickets of an inspection client have these bytes, and are no larger than an entry", () => {
   const shown = { tickets: [{ class: GROUP, data: Uint8Array.of(7, 8) }], tags: ["a"] };
   const bytes = `2401${hex(UniqueId.toBytes(GROUP))}020708${"010161"}`;
   equal(hex(encodeShown(shown)), bytes);

@@ -78,7 +78,7 @@ describe("a place", () => {
     deepEqual(bench.peer("ada", { startMs: 4 }), ["remove 1 10403"], "forgotten, it may count anew");
   });
 
-  it("ends with a `where` that throws, which is told once", () => {
+  it("ends if `where` throws, which is reported once", () => {
     const cause = new Error("of where");
     const where = (peer: { tags: ReadonlySet<string> }): boolean => {
       if (peer.tags.has("bad")) throw cause;

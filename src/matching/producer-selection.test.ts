@@ -98,7 +98,7 @@ describe("between an event and its effects", () => {
     deepEqual(bench.lines(), ["connect bob"]);
   });
 
-  it("a peer may leave that was to be told of us", () => {
+  it("a peer may leave before we introduce ourselves to it", () => {
     const bench = connected();
     bench.sources.onClosed(idOf("ada"), { code: CLOSE.unknownPeer }, bench.nowMs);
     bench.sources.onGone(idOf("ada"), bench.nowMs);
@@ -321,7 +321,7 @@ describe("tickets", () => {
 });
 
 describe("the user's own functions", () => {
-  it("that throw make a peer not fit; the first cause is told once", () => {
+  it("that throw make a peer not match; the first error is reported once", () => {
     const bench = new SourcesBench({
       rule: {
         where: ({ tags }) => {

@@ -6,7 +6,7 @@ import { RuleCheck } from "./rule.ts";
 const INFINITE = Number.POSITIVE_INFINITY;
 
 describe("a preference", () => {
-  it("that throws, or gives no number, puts a peer last; the first cause is told once", () => {
+  it("that throws, or returns no number, ranks a peer last; the first error is reported once", () => {
     const results: Record<string, () => unknown> = {
       ada: () => {
         throw new Error("of prefer");

@@ -93,7 +93,7 @@ describe("the socket of a data directory", () => {
     deepEqual(result, { position: 7 });
   });
 
-  it("tells errors of the task, also behind bytes", async () => {
+  it("reports errors of the task, even after bytes", async () => {
     const perform = async function* () {
       yield Buffer.from("a part");
       throw mosaikError("group-offline", "there is no leader", { outcome: "unknown" });

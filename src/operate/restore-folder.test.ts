@@ -29,7 +29,7 @@ describe("a folder with backups", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mosaik-restore-"));
   after(() => rmSync(dataDir, { recursive: true }));
 
-  it("has each until it is removed or set aside, and tells when one is replaced", async () => {
+  it("keeps each until it is removed or quarantined, and reports when one is replaced", async () => {
     const folder = new RestoreFolder(realFileSystem(), dataDir);
     equal(await folder.find("orders"), undefined);
     await realFileSystem().makeDirectory(folder.path);

@@ -15,7 +15,7 @@ function reply(term: Term, round: number, index: number, conflict?: LogPosition)
   return { type: "append-reply", term, round, conflict, index };
 }
 
-test("an acceptance that waits is covered by a later one of its term: both tell of one log", () => {
+test("a pending acknowledgement is replaced by a later one of its term, because both describe one log", () => {
   const waiting = [to(BOB, reply(2, 5, 30))];
   deepEqual(mergePendingMessages(waiting, [to(BOB, reply(2, 6, 10))]), [to(BOB, reply(2, 6, 30))]);
   deepEqual(waiting, [to(BOB, reply(2, 5, 30))], "what was handed out stays as it was");

@@ -34,7 +34,7 @@ test("what was durable when the store was opened is there the next time, in what
   throws(() => restart(start(), inTerm(1), log(1, 1, 2)), LOST);
 });
 
-test("a write that was reported is there; of those under way the first few are, or none", () => {
+test("an acknowledged write survives, and so does a prefix of those in flight", () => {
   const stores = (): DurabilityInvariants => {
     const all = start();
     for (const [i, hardState] of [inTerm(3, ADA), inTerm(3, BOB), inTerm(4)].entries())

@@ -79,7 +79,7 @@ test("state-machine-safety: another entry committed or applied, one applied earl
   breaks("state-machine-safety", () => other.onApply(BOB, fact(2, 1)));
 });
 
-test("committed-prefix-immutable: a known entry removed, or told again", () => {
+test("committed-prefix-immutable: a known entry is removed, or reported again", () => {
   const checker = start();
   checker.onCommit(ADA, 1, fact(1, 1));
   breaks("committed-prefix-immutable", () => checker.onCommit(ADA, 1, fact(1, 1)));

@@ -64,7 +64,7 @@ test("a silent address costs a quarter of a second, and is left when another has
   assert.deepEqual(told.aborted, ["10.0.0.1:1"]);
 });
 
-test("one that fails has the next begin at once; all that failed are told", async () => {
+test("a failure starts the next attempt immediately, and all failures are reported", async () => {
   const told = await race({ "10.0.0.1:1": { end: "fails", afterMs: 3 }, "10.0.0.2:1": { end: "fails", afterMs: 4 } });
   assert.deepEqual(told.begun, [
     ["10.0.0.1:1", 0],

@@ -87,7 +87,7 @@ describe("closing a link", () => {
     bench.assertQuiet();
   });
 
-  it("by a paused link's peer is told after the frames before it", async () => {
+  it("by a paused link's peer is reported after the earlier frames", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     bob.link.pause();
@@ -101,7 +101,7 @@ describe("closing a link", () => {
     bench.assertQuiet();
   });
 
-  it("before start is told after start", async () => {
+  it("before start is reported after start", async () => {
     const bench = new Bench();
     const accepted = bench.accept();
     const initiated = bench.initiate();
@@ -167,7 +167,7 @@ describe("a link whose connection breaks", () => {
     bench.assertQuiet();
   });
 
-  it("tells why, and closes nothing twice", async () => {
+  it("reports the reason, and closes nothing twice", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     bench.bob.destroy();
@@ -180,7 +180,7 @@ describe("a link whose connection breaks", () => {
     bench.assertQuiet();
   });
 
-  it("while paused keeps the frames that it has, and tells the end after them", async () => {
+  it("keeps its frames while paused, and reports the end after them", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     bob.at.set("a", () => bob.link.pause());
@@ -321,7 +321,7 @@ describe("keep-alive", () => {
 });
 
 describe("backpressure", () => {
-  it("tells when the peer is slow, and when there is room again", async () => {
+  it("signals backpressure, and when the link has drained", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     bob.link.pause();

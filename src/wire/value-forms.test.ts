@@ -75,7 +75,7 @@ describe("form 2 of values", () => {
     ok(Number.isNaN(got.getTime()));
   });
 
-  it("is told apart alike by writer and reader, for peers that take form 1 alone", () => {
+  it("is detected by both writer and reader, for peers that accept only form 1", () => {
     const seen = new Set<number>();
     fc.assert(
       fc.property(value, (sent) => {

@@ -17,7 +17,7 @@ export interface Check {
 const OPEN_FILES_MIN = 4_096;
 const ROOM_BYTES_MIN = 2 ** 30;
 const SYNC = { count: 100, bytes: 4_096, slowMs: 100, endAfterMs: 5_000 } as const;
-/** Nodes reject each other's updates once the skew reaches `LIMITS.clockSkewMsMax`. */
+/** Nodes reject each other's updates once the skew reaches `LIMITS.clockDriftMsMax`. */
 const CLOCK_MS_MAX = 10_000;
 
 /** Checks this shell's resource limits. A service may run with different ones. */

@@ -68,7 +68,7 @@ describe("the remembered history", () => {
     return { id, atMs: NOW_MS - aheadMs, receivedMs: NOW_MS, history } as unknown as ReceivedReport;
   };
 
-  it("asks a node for what it has not told, and has its times by the clock of this machine", () => {
+  it("asks a node only for what it has not sent, and converts its times to this host's clock", () => {
     const remembered = new RememberedHistory();
     const [first, ...rest] = points([[5], [5]]) as [Point, Point, Point];
     equal(remembered.sinceMs("ada"), 0);
@@ -78,7 +78,7 @@ describe("the remembered history", () => {
     deepEqual(remembered.of(ORDERS.id), [[first, ...rest]]);
   });
 
-  it("keeps what a node told after its end, for a quarter of an hour", () => {
+  it("keeps a node's history for 15 minutes after it exits", () => {
     const remembered = new RememberedHistory();
     remembered.add([told("ada", 0, points([[5]]))], NOW_MS);
     remembered.add([], NOW_MS + 14 * 60_000);

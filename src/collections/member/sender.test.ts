@@ -47,7 +47,7 @@ test("a program can ask for what it took, however many commands of our own were 
   deepEqual((await sender.outcomeOf("receipt 2" as Receipt))?.result, { answer: encoded("job") });
 });
 
-test("an item that another process took is never told as nothing", async () => {
+test("an item that another process took is never reported as nothing", async () => {
   const { sender, state } = lostAnswers();
   await rejects(sender.send([push], {}), { code: "outcome-unknown" });
   await rejects(sender.send([shift], {}), { code: "outcome-unknown" });

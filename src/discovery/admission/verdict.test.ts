@@ -119,12 +119,12 @@ describe("the verdict on a peer's tickets", () => {
 });
 
 describe("with a slow validator", () => {
-  it("`judge` takes the first valid ticket, and `judgeTickets` waits for the longest-lived one", async () => {
+  it("`evaluate` takes the first valid ticket, and `evaluateTickets` waits for the longest-lived one", async () => {
     const { byRule, byTickets } = setUp([[at(1_100), Promise.resolve(at(1_300))]]);
     deepEqual([await byRule(), await byTickets()], [1_100, 1_300]);
   });
 
-  it("`judgeTickets` does not count a ticket that expired while it waited", async () => {
+  it("`evaluateTickets` does not count a ticket that expired while it waited", async () => {
     let wallMs = NOW;
     const outcome = setUp([[at(1_100), Promise.reject(AWAY)]], () => wallMs).byTickets();
     wallMs = 1_200;

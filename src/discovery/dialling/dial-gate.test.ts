@@ -21,7 +21,7 @@ function busyGate(count: number, address: string) {
   return { gate, controller, ends, dials, leave };
 }
 
-test("16 dials among the nodes of a process are under way; the next one begins when one is over", async () => {
+test("16 dials among the nodes of a process are in flight; the next starts when one ends", async () => {
   const { ends } = busyGate(20, HERE);
   await turn();
   assert.equal(ends.length, 16);
@@ -37,7 +37,7 @@ test("dials to other processes do not wait", async () => {
   assert.equal(ends.length, 100);
 });
 
-test("a process on another machine may tell the same loopback address", async () => {
+test("a process on another host may advertise the same loopback address", async () => {
   const gate = new DialGate();
   gate.open(["10.0.0.1:7000", HERE]);
   let begun = 0;

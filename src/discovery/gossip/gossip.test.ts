@@ -80,7 +80,7 @@ test("nor does a new link before its peer has said who it is", () => {
   assert.deepEqual(bench.sweep(at(EXPIRE_MS)), ["left"]);
 });
 
-test("a neighbour that tells what we know already need not hear it from us, unless it believes a greater age, or it is about itself", () => {
+test("a record is not sent back to a neighbour that sent it, unless its copy has a greater age or is its own", () => {
   const bench = new Bench();
   bench.link();
   const [other, own] = [signedAt(2, 1_000, 1_000), signedAt(1, 1_000, 1_000)];
@@ -90,7 +90,7 @@ test("a neighbour that tells what we know already need not hear it from us, unle
   assert.deepEqual(bench.take(own, 0, at(5)).effects, []);
 });
 
-test("a neighbour that tells an older departure than ours hears the newer one", () => {
+test("a neighbour that sends an older departure than ours receives the newer one", () => {
   const bench = new Bench();
   bench.link();
   bench.takeDeparture(departureOf(2, 2_000), at(0));

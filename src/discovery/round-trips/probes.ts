@@ -36,7 +36,7 @@ export class ProbeEnded extends Error {
 /**
  * Measures the round trip over a new link, and closes the link. Must be called in the tick in which the link came up.
  *
- * @param signal - its abort destroys the link @reticks the shortest round trip, in ms with fractions
+ * @param signal - its abort destroys the link @returns the shortest round trip, in ms with fractions
  * @throws ProbeEnded
  */
 export function measureLink(link: Link, clock: Clock, signal: AbortSignal): Promise<number> {

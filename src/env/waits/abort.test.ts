@@ -6,7 +6,7 @@ import { orAborted, whenAborted, whenAnyAborted, withAnySignal } from "./abort.t
 const listeners = (signal: AbortSignal): number => getEventListeners(signal, "abort").length;
 
 describe("whenAborted", () => {
-  it("tells all, once, in order, with the reason", () => {
+  it("calls all listeners once, in order, with the reason", () => {
     const controller = new AbortController();
     const told: string[] = [];
     for (const who of ["one", "two", "three"]) {
@@ -17,7 +17,7 @@ describe("whenAborted", () => {
     deepEqual(told, ["one enough", "two enough", "three enough"]);
   });
 
-  it("does not tell those that have ended, be it by another one that is told", () => {
+  it("does not call listeners that were removed, even by another listener", () => {
     const controller = new AbortController();
     const told: string[] = [];
     const ends = [1, 2, 3, 4].map((number) =>
@@ -32,7 +32,7 @@ describe("whenAborted", () => {
     deepEqual(told, ["1", "4"]);
   });
 
-  it("tells the others though one throws, which is a bug and not hidden", async () => {
+  it("calls the others even if one throws, and does not hide that bug", async () => {
     const controller = new AbortController();
     const bug = new Error("a bug");
     const told: string[] = [];
@@ -61,7 +61,7 @@ describe("whenAborted", () => {
     equal(count, 1);
   });
 
-  it("has one listener of a signal, while there is somebody to tell", () => {
+  it("has one listener on a signal while any callback is registered", () => {
     const { signal } = new AbortController();
     for (let round = 0; round < 2; round++) {
       equal(listeners(signal), 0);
@@ -91,7 +91,7 @@ describe("whenAborted", () => {
 });
 
 describe("whenAnyAborted", () => {
-  it("tells once, of the first, and leaves no listener behind", () => {
+  it("calls back once, for the first signal, and leaves no listener behind", () => {
     const [one, two] = [new AbortController(), new AbortController()];
     const told: unknown[] = [];
     whenAnyAborted([undefined, one.signal, two.signal], (reason) => told.push(reason));

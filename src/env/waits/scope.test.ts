@@ -91,7 +91,7 @@ describe("a scope", () => {
       deepEqual(failures, []);
     }));
 
-  it("tells its owner what failed, and stays open", () =>
+  it("reports a failure to its owner, and stays open", () =>
     withScope(async (scope, failures, sleep) => {
       scope.spawn(() => Promise.reject("a task"));
       scope.after(1, () => {
@@ -145,7 +145,7 @@ describe("a scope", () => {
     }));
 });
 
-it("any number is a delay, and so is its text; all else is told by name", () => {
+it("any number or numeric string is a delay; anything else is named in the error", () => {
   for (const ms of [0, -5, 0.5, 2 ** 31, 2 ** 60, Number.POSITIVE_INFINITY]) equal(checkDelay("ms", ms), ms);
   equal(checkDelay("ms", "250"), 250);
   for (const ms of [Number.NaN, undefined, null, "", "soon", {}, [], true, 5n]) {

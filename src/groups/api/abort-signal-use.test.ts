@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { watchUse } from "./abort-signal-use.ts";
 
-test("who never looks at a signal is told from who does, in each way", async () => {
+test("detects every way of observing a signal, and code that ignores it", async () => {
   const ways: readonly (readonly [string, (signal: AbortSignal) => unknown, boolean])[] = [
     ["not at all", () => 1, false],
     ["`aborted`", ({ aborted }) => aborted, true],

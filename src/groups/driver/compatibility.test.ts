@@ -34,7 +34,7 @@ describe("a member that is back, and has not said yet what it can apply", () => 
     for (const isLate of [false, true]) equal(compatibility.supportOf(["scale"], isLate), "waiting");
   });
 
-  it("lacks a command that it lacked before, or that it never told of", () => {
+  it("lacks a command that it lacked before, or that it never announced", () => {
     for (const before of [OLD, undefined]) deepEqual(backAgain(before).supportOf(["scale"], true), [BOB]);
   });
 });

@@ -393,7 +393,7 @@ describe("the end of a session", () => {
     deepEqual(leader.numbers, [1]);
   });
 
-  it("of a history that is gone nobody knows anything; what was not sent goes on", async () => {
+  it("outcomes in a lost history are unknown, and unsent commands continue", async () => {
     const bench = new Bench();
     bench.lead();
     const sent = bench.call();
@@ -461,7 +461,7 @@ describe("a call ends", () => {
     });
   });
 
-  it("what was sent and given up is sent again all the same, and told to nobody", async () => {
+  it("an abandoned command that was sent is still resent, and its result is discarded", async () => {
     const bench = new Bench();
     const first = bench.call("first", { deadlineUs: 100 });
     const ada = bench.lead();

@@ -192,7 +192,7 @@ describe("strong reads", () => {
 });
 
 describe("a leader's answers to reads", () => {
-  it("go to whoever asked, once; a loss of leadership refuses the rest", () => {
+  it("go to the requester once; a loss of leadership rejects the rest", () => {
     const server = new ReadServer();
     const answers: [string, number | undefined][] = [];
     const ask = (who: string): number => server.register((index) => answers.push([who, index])) as number;
@@ -210,7 +210,7 @@ describe("a leader's answers to reads", () => {
     equal(ask("dan") > cyd, true, "ids are never reused");
   });
 
-  it("are bounded, whoever asks", () => {
+  it("are bounded for all requesters", () => {
     const server = new ReadServer();
     for (let i = 0; i < LIMITS.readsMax; i++) server.register(() => {});
     equal(

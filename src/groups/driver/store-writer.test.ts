@@ -275,7 +275,7 @@ test("what waits for room is given up when the writer stops", async () => {
   deepEqual([bench.done, bench.timers, bench.news], [[], 0, ["full"]]);
 });
 
-test("any other failure is told to all that wait", async () => {
+test("any other failure is passed to all waiters", async () => {
   const bench = new Bench();
   const broken = new Error("EIO");
   const snapshot = { install: () => Promise.reject(broken) } as unknown as SnapshotWriter;

@@ -213,10 +213,10 @@ const company = fc
   .array(arbitraryStatus, { minLength: 1, maxLength: peers.length })
   .map((list) => list.map((change, rank) => seen(rank, change)));
 
-describe("founding", () => {
+describe("group formation", () => {
   for (const [title, given, step] of rows) it(title, () => deepEqual(decideFormation(given), step));
 
-  it("of members with one view at most one founds at once, and their delays differ", () => {
+  it("of members with the same view, at most one forms the group immediately, and their delays differ", () => {
     fc.assert(
       fc.property(company, fc.integer({ min: 1, max: 5 }), (members, expect) => {
         const delays = members
@@ -268,7 +268,7 @@ describe("founding", () => {
     );
   });
 
-  it("a founder names itself, each peer once, and nobody that is not free and eligible", () => {
+  it("the member that forms a group lists itself, each peer once, and only free and eligible peers", () => {
     fc.assert(
       fc.property(company, fc.integer({ min: 1, max: 5 }), (members, expect) => {
         for (const self of members) {

@@ -364,7 +364,7 @@ describe("a leader appends batches", () => {
     deepEqual(bench.numbers(session), [1, 2, 3, 4, 5, 6]);
   });
 
-  it("sessions do not disturb each other, and an unknown one is told so", () => {
+  it("sessions do not disturb each other, and an unknown one is rejected", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);

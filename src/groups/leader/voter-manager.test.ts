@@ -105,7 +105,7 @@ describe("a leader looks after its voters", () => {
     equal(firstChange(new VoterManager(TIMING, new Map()), far), undefined);
   });
 
-  it("a spare keeps up with a load of which it tells once a second; one that tells nothing does not", () => {
+  it("a learner that reports once per second counts as caught up under load; one that never reports does not", () => {
     const voterManager = new VoterManager({ ...TIMING, promoteAfterTicks: 100 }, new Map());
     let [told, commit, changes] = [seen("dan"), 100, 0];
     const progress = [follower(bob), follower(cyd, 30)];
@@ -215,7 +215,7 @@ describe("a leader knows for whom a vote is vacant", () => {
     equal(isVacant("dan", { others, voters: [ada, bob].sort(), progress: [follower(bob)] }), true);
   });
 
-  it("says nothing to a newcomer that has not told its machine yet", () => {
+  it("sends nothing to a new member that has not announced its state machine yet", () => {
     const canVote = (one: string): boolean | undefined => (one === peer("dan") ? undefined : true);
     const others = [...voters, seen("dan"), seen("eve")];
     const given = { others, canVote, voters: [ada, bob].sort(), progress: [follower(bob)] };

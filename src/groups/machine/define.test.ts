@@ -71,7 +71,7 @@ function codeOf(code: string, option?: string) {
 }
 
 describe("a machine's runtime", () => {
-  test("tells what members compare", () => {
+  test("reports what members compare", () => {
     const runtime = runtimeOf(Stock);
     equal(runtime.name, "stock");
     equal(runtime.version, 3);
@@ -93,7 +93,7 @@ describe("a machine's runtime", () => {
     deepEqual(send(Stock, stock, { draw: undefined }), { type: "applied", result: 1.5 });
   });
 
-  test("each instance has a state of its own", () => {
+  test("each instance has a separate state", () => {
     const one = runtimeOf(Stock).create();
     const other = runtimeOf(Stock).create();
     send(Stock, one, { put: { name: "pen", count: 2 } });

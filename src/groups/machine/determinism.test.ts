@@ -50,7 +50,7 @@ describe("while a command runs", () => {
     ok(Date.now() > 1_700_000_000_000);
   });
 
-  test("what is told to others meanwhile has the platform's time", () => {
+  test("callbacks that run meanwhile see the platform's time", () => {
     const seen = during(() => {
       let outside = 0;
       outsideCommand(() => {

@@ -117,7 +117,7 @@ describe("a command that throws", () => {
     });
   });
 
-  test("has an input of its own in each run", () => {
+  test("gets a fresh input in each run", () => {
     const host = new Host(Accounts);
     host.run({ readAll: { isBad: true } });
     deepEqual(host.run({ readAll: { isBad: false } }), { type: "applied", result: 5 });
@@ -186,7 +186,7 @@ describe("a command that throws", () => {
     }
   });
 
-  test("is not run twice for ever", () => {
+  test("is not run twice forever", () => {
     const host = new Host(Accounts);
     for (let order = 0; order < 10_000; order++) host.run({ order });
     host.run({ readAll: { isBad: true } });

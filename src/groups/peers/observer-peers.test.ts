@@ -42,7 +42,7 @@ class Bench {
 }
 
 describe("an observer", () => {
-  it("visits a leader that had no room for it as one of its observers; refused as a visitor, it waits for seconds", async () => {
+  it("connects temporarily to a leader that had no observer slot for it, and waits for seconds if that is rejected", async () => {
     const bench = new Bench();
     const { observerPeers, leader, world } = bench;
     await world.run(async () => {

@@ -150,7 +150,7 @@ describe("differences of replicas", () => {
     equal(bench.found[1]?.hasMajority, true);
   });
 
-  it("are told once while a voter is away that could decide, and are decided when it is back", () => {
+  it("are reported once while a deciding voter is away, and are decided when it is back", () => {
     const bench = new Bench([ADA, BOB, CYD]);
     const digests: [PeerId, number][] = [
       [ADA, 10],

@@ -5,7 +5,7 @@ import { HeldResults } from "./held-results.ts";
 const [a, b] = [5, 7].map((index) => ({ index, ordinal: 0 })) as [Place, Place];
 type Place = { index: number; ordinal: number };
 
-it("what comes after a failed command is told once the log names it, in the order of the log", () => {
+it("results after a failed command are delivered in log order, once the log records the failure", () => {
   const told: string[] = [];
   const heldResults = new HeldResults();
   const tell = (text: string): void => heldResults.deliver(() => told.push(text));
@@ -26,7 +26,7 @@ it("what comes after a failed command is told once the log names it, in the orde
   deepEqual(told.slice(3), ["4"]);
 });
 
-it("what was held is not told once another state is there", () => {
+it("held results are not delivered once the state has been replaced", () => {
   const told: string[] = [];
   const heldResults = new HeldResults();
   heldResults.begin(a);

@@ -17,7 +17,7 @@ it("what is known of a failure only grows, but for what a leader alone was sure 
   equal(failures.isRecorded(at(5)), true);
 });
 
-it("the first cause stays, through all that comes after, until its caller was told", () => {
+it("the first error is kept until its caller has received it", () => {
   const failures = new FailedCommands();
   const cause = new Error("first");
   // A program can throw any value.

@@ -171,7 +171,7 @@ describe("a replica", () => {
     equal(bench.replica.sessions.size, 1);
   });
 
-  it("of a run only what is new is applied, each batch is told by itself", () => {
+  it("only the new batches of a run are applied, and each is reported separately", () => {
     const run = (index: number, number: number, values: readonly (readonly number[])[]): Entry => ({
       ...adds(index, 3, number, [0]),
       data: encodeRun({

@@ -37,7 +37,7 @@ export interface EntryRange {
  * Reads those entries of a range that the log has. Their locations are looked up before the first read, so later
  * writes do not affect the result. Entries that are pruned meanwhile are omitted.
  *
- * @throws Damage if an entry differs from what was written; errors of `check`
+ * @throws CorruptionError if an entry differs from what was written; errors of `check`
  */
 export async function readEntries(
   log: SegmentLog,

@@ -35,7 +35,7 @@ export interface OpenedStore {
    * acknowledged, and no others.
    *
    * @param isWanted - identifies the files of snapshots that are still being written
-   * @throws Damage if an acknowledged write is missing
+   * @throws CorruptionError if an acknowledged write is missing
    */
   readonly reopen: (
     before: StoreParts,

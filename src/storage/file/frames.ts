@@ -47,7 +47,7 @@ export function writeSegmentHead(into: Buffer, { salt, sequence }: SegmentHead):
   into.writeUInt32LE(crc32c(into, 0, 24), 24);
 }
 
-/** @throws Damage, NewerVersion */
+/** @throws CorruptionError, NewerVersion */
 export function readSegmentHead(bytes: Buffer): SegmentHead {
   if (bytes.length < SEGMENT_HEAD_BYTES) throw new CorruptionError("a segment is shorter than its header");
   const isWhole = bytes.subarray(0, 8).equals(MAGIC) && bytes.readUInt32LE(24) === crc32c(bytes, 0, 24);
@@ -123,7 +123,7 @@ export interface SegmentEnd {
 /**
  * Visits the frames of a whole segment, and returns where they end.
  *
- * @throws Damage if a torn last write cannot explain the content
+ * @throws CorruptionError if a torn last write cannot explain the content
  * @throws NewerVersion
  */
 export function walkFrames(segment: Buffer, salt: number, visit: (frame: LogFrame) => void): SegmentEnd {

@@ -88,7 +88,7 @@ export class RecordWriter {
 /**
  * Reads what `RecordWriter` wrote, within given bounds.
  *
- * @throws Damage
+ * @throws CorruptionError
  */
 export class RecordReader {
   readonly bytes: Buffer;

@@ -111,7 +111,7 @@ export function writeRecord(out: RecordWriter, record: LogRecord, onEntry: (entr
   }
 }
 
-/** @throws Damage, NewerVersion */
+/** @throws CorruptionError, NewerVersion */
 export function readRecord(input: RecordReader): ReadRecord {
   const tag = input.uint8();
   switch (tag) {
@@ -226,7 +226,7 @@ function entrySum(bytes: Buffer, from: number, to: number, index: Index): number
 /**
  * Reads a single entry, and copies its data.
  *
- * @throws Damage if it is not the wanted entry, or has changed
+ * @throws CorruptionError if it is not the wanted entry, or has changed
  */
 export function readEntry(bytes: Buffer, at: number, wanted: LogPosition & { readonly dataBytes: number }): Entry {
   const end = at + ENTRY_HEAD_BYTES + wanted.dataBytes;

@@ -50,7 +50,7 @@ export class CorruptStoreError extends Error {
  *
  * @param upTo - frames from here on were never acknowledged, and are ignored as torn ones are
  * @returns undefined if the folder has no finished store
- * @throws DamagedStore; NewerVersion; errors of the file system
+ * @throws CorruptStoreError; NewerVersion; errors of the file system
  */
 export async function recover(files: FileSystem, folder: string, upTo?: LogEnd): Promise<Recovered | undefined> {
   const names = await files.list(folder);
@@ -174,7 +174,7 @@ export class Replay {
     while (!input.isAtEnd) this.#replayRecord(readRecord(input));
   }
 
-  /** @throws Damage if entries are missing that were not pruned */
+  /** @throws CorruptionError if entries are missing that were not pruned */
   finish(): { marks: StoreMetadata; index: EntryIndex } {
     const { marks } = this;
     if (marks === undefined) throw new CorruptionError("the log has no record");

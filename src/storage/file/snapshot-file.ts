@@ -185,7 +185,7 @@ export class SnapshotFile implements SnapshotReader {
 
   /**
    * @param file - closed with the reader, or if this fails
-   * @throws Damage, NewerVersion
+   * @throws CorruptionError, NewerVersion
    */
   static async open(
     file: SharedFile,
@@ -221,7 +221,7 @@ export class SnapshotFile implements SnapshotReader {
   /**
    * Reads and checks the whole file.
    *
-   * @throws Damage
+   * @throws CorruptionError
    */
   async verify(): Promise<void> {
     const count = Math.ceil(this.head.bytes / this.#chunkBytes);
@@ -247,7 +247,7 @@ export class SnapshotFile implements SnapshotReader {
   }
 }
 
-/** @throws Damage if the file is missing */
+/** @throws CorruptionError if the file is missing */
 export async function openSnapshotFile(files: FileSystem, folder: string, { id }: SnapshotRef): Promise<SharedFile> {
   try {
     return new SharedFile(await files.open(`${folder}/${snapshotName(id)}`, "read"));
@@ -264,7 +264,7 @@ async function readHead(file: OpenFile, ref: SnapshotRef): Promise<{ head: Snaps
 
 /**
  * @param file - the first bytes of the file, with the whole head
- * @throws Damage, NewerVersion
+ * @throws CorruptionError, NewerVersion
  */
 export function decodeSnapshotHead(file: Buffer, ref: SnapshotRef): { head: SnapshotHead; chunkBytes: number } {
   if (file.length < HEAD_BYTES || !file.subarray(0, 8).equals(MAGIC))

@@ -117,7 +117,7 @@ export async function resumeParts(
  *
  * @param options.makeFolder - creates the folder if it is missing, makes its name durable, and checks that the
  *   directory is still ours
- * @throws Damage if an acknowledged write is missing; errors of the file system
+ * @throws CorruptionError if an acknowledged write is missing; errors of the file system
  */
 export async function reopenParts(
   place: StoreFolder,

@@ -177,7 +177,7 @@ function drainAll(outflow: Fanout<Sent>, listeners: readonly Listener[]): void {
 
 for (const lagging of ["disconnect", "drop-oldest", "drop-newest", "wait"] as const) {
   describe(`delivery with \`${lagging}\``, () => {
-    it("gives each consumer what fits, in order, nothing twice, and tells all that is missing in between", () => {
+    it("delivers matching values to each consumer in order and at most once, and reports every gap", () => {
       fc.assert(
         fc.property(steps, (all) => {
           const { outflow, listeners, sent } = play(lagging, all);
@@ -396,7 +396,7 @@ describe("an intake", () => {
     assert.throws(() => decoder.onAccept(accept), DecodeError);
   });
 
-  it("tells all that was lost since the last value, also over a link that ended before a value came", () => {
+  it("reports all losses since the last value, even over a link that ended before a value arrived", () => {
     const lane = "ab".repeat(16);
     const cut = fresh({ lane, last: 2, unreported: 0 });
     cut.onAccept(accept);

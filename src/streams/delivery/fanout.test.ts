@@ -116,7 +116,7 @@ describe("what no consumer wants", () => {
     }
   });
 
-  it("is taken though `undelivered` throws, which is told once", () => {
+  it("is accepted even if `undelivered` throws, which is reported once", () => {
     const problems: unknown[] = [];
     const cause = new Error("the program's own");
     const outflow = fanoutOf<number>({

@@ -157,7 +157,7 @@ for (const state of ["down", "silent"] as const) {
   });
 }
 
-test("tokens are issued and judged by the clock of the simulated node whose event runs", async () => {
+test("tokens are issued and validated by the clock of the simulated node whose event runs", async () => {
   const world = new VirtualWorld({ seed: 1 });
   const on = <T>(name: string, work: () => T): Promise<T> =>
     new Promise<void>((resolve) => world.env(name).after(0, resolve)).then(work);

@@ -21,7 +21,7 @@ function widthAt(bytesPerMs: number): number {
   return window.room;
 }
 
-test("as much is under way as the receiver reads in half a second, within its bounds", () => {
+test("as much is in flight as the receiver reads in half a second, within its bounds", () => {
   equal(widthAt(100_000), LIMITS.carriedWindowBytes);
   ok(Math.abs(widthAt(200) - 100_000) < KiB);
   equal(widthAt(1), LIMITS.carriedWindowBytesMin);

@@ -349,7 +349,7 @@ test("all interfaces are advertised, loopback last, and each can be dialled", as
   await client.close();
 });
 
-test("`::` takes IPv4 too, whose addresses are told first", async () => {
+test("`::` also accepts IPv4, whose addresses are listed first", async () => {
   const target = await victim({}, "[::]:0");
   const addresses = target.transport.localAddresses;
   const [external, loopback] = [

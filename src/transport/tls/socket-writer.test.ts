@@ -74,7 +74,7 @@ describe("the writes of a socket", () => {
     deepEqual([socket.taken, heard], [added, [40_007, 40_000, 0]]);
   });
 
-  it("tell of a very long one how far the peer has taken it", () => {
+  it("report how much of a very long one the peer has received", () => {
     const { socket, writes, heard } = bench();
     const long = Buffer.from(Array.from({ length: 300_000 }, (_, i) => i % 251));
     writes.add(long);

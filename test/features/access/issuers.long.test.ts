@@ -181,7 +181,7 @@ describe("a live network", { concurrency: 2 }, () => {
     await rejects(bob.discovery.dial(ada.state.address), { code: "dial-failed" });
   });
 
-  it("admits a rotated key, and cuts the tokens of a withdrawn one when it judges again", async (t) => {
+  it("admits a rotated key, and rejects the tokens of a withdrawn one when it revalidates", async (t) => {
     const { server, member } = await openId(t);
     const ada = await Member.start(t, () => member);
     const newcomer = {

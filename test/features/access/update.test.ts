@@ -177,7 +177,7 @@ scenario(
   },
 );
 
-scenario("addresses change: a node is told where the others are, and tells where it is", async (nodes) => {
+scenario("addresses change: a node learns those of the others, and advertises its own", async (nodes) => {
   const ada = await nodes.start("ada");
   const bob = await nodes.start("bob", { bootstrap: "10.0.7.7:7000" });
   await told(nodes, "bob", "no-bootstrap", /10\.0\.7\.7/);

@@ -152,7 +152,7 @@ describe("mosaik get --watch", () => {
     await second.close();
   });
 
-  it("tells who holds a lock, and not how many calls wait", async () => {
+  it("shows who holds a lock, but not how many calls wait", async () => {
     const gates = group.collection(defineLocks("gates"));
     const lease = await gates.acquire("front");
     const child = startMosaik(["get", "shop/gates", "--watch"], { env });
@@ -165,7 +165,7 @@ describe("mosaik get --watch", () => {
   });
 });
 
-it("mosaik get asks who is left, and without a majority tells only with --weak what a member has", async () => {
+it("mosaik get queries the remaining members, and without a majority prints data only with --weak", async () => {
   const members = ["bob", "cyd"].map((name) =>
     forkProgram("test/features/cli/stock-process.ts", [name, env.MOSAIK_BOOTSTRAP], { MOSAIK_SECRET: SECRET }),
   );

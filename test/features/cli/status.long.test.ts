@@ -72,7 +72,7 @@ describe("mosaik status", () => {
     match(stdout, new RegExp(`^· ${nobody} does not answer$`, "m"));
   });
 
-  it("tells a wrong secret and a wrong name from a sick network", async () => {
+  it("distinguishes a wrong secret and a wrong name from an unhealthy network", async () => {
     const wrong = await status(["--json"], { MOSAIK_SECRET: "another secret, long enough" });
     equal(wrong.exitCode, 3);
     const { verdict, error } = JSON.parse(wrong.stdout);

@@ -48,8 +48,8 @@ const NOWHERE = { MOSAIK_NETWORK: "shop", MOSAIK_BOOTSTRAP: bootstrap };
 const SIGNS = { ...NOWHERE, MOSAIK_ISSUER_KEY_FILE: at("issuer.key") };
 const TRUSTS = { MOSAIK_REQUIRE_KEYS_FILE: at("issuer.pub") };
 
-describe("a visitor", { concurrency: 2 }, () => {
-  it("without a ticket is told which variables to set", async () => {
+describe("an inspection client", { concurrency: 2 }, () => {
+  it("without a ticket, prints which variables to set", async () => {
     fails(await mosaik(["status"], NOWHERE), 3, /does not admit this command.*set MOSAIK_CERTIFICATE_FILE/);
     fails(await mosaik(["get", "shop/levels", "--json"], NOWHERE), 3, /"not-admitted".*MOSAIK_TICKET_PROGRAM/);
   });
@@ -108,7 +108,7 @@ describe("a command that is a peer", { concurrency: 2 }, () => {
     fails(await mosaik(["beacon"], anybody), 2, /any peer with a token/);
   });
 
-  it("is told what to set if it is refused, and writes with a ticket", async () => {
+  it("prints what to set if it is rejected, and writes with a ticket", async () => {
     const args = ["set", "shop/levels", "screws", "3"];
     fails(await mosaik(args, NOWHERE), 3, /does not admit this node\. .*set MOSAIK_CERTIFICATE_FILE/);
     const ofGroup = { MOSAIK_GROUP_REQUIRE_KEYS_FILE: at("issuer.pub") };
@@ -161,7 +161,7 @@ describe("mosaik ticket", { concurrency: 2 }, () => {
     fails(await mosaik(["ticket", "check", token.trim()], TRUSTS), 2, /^mosaik: FILE must be the path[^.]*$/);
   });
 
-  it("checks against the keys of an issuer, and tells its absence from a refusal", async () => {
+  it("checks against the keys of an issuer, and distinguishes an outage from a rejection", async () => {
     const issuer = await OpenIdServer.start();
     const args = ["ticket", "check", at("published"), "--issuer", issuer.origin];
     try {

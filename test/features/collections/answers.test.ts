@@ -9,7 +9,7 @@ const Texts = defineMap<string, string>("texts");
 /** A group remembers the positions of fewer commands than that. */
 const KEYS = Array.from({ length: 100 }, (_, at) => `key ${at}`);
 
-scenario("a write tells its own position, though the state came as a snapshot meanwhile", async (nodes) => {
+scenario("a write returns its own position, even if the state arrived as a snapshot meanwhile", async (nodes) => {
   const groups = await three(nodes);
   const { own, name, other, calls } = await withoutAnswers(nodes, groups, (group: CollectionGroup) => {
     const texts = group.collection(Texts);
@@ -27,7 +27,7 @@ scenario("a write tells its own position, though the state came as a snapshot me
   ok(other.isLeader);
 });
 
-scenario("who was not told what it took learns it later, however often it asks", async (nodes) => {
+scenario("a caller that lost the reply learns later what it took, however often it asks", async (nodes) => {
   const groups = await three(nodes);
   await groups[0].collection(Jobs).push("job");
   const lookAgain = async (group: CollectionGroup, error: unknown): Promise<MosaikError<"outcome-unknown">> => {

@@ -118,7 +118,7 @@ scenario("a transaction writes everything or nothing", async (nodes) => {
   );
 });
 
-scenario("a watch tells each change, and begins with what is there", async (nodes) => {
+scenario("a watch starts with the current entries, and emits each change", async (nodes) => {
   const [a, b] = (await groupsOf(nodes, ["ada", "bob"])) as [CollectionGroup, CollectionGroup];
   const users = a.collection(Users);
   const { position } = await users.set("x", { nick: "ada" });

@@ -32,7 +32,7 @@ async function observe(network: Network, name: string): Promise<CollectionGroup>
 
 // They wait for leases of dead processes, so they run side by side.
 describe("programs on collections do what they say", { concurrency: 2 }, () => {
-  it("the config store tells all its nodes of a change, and answers over HTTP", async () => {
+  it("the config store notifies all its nodes of a change, and answers over HTTP", async () => {
     await using programs = new RunningPrograms();
     await using root = await seed("config", programs.secret);
     const ports = await freePorts(3);

@@ -66,22 +66,25 @@ for (const [who, require] of [
   });
 }
 
-scenario("a leader that may not write tells its bound, and removes keys and locks that are due", async (nodes) => {
-  const ada = await join(nodes, "ada", ["vote"], ROLES, 4_096);
-  const writer = await join(nodes, "writer", ["write"]);
-  const stock = writer.collection(Stock);
-  await refusalOf(ada.collection(Stock).set("apples", 1));
-  await stock.set("apples", 1, { ttlMs: 2_000 });
-  await nodes.within(
-    5_000,
-    writer.when.matches(() => stock.size === 0),
-  );
-  const error = await writer
-    .collection(Log)
-    .push("x".repeat(5_000))
-    .catch((cause: unknown) => cause);
-  ok(MosaikError.is(error, "group-full"), String(error));
-});
+scenario(
+  "a leader that may not write publishes its memory limit, and removes expired keys and locks",
+  async (nodes) => {
+    const ada = await join(nodes, "ada", ["vote"], ROLES, 4_096);
+    const writer = await join(nodes, "writer", ["write"]);
+    const stock = writer.collection(Stock);
+    await refusalOf(ada.collection(Stock).set("apples", 1));
+    await stock.set("apples", 1, { ttlMs: 2_000 });
+    await nodes.within(
+      5_000,
+      writer.when.matches(() => stock.size === 0),
+    );
+    const error = await writer
+      .collection(Log)
+      .push("x".repeat(5_000))
+      .catch((cause: unknown) => cause);
+    ok(MosaikError.is(error, "group-full"), String(error));
+  },
+);
 
 for (const holder of ["ada", "bob"]) {
   scenario(

@@ -133,7 +133,7 @@ scenario("a leader whose replica differs hands over, and takes the state of the 
   equal((await stateOf(leader.group)).sum, 2);
 });
 
-scenario("a difference that no result tells is found when the states are compared", async (nodes) => {
+scenario("a difference that no result reveals is found when the states are compared", async (nodes) => {
   expectErrors(nodes, REPAIRED);
   const members = await found(nodes, { ...THIS_CODE, compareEveryMs: 5_000 });
   const [leader, second] = members;

@@ -224,7 +224,7 @@ for (const who of ["the leader", "a follower"]) {
   }
 }
 
-scenario("what became of a command that threw is told by its receipt once that is final", async (nodes) => {
+scenario("the receipt of a command that threw yields its outcome once that is final", async (nodes) => {
   const members = new Members(nodes);
   const [leader, follower] = await members.found(() => shop());
   await leader.execute(good("first"));

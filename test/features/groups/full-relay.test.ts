@@ -6,7 +6,7 @@ import { RelayFull } from "../../../src/transport/index.ts";
 import { Counter } from "../../sim/stories/cast.ts";
 import { asStorySim } from "../../sim/stories/story-sim.ts";
 
-test("a lone founder waits for a member behind a full relay, and reports the limit", (t) =>
+test("a node that could form a group alone waits for a member behind a full relay, and reports the limit", (t) =>
   simulate(
     async (plain) => {
       const sim = asStorySim(plain);

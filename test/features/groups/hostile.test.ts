@@ -306,7 +306,7 @@ scenario("a peer has one session at a time, and another one once it has another 
   await stillWorks(groups);
 });
 
-scenario("a follower in step stays so, whatever its peers tell of themselves", async (nodes) => {
+scenario("a follower that is in sync stays so, whatever status its peers report", async (nodes) => {
   const groups = await nodes.online(NAMES);
   const at = groups.findIndex(({ isLeader }) => isLeader);
   const [leader, name] = [groups[at] as Counters, NAMES[at] as string];

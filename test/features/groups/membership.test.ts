@@ -386,7 +386,7 @@ scenario("a member that returns without its store counts as a new node, and foll
   equal((await back.execute({ add: 1 })).result, 2);
 });
 
-scenario("status, inspect and metrics tell of the group, as plain JSON", async (nodes) => {
+scenario("status, inspect and metrics describe the group, as plain JSON", async (nodes) => {
   const [ada] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters];
   await ada.execute({ add: 1 });
   const network = nodes.network("ada");

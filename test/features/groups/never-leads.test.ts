@@ -52,7 +52,7 @@ for (const [at, never] of NAMES.entries()) {
   });
 }
 
-scenario("leadership is not transferred to a member that never leads, and the caller is told why", async (nodes) => {
+scenario("leadership is not transferred to a member that never leads, and the error explains why", async (nodes) => {
   const groups = await new Trio(nodes).found(["cyd"]);
   const [ada, bob, cyd] = groups;
   await nodes.within(10_000, Promise.all(groups.map((group) => group.when.online())));

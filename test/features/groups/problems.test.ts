@@ -35,7 +35,7 @@ scenario("an ordinary start, an orderly end and a restart print no warning", asy
   );
 });
 
-scenario("a dead voter, and then a lost majority, are told by name, with what to do", async (nodes) => {
+scenario("a dead voter, and then a lost majority, are reported by name, with the fix", async (nodes) => {
   const [ada, bob, cyd] = (await Promise.all(
     ["ada", "bob", "cyd"].map((nodeName) => nodes.start(nodeName, { nodeName })),
   )) as [Network, Network, Network];
@@ -73,7 +73,7 @@ scenario("a dead voter, and then a lost majority, are told by name, with what to
   deepEqual(ada.status().problems, []);
 });
 
-scenario("a wrong secret and a bootstrap address without a node are told with the address", async (nodes) => {
+scenario("a wrong secret and a bootstrap address without a node are reported with the address", async (nodes) => {
   const secret = "the secret of this network";
   await nodes.start("ada", { secret });
   const eve = await nodes.start("eve", { secret: "what eve believes it is" });
@@ -99,23 +99,26 @@ scenario("members whose group secret differs by a line end are one group, withou
 });
 
 for (const role of ["leader", "follower"]) {
-  scenario(`a frozen ${role} is told within five seconds, though its connections are still there`, async (nodes) => {
-    const names = ["ada", "bob", "cyd"];
-    const networks = await Promise.all(names.map((nodeName) => nodes.start(nodeName, { nodeName })));
-    const groups = new Map(names.map((name) => [name, nodes.network(name).groups.join("cron", { expect: 3 })]));
-    await Promise.all(networks.map((network) => network.when.ready()));
-    await nodes.sleep(2_000);
+  scenario(
+    `a frozen ${role} is reported within five seconds, although its connections are still open`,
+    async (nodes) => {
+      const names = ["ada", "bob", "cyd"];
+      const networks = await Promise.all(names.map((nodeName) => nodes.start(nodeName, { nodeName })));
+      const groups = new Map(names.map((name) => [name, nodes.network(name).groups.join("cron", { expect: 3 })]));
+      await Promise.all(networks.map((network) => network.when.ready()));
+      await nodes.sleep(2_000);
 
-    const isLeader = (name: string): boolean => groups.get(name)?.isLeader === true;
-    const frozen = names.find((name) => isLeader(name) === (role === "leader")) as string;
-    nodes.kill(frozen, { silent: true });
-    await nodes.sleep(5_000);
-    const leader = names.find((name) => name !== frozen && isLeader(name)) as string;
-    const { problems } = nodes.network(leader).status();
-    deepEqual([problems.map(({ code }) => code), groups.get(leader)?.votersConnected], [["voter-lost"], 2]);
-    match(problems[0]?.message ?? "", new RegExp(`^voter \`${frozen}\` at `));
-    deepEqual(lines(nodes, leader, "warn"), [problems[0]?.message]);
-  });
+      const isLeader = (name: string): boolean => groups.get(name)?.isLeader === true;
+      const frozen = names.find((name) => isLeader(name) === (role === "leader")) as string;
+      nodes.kill(frozen, { silent: true });
+      await nodes.sleep(5_000);
+      const leader = names.find((name) => name !== frozen && isLeader(name)) as string;
+      const { problems } = nodes.network(leader).status();
+      deepEqual([problems.map(({ code }) => code), groups.get(leader)?.votersConnected], [["voter-lost"], 2]);
+      match(problems[0]?.message ?? "", new RegExp(`^voter \`${frozen}\` at `));
+      deepEqual(lines(nodes, leader, "warn"), [problems[0]?.message]);
+    },
+  );
 }
 
 scenario("a leader that steps down does not report that a frozen voter is back", async (nodes) => {

@@ -15,20 +15,23 @@ async function remove(by: Counters, voter: string): Promise<unknown> {
   }
 }
 
-scenario("an observer may ask for the removal of a lost voter, and is told who cannot be removed", async (nodes) => {
-  const names = ["ada", "bob", "cyd", "dan", "eve"];
-  await nodes.online(names);
-  const [watcher] = (await nodes.join(["watcher"], { leadership: "observer" })) as [Counters];
-  await watcher.when.online();
-  const [ada = "", , , dan = "", eve = ""] = names.map((name) => nodes.network(name).peerId);
-  equal(await remove(watcher, ada), "answers");
-  equal(await remove(watcher, nodes.network("watcher").peerId), "no-voter");
-  nodes.kill("dan");
-  nodes.kill("eve");
-  await nodes.sleep(3_000);
-  deepEqual([await remove(watcher, dan), await remove(watcher, eve)], ["removed", "removed"]);
-  deepEqual([watcher.voters, await remove(watcher, eve)], [3, "no-voter"]);
-});
+scenario(
+  "an observer may request the removal of a lost voter, and learns which voters cannot be removed",
+  async (nodes) => {
+    const names = ["ada", "bob", "cyd", "dan", "eve"];
+    await nodes.online(names);
+    const [watcher] = (await nodes.join(["watcher"], { leadership: "observer" })) as [Counters];
+    await watcher.when.online();
+    const [ada = "", , , dan = "", eve = ""] = names.map((name) => nodes.network(name).peerId);
+    equal(await remove(watcher, ada), "answers");
+    equal(await remove(watcher, nodes.network("watcher").peerId), "no-voter");
+    nodes.kill("dan");
+    nodes.kill("eve");
+    await nodes.sleep(3_000);
+    deepEqual([await remove(watcher, dan), await remove(watcher, eve)], ["removed", "removed"]);
+    deepEqual([watcher.voters, await remove(watcher, eve)], [3, "no-voter"]);
+  },
+);
 
 scenario("without a majority no voter is removed", async (nodes) => {
   const [ada] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters];

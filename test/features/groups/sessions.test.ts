@@ -64,7 +64,7 @@ scenario("a session that ended while its owner was away: what was not applied is
   equal(sessionsOf(nodes, names[0]), 2);
 });
 
-scenario("a reply that was lost: the receipt tells where the command was applied, on any member", async (nodes) => {
+scenario("after a lost reply, the receipt yields the command's position on any member", async (nodes) => {
   const { groups, names } = await three(nodes);
   const [leader, away, other] = groups;
   await away.execute({ add: 1 });

@@ -71,7 +71,7 @@ scenario("a session ends once it has transferred more than the snapshot, even if
   return fallsBack(nodes, { session: endless }, /transferred more than \d+ bytes/);
 });
 
-scenario("a member that passes two inputs to `ask` is told so", (nodes) => {
+scenario("a member that passes two inputs to `ask` gets an error", (nodes) => {
   const two: Sync["session"] = (_, { ask }) => Reflect.apply(ask, undefined, ["echo", 1, 2]);
   return fallsBack(nodes, { session: two }, /`ask` takes one input, got 2/);
 });

@@ -94,7 +94,7 @@ function check(title: string, story: (looking: Looking) => Promise<void>, seeds 
   }
 }
 
-describe("a visitor", () => {
+describe("an inspection client", () => {
   check("sees the calls of a service, as the metrics do", async ({ simulation, look }) => {
     const [ada, bob] = [simulation.node("ada").network, simulation.node("bob").network];
     const Quote = defineService<string>("quote");

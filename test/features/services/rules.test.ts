@@ -20,7 +20,7 @@ describe("`require`", () => {
       );
     }));
 
-  it("aborts the calls of a peer that stops matching, tells it why, and takes it back", () =>
+  it("aborts the calls of a peer that stops matching, sends the reason, and readmits it later", () =>
     underSeeds(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held } = hold(ada, { require: { tags: "bob" } });

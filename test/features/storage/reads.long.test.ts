@@ -57,7 +57,7 @@ async function checkWhole(files: SimFileSystem, former: Storage): Promise<void> 
   await store.close();
 }
 
-test("reads under way when a store closes, at any moment, end as they would or say that it is closed; and the store is whole", async () => {
+test("reads in flight when a store closes either finish or fail with `closed`, and the store stays intact", async () => {
   const seen = new Set<unknown>();
   for (let after = 0; after < 80; after++) {
     const files = simFiles(after);

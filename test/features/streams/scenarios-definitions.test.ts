@@ -40,7 +40,7 @@ describe("definitions", () => {
       equal((await sendOne(sim, Texts, "text", Texts)).out, "text read");
     }, SEEDS));
 
-  it("both ends report what they were told, and have one id", () =>
+  it("both ends report what they received, and have one id", () =>
     simulate(async (sim) => {
       const stream = defineStream<string>("my-stream1");
       const { out, ids, names } = await sendOne(sim, stream, "through", stream);

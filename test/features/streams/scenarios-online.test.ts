@@ -51,7 +51,7 @@ describe("a producer", () => {
       equal(tagged.consumers.length, 3);
     }, SEEDS));
 
-  it("goes online and offline with its consumers, and all that wait are told", () =>
+  it("goes online and offline with its consumers, and notifies all waiters", () =>
     simulate(async (sim) => {
       const producers = [await producerOn(sim, "p1", 1), await producerOn(sim, "p2", 2)];
       const nodes = [await sim.node("c1"), await sim.node("c2")];
@@ -70,7 +70,7 @@ describe("a producer", () => {
 });
 
 describe("a consumer", () => {
-  it("goes online and offline with its producers, and all that wait are told", () =>
+  it("goes online and offline with its producers, and notifies all waiters", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("listener");
       const consumers = [1, 2].map((minimumOf) => network.streams.consume(Words, { onlineWhen: { minimumOf } }));
@@ -109,7 +109,7 @@ describe("a consumer", () => {
       deepEqual([consumer.isOnline, consumer.producers.length], [false, 2]);
     }, SEEDS));
 
-  it("is online at once, unless told otherwise", () =>
+  it("is online immediately by default", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("listener");
       const consumer = network.streams.consume(Words);

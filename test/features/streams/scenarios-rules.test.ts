@@ -56,7 +56,7 @@ describe("finding each other", () => {
       equal(producer.consumers[0]?.peer.id, n1.network.peerId);
     }, SEEDS));
 
-  it("word of a third is enough, too: a producer that was told nothing refuses with 401, is told, and serves", () =>
+  it("gossip from a third node also works: an uninformed producer rejects with 401, gets the entry, and serves", () =>
     simulate(async (sim) => {
       const crowd: SimNode[] = [];
       // More nodes than one node has neighbours.

@@ -37,7 +37,7 @@ describe("a stream", () => {
       equal(await consumer.closed, undefined);
     }, SEEDS));
 
-  it("tells how many were missed over a break", () =>
+  it("reports how many values were missed during a disconnection", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       const producer = a.network.streams.produce(Words);
@@ -98,7 +98,7 @@ describe("a stream", () => {
       await consumer.close();
     }, SEEDS));
 
-  it("tells its handles when the network closes, and ends what waits", () =>
+  it("notifies its handles when the network closes, and ends pending waits", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const [producer, consumer] = [network.streams.produce(Words), network.streams.consume(Numbers)];

@@ -56,7 +56,7 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
       await sending;
     }, SEEDS));
 
-  it("W1: misses the oldest where the producer drops them, and is told how many", () =>
+  it("W1: misses the oldest values if the producer drops them, and learns how many", () =>
     simulate(async (sim) => {
       const { producer, consumer } = await connect(sim, "drop-oldest");
       for (const word of FLOOD) {

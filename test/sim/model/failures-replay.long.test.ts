@@ -49,7 +49,7 @@ async function play(seed: number, actions: readonly string[]): Promise<FailureWo
   return world.told;
 }
 
-it("members that go the ways of the model tell one truth, and agree in the end", async (t) => {
+it("members that follow the model's paths report consistent outcomes, and eventually agree", async (t) => {
   const seen = { applied: 0, failed: 0 };
   for (let seed = 1; seed <= WALKS; seed++) {
     const told = await play(seed, walk(seed, SETTING));

@@ -33,7 +33,7 @@ const without = (name: keyof Rules): Rules => ({ ...ALL_RULES, [name]: false });
 const sizeOf = ({ states, steps, good }: Exploration<Violation>): string =>
   `${states} states, ${steps} steps, ${good} in which all agree`;
 
-describe("a command that throws on any members has one outcome for all who are told", () => {
+describe("a command that throws on any members has the same outcome for all callers", () => {
   const safe: readonly (readonly [title: string, change: Partial<Setting>])[] = [
     ["a new leader, a crash, mended code, snapshots", {}],
     ["logs that are truncated", { termMax: 3, crashesMax: 0, throwsOn: ["ada"] }],

@@ -76,7 +76,7 @@ describe("the demo, with real processes", () => {
     deepEqual([code, last["lost"]], [1, 1]);
   });
 
-  it("ends when it is told to, by Ctrl-C", async () => {
+  it("exits on Ctrl-C", async () => {
     const child = spawnProgram("demo/main.ts");
     const closed = once(child, "close");
     await once(child.stdout, "data");

@@ -211,7 +211,7 @@ describe("the live view on a terminal", () => {
     equal(terminal.lines[0], "$ npm run demo");
   });
 
-  it("a terminal without a size gets a picture, too", () => {
+  it("a terminal without a size also gets the status", () => {
     const terminal = new FakeTerminal();
     Object.assign(terminal, { columns: 0, rows: undefined });
     new LiveShow(terminal as unknown as Terminal, false).end();

@@ -152,7 +152,7 @@ describe("the metrics of a live node", () => {
     deepEqual(counts, ["aborted 1", "bad-option 1", "group-offline 0", "outcome-unknown 0"]);
   });
 
-  it("tell no position of a group that still reads its store, since that would look like a burst of writes", async () => {
+  it("report no position while a group reads its store, because that would look like a burst of writes", async () => {
     const late = ada.groups.join("late", { machine: Counter, expect: 1 });
     const count = (): number =>
       seriesOf(ada.metrics(), "mosaik_group_commands_applied_total").filter((line) => line.includes("late")).length;

@@ -46,7 +46,7 @@ function slowLineTo(port: number): { readonly line: Server; readonly answered: r
   return { line, answered };
 }
 
-it("a value that is long under way on a slow line comes, by the link that it was sent on", async () => {
+it("a value that is long in flight on a slow network arrives over the link that it was sent on", async () => {
   const port = await freePort();
   const { line, answered } = slowLineTo(port);
   await once(line.listen(0, "127.0.0.1"), "listening");

@@ -37,7 +37,7 @@ describe("the examples run as they are", () => {
     equal((await ended).exitCode, 0);
   });
 
-  it("cron-leader.ts runs its job while it leads, and ends when it is told to", async () => {
+  it("cron-leader.ts runs its job while it leads, and exits on a signal", async () => {
     const child = spawnProgram("examples/cron-leader.ts", [], { CRON_EVERY_MS: "20" });
     const closed = once(child, "close");
     let runs = 0;
@@ -49,7 +49,7 @@ describe("the examples run as they are", () => {
     deepEqual(await closed, [0, null]);
   });
 
-  it("http-service.ts counts, and ends when it is told to, though a client keeps its connection", async () => {
+  it("http-service.ts counts, and exits on a signal even if a client keeps its connection", async () => {
     const child = spawnProgram("examples/http-service.ts", [], { PORT: "0" });
     const closed = once(child, "close");
     const agent = new Agent({ keepAlive: true });

@@ -129,7 +129,7 @@ describe("the page of a group that is well", () => {
     deepEqual(roles.sort(), [...Array(3).fill("leader"), ...Array(6).fill("voter")]);
   });
 
-  it("tells which consumer is slow, who holds a lock that others want, and what the group has", async () => {
+  it("shows slow consumers, the holders of contended locks, and the group's contents", async () => {
     const rowsIn = (section: string): Locator => page.locator(`section[aria-labelledby=${section}] tbody tr`);
     const slow = rowsIn("streams").filter({ hasText: /\d %/ });
     await slow.first().waitFor();
@@ -224,7 +224,7 @@ describe("the page of a group that loses its nodes", () => {
 });
 
 describe("the page of a network with tickets", () => {
-  it("tells who is admitted by what, who is not, and what a rotation waits for", async () => {
+  it("shows which ticket admits each node, which nodes are rejected, and what a rotation waits for", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mosaik-page-"));
     const key = randomBytes(32);
     writeFileSync(join(folder, "key"), JSON.stringify({ kty: "oct", k: key.toString("base64url") }));

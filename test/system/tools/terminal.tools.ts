@@ -112,7 +112,7 @@ describe("a command at a terminal", { concurrency: 5 }, () => {
     );
   });
 
-  it("gets Ctrl-C, and a signal for all processes, once each in a process group of its own", async (t) => {
+  it("gets Ctrl-C, and a signal for all processes, once each in a separate process group", async (t) => {
     const counter = `for (const name of ["SIGINT", "SIGHUP", "SIGTERM"]) process.on(name, () => console.log("got", name));
       process.on("SIGTERM", () => process.exit(7)); console.log("guard " + process.ppid + " ."); setTimeout(() => {}, 100_000)`;
     const command = underLeader(...IN_NEW_SESSION, process.execPath, "-e", counter);

@@ -150,7 +150,7 @@ describe("the net between members", () => {
     if (!isTold) await closed(near);
   });
 
-  it("resets what was cut, if it is told to", async () => {
+  it("resets partitioned connections on request", async () => {
     const { dial, accepted, net } = await stage();
     const near = dial();
     await accepted();

@@ -18,7 +18,7 @@ class Tab extends EventTarget {
   }
 }
 
-describe("the pictures of an open page", () => {
+describe("the updates of an open page", () => {
   const { fetch } = globalThis;
   let server: PageServer;
   let tab: Tab;

@@ -276,7 +276,7 @@ describe("a state under an overlay", () => {
     ok(overlay.isExact);
   });
 
-  test("tells when a program may see something else", () => {
+  test("reports when an application may see a change", () => {
     const state = { map: new Map([[1, 1]]), list: [1], call: () => 1, match: "ab".match(/b/) };
     type State = typeof state;
     const rows: readonly [string, (state: State) => unknown][] = [

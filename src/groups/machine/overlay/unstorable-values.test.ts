@@ -25,7 +25,7 @@ function intruderAfter(change: (shop: Shop) => void, shop = shopOf()): string | 
 }
 
 describe("what a command leaves in a state", () => {
-  it("is told with its path if no snapshot can hold it", () => {
+  it("is reported with its path if no snapshot can hold it", () => {
     const buyer = new Buyer();
     equal(
       intruderAfter(({ orders }) => orders.push({ buyer })),

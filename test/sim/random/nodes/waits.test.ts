@@ -7,7 +7,7 @@ import { PendingCalls } from "./waits.ts";
 const later = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const nodeOf = (machine: { life: number }): SimulatedNode => ({ name: "ada", machine }) as SimulatedNode;
 
-test("waits-end: what does not end is told, unless its process died", async () => {
+test("waits-end: a wait that never ends is reported, unless its process died", async () => {
   const waits = new PendingCalls(later);
   const machine = { life: 1 };
   void waits.watch(nodeOf(machine), "when.online", new Promise<void>(() => {}));
