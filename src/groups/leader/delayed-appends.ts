@@ -1,5 +1,13 @@
 import type { Env, Timer } from "../../env/index.ts";
-import { bytesOf, type Entry, type Envelope, type MemberId, majority, type Raft } from "../../raft/index.ts";
+import {
+  bytesOf,
+  type Entry,
+  type Envelope,
+  type MemberId,
+  majority,
+  type ProgressStatus,
+  type Raft,
+} from "../../raft/index.ts";
 import { sessionOf } from "../log/entries.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -40,6 +48,9 @@ export class DelayedAppends {
   /** The round of the last append. An empty append with a later round is a heartbeat, and needs a reply. */
   #round = 0;
   #position = 0;
+  /** The followers that a commit overtook although they got its entries in time, and that have been part of no majority since. */
+  readonly #slow = new Set<MemberId>();
+  #isOwnDiskSlow = false;
 
   constructor(options: DelayedAppendsOptions) {
     this.#o = options;
@@ -59,6 +70,7 @@ export class DelayedAppends {
     this.#isCommitUrgent = !isPrivate || nowUs > this.#busyUntilUs;
     this.#busyUntilUs = isPrivate ? nowUs + BUSY_GAP_US : Number.NEGATIVE_INFINITY;
     this.#position = replica.position;
+    if (isPrivate) this.#noteSlow();
   }
 
   /** Sends the messages of a step, except for the appends that can wait. */
@@ -92,6 +104,16 @@ export class DelayedAppends {
     this.#delayed.clear();
     this.#timer.cancel();
     this.#timer = undefined;
+  }
+
+  #noteSlow(): void {
+    const { raft } = this.#o;
+    this.#isOwnDiskSlow = raft.durable < raft.commit;
+    for (const member of this.#slow) if (!raft.voters.includes(member)) this.#slow.delete(member);
+    for (const { member, match } of raft.progress()) {
+      if (match >= raft.commit) this.#slow.delete(member);
+      else if (!this.#delayed.has(member)) this.#slow.add(member);
+    }
   }
 
   /** @returns false if the message must be sent now */
@@ -144,21 +166,20 @@ export class DelayedAppends {
   }
 
   /**
-   * Adds followers until the members can commit with the leader. Only those count that have stored all that is committed. One whose disk is slow
-   * is overtaken when the timer fires, and does not count from then on. The same goes for the leader.
+   * Adds followers until the members can commit with the leader. Only those count that are not slow, and have stored all that is committed.
    *
    * @returns false if there are too few of them
    */
   #addMajority(members: MemberId[]): boolean {
-    const { voters, commit, durable } = this.#o.raft;
+    const { voters, commit } = this.#o.raft;
     const followers = this.#o.raft.progress();
     const isVoter = followers.length < voters.length;
-    let missing = majority(voters.length) - (isVoter && durable >= commit ? 1 : 0);
-    for (const { member, match } of followers) if (match >= commit && members.includes(member)) missing--;
-    for (const { member, match, state } of followers) {
-      if (members.includes(member)) continue;
-      if (state !== "replicate") members.push(member);
-      else if (match >= commit && missing-- > 0) members.push(member);
+    let missing = majority(voters.length) - (isVoter && !this.#isOwnDiskSlow ? 1 : 0);
+    const counts = ({ member, match }: ProgressStatus): boolean => match >= commit && !this.#slow.has(member);
+    for (const follower of followers) if (counts(follower) && members.includes(follower.member)) missing--;
+    for (const follower of followers) {
+      if (members.includes(follower.member)) continue;
+      if (follower.state !== "replicate" || (counts(follower) && missing-- > 0)) members.push(follower.member);
     }
     return missing <= 0;
   }

@@ -87,6 +87,20 @@ for (const [writer, slow] of [0, 1].flatMap((writer) => [0, 1, 2].map((slow) => 
   });
 }
 
+scenario("a slow member delays no write, even if it catches up between writes", async (nodes) => {
+  const members = await onDisks(nodes);
+  for (const slow of members) {
+    slow.disk.setSyncDelay({ fromUs: 7_000, toUs: 7_000 });
+    for (const writer of members) {
+      let late = 0;
+      for (let count = 0; count < 20; count++, await nodes.sleep(7.5)) late += await lateWrites(nodes, writer, 1);
+      equal(late, 0);
+      await nodes.sleep(100);
+    }
+    slow.disk.setSyncDelay({ fromUs: 100, toUs: 100 });
+  }
+});
+
 scenario("a strong read does not wait for a delayed append", async (nodes) => {
   const { writer, other } = await roles(nodes);
   for (const count of [1, 2]) await writer.collection(Counts).set("a", count);
