@@ -265,6 +265,8 @@ async function writeTypes() {
       input: Object.fromEntries(Object.entries(libraries).map(([name, path]) => [name, join(work, `${path}.d.ts`)])),
       external: /^node:/,
       plugins: [dts({ includeExternal: ["@standard-schema/spec"] })],
+      // That warning is about the order of execution, which declarations do not have.
+      onwarn: (warning, warn) => warning.code === "CYCLIC_CROSS_CHUNK_REEXPORT" || warn(warning),
     });
     const { output } = await bundle.generate({ entryFileNames: "[name].d.ts", chunkFileNames: "shared-[hash].d.ts" });
     await bundle.close();
