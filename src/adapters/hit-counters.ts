@@ -23,63 +23,63 @@ export class HitCounters {
 
   async read(key: string): Promise<HitWindow | undefined> {
     await this.#earlierWrites(key);
-    return readFrom(this.#group, this.#options, () => this.#readLocal(key));
+    return readFrom(this.#group, this.#options, () => this.#readLocalCount(key));
   }
 
   /** The window starts with the first hit, and later hits do not extend it. */
   async hit(key: string, windowMs: number): Promise<HitWindow> {
     const endMs = Date.now() + windowMs;
-    const sum = await this.#write([key], () => this.#add(key, 1, endMs));
+    const sum = await this.#trackWrite([key], () => this.#addHits(key, 1, endMs));
     // The sum is too low while an excess refund is being undone.
     return {
       hits: Math.max(1, sum),
-      leftMs: readIfReady(() => this.#readLocal(key))?.leftMs ?? Math.max(0, endMs - Date.now()),
+      leftMs: readIfReady(() => this.#readLocalCount(key))?.leftMs ?? Math.max(0, endMs - Date.now()),
     };
   }
 
   /** Undoes a hit, if the current window has one. */
   async refund(key: string): Promise<void> {
     const { timeoutMs } = this.#options;
-    const earlier = readIfReady(() => this.#readLocal(key))?.hits ? undefined : this.#earlierWrites(key);
+    const earlier = readIfReady(() => this.#readLocalCount(key))?.hits ? undefined : this.#earlierWrites(key);
     const refund = async (): Promise<void> => {
       // The hit may still be in flight, or have been counted on another node.
       if (earlier !== undefined) await earlier.then(() => this.#group.sync({ timeoutMs }));
-      await this.#subtract(key);
+      await this.#subtractHit(key);
     };
-    await this.#write([key], refund);
+    await this.#trackWrite([key], refund);
   }
 
   /** Moves the end of the current window. */
   async extend(key: string, leftMs: number): Promise<void> {
     const touch = (lifetime: Lifetime) => this.#counts.touch(storedKey(key), lifetime);
-    await this.#write([key], () => writeUntil(Date.now() + leftMs, this.#options.timeoutMs, touch));
+    await this.#trackWrite([key], () => writeUntil(Date.now() + leftMs, this.#options.timeoutMs, touch));
   }
 
   async reset(key: string): Promise<void> {
-    await this.#write([key], () => this.#counts.delete(storedKey(key), { timeoutMs: this.#options.timeoutMs }));
+    await this.#trackWrite([key], () => this.#counts.delete(storedKey(key), { timeoutMs: this.#options.timeoutMs }));
   }
 
   async resetAll(): Promise<void> {
-    await this.#write(undefined, () => this.#counts.clear({ timeoutMs: this.#options.timeoutMs }));
+    await this.#trackWrite(undefined, () => this.#counts.clear({ timeoutMs: this.#options.timeoutMs }));
   }
 
   /** Adds -1, because a compare-and-set would make the requests for a busy key take turns. */
-  async #subtract(key: string): Promise<void> {
-    const before = this.#readLocal(key);
+  async #subtractHit(key: string): Promise<void> {
+    const before = this.#readLocalCount(key);
     if (!before?.hits) return;
     const endMs = Date.now() + before.leftMs;
     // If the window has ended meanwhile, this creates an entry that has already expired.
-    const sum = await this.#add(key, -1, 0);
+    const sum = await this.#addHits(key, -1, 0);
     // Concurrent refunds can exceed the hits, for example after a reset.
-    if (sum < 0 && Date.now() < endMs) await this.#add(key, 1, 0);
+    if (sum < 0 && Date.now() < endMs) await this.#addHits(key, 1, 0);
   }
 
-  async #add(key: string, by: number, endMs: number): Promise<number> {
+  async #addHits(key: string, by: number, endMs: number): Promise<number> {
     const add = (lifetime: Lifetime) => this.#counts.increment(storedKey(key), by, lifetime);
     return (await writeUntil(endMs, this.#options.timeoutMs, add)).result;
   }
 
-  #write<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {
+  #trackWrite<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {
     return PendingWrites.run(this.#group, this.#name, { keys }, send);
   }
 
@@ -87,7 +87,7 @@ export class HitCounters {
     return Promise.all(PendingWrites.of(this.#group, this.#name)?.before([key]) ?? []);
   }
 
-  #readLocal(key: string): HitWindow | undefined {
+  #readLocalCount(key: string): HitWindow | undefined {
     const entry = this.#counts.entry(storedKey(key));
     return entry && { hits: Math.max(0, entry.value), leftMs: Math.ceil(entry.expiresInMs ?? 0) };
   }

@@ -33,13 +33,13 @@ export class KeyvEntries {
 
   get(keys: readonly string[]): Promise<unknown[]> {
     const stored = keys.map(storedKey);
-    return this.#read(stored, () => stored.map((key) => this.#find(key)?.[1]));
+    return this.#readAfterWrites(stored, () => stored.map((key) => this.#findEntry(key)?.[1]));
   }
 
   /** Lists the keys first, so that a loop that writes entries still ends. */
   async *all(): AsyncGenerator<[string, unknown], void, void> {
-    for (const key of await this.#read(undefined, () => [...this.#map.keys()])) {
-      const entry = this.#find(key);
+    for (const key of await this.#readAfterWrites(undefined, () => [...this.#map.keys()])) {
+      const entry = this.#findEntry(key);
       if (entry !== undefined) yield entry;
     }
   }
@@ -51,7 +51,7 @@ export class KeyvEntries {
       // The iterator needs the original of a hashed key. JSON escapes lone surrogates, which values cannot hold.
       return { key, value: key === original ? value : [JSON.stringify(original), value], ttlMs };
     });
-    return this.#write(
+    return this.#trackWrite(
       stored.map(({ key }) => key),
       () => this.#writer.put(stored, timeoutMs),
     );
@@ -60,7 +60,7 @@ export class KeyvEntries {
   delete(keys: readonly string[]): Promise<Outcome[]> {
     const { timeoutMs } = this.#options;
     const stored = keys.map(storedKey);
-    return this.#write(stored, () => this.#writer.delete(stored, timeoutMs));
+    return this.#trackWrite(stored, () => this.#writer.delete(stored, timeoutMs));
   }
 
   async clear(): Promise<void> {
@@ -68,7 +68,7 @@ export class KeyvEntries {
     await PendingWrites.run(this.#group, this.#name, { keys: undefined }, () => this.#writer.clear(timeoutMs));
   }
 
-  #find(key: string): [string, unknown] | undefined {
+  #findEntry(key: string): [string, unknown] | undefined {
     const stored = this.#map.get(key);
     if (stored === undefined) return undefined;
     // Keyv itself passes only strings and plain objects.
@@ -77,7 +77,7 @@ export class KeyvEntries {
     return hasExpired(entry[1]) ? undefined : entry;
   }
 
-  async #read<T>(keys: readonly string[] | undefined, read: () => T): Promise<T> {
+  async #readAfterWrites<T>(keys: readonly string[] | undefined, read: () => T): Promise<T> {
     const group = this.#group;
     const writes = PendingWrites.of(group, this.#name)?.before(keys) ?? [];
     if (writes.length > 0) {
@@ -90,7 +90,7 @@ export class KeyvEntries {
     return readFrom(group, this.#options, read);
   }
 
-  #write(keys: readonly string[], send: () => Promise<Outcome[]>): Promise<Outcome[]> {
+  #trackWrite(keys: readonly string[], send: () => Promise<Outcome[]>): Promise<Outcome[]> {
     return PendingWrites.run(this.#group, this.#name, { keys }, send);
   }
 }

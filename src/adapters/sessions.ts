@@ -203,13 +203,13 @@ class Sessions {
   }
 
   get(id: string): Promise<Session | null> {
-    return this.#read(id, () => {
+    return this.#readAfterWrites(id, () => {
       const entry = this.#sessions.entry(storedKey(id));
       return entry === undefined ? null : sessionOf(entry);
     });
   }
   all(): Promise<Record<string, Session>> {
-    return this.#read(undefined, () => {
+    return this.#readAfterWrites(undefined, () => {
       const pairs = [...this.#sessions.keys()].flatMap((key) => {
         const entry = this.#sessions.entry(key);
         return entry === undefined ? [] : [[entry.value[LONG_ID] ?? key, sessionOf(entry)] as const];
@@ -218,7 +218,7 @@ class Sessions {
     });
   }
   count(): Promise<number> {
-    return this.#read(undefined, () => this.#sessions.size);
+    return this.#readAfterWrites(undefined, () => this.#sessions.size);
   }
 
   async put(id: string, session: Session): Promise<void> {
@@ -226,7 +226,7 @@ class Sessions {
     if (endMs <= Date.now()) return this.delete(id);
     const data = dataOf(id, session);
     const set = (lifetime: Lifetime & LeaseOptions) => this.#sessions.set(storedKey(id), data, lifetime);
-    await this.#supersedeWrites(id, this.#pendingWritesOf(id), () => this.#write(id, endMs, set, true));
+    await this.#supersedeWrites(id, this.#pendingWritesOf(id), () => this.#writeSession(id, endMs, set, true));
   }
 
   /**
@@ -249,7 +249,7 @@ class Sessions {
     await this.#supersedeWrites(
       id,
       pending.filter(({ isNew }) => !isNew),
-      () => this.#write(id, endMs, (lifetime) => this.#sessions.update(key, next, lifetime)),
+      () => this.#writeSession(id, endMs, (lifetime) => this.#sessions.update(key, next, lifetime)),
     );
   }
 
@@ -258,16 +258,16 @@ class Sessions {
     const endMs = keepsCookie ? this.#sharedExpiryOf(id, session) : this.#expiryOf(session);
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const key = storedKey(id);
-    const stored = this.#readLocal(id);
-    if (keepsCookie && this.#isFresh(stored, endMs, afterMs)) return;
+    const stored = this.#readLocalSession(id);
+    if (keepsCookie && this.#canSkipRenewal(stored, endMs, afterMs)) return;
     if (keepsCookie || (stored !== undefined && hasSameAge(stored.value.cookie, session.cookie))) {
-      await this.#write(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
+      await this.#writeSession(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
       return;
     }
     // The request has changed `maxAge`, as "remember me" does, and later requests need the new value.
     const cookie = dataOf(key, { cookie: session.cookie });
     const update = (lifetime: Lifetime) => this.#sessions.update(key, (now) => now && { ...now, ...cookie }, lifetime);
-    await this.#supersedeWrites(id, [], () => this.#write(id, endMs, update));
+    await this.#supersedeWrites(id, [], () => this.#writeSession(id, endMs, update));
   }
 
   async delete(id: string): Promise<void> {
@@ -296,13 +296,13 @@ class Sessions {
     return written;
   }
 
-  async #read<T>(id: string | undefined, read: () => T): Promise<T> {
+  async #readAfterWrites<T>(id: string | undefined, read: () => T): Promise<T> {
     await Promise.all(PendingWrites.of(this.#group, this.#name)?.before(id === undefined ? undefined : [id]) ?? []);
     return readFrom(this.#group, this.#options, read);
   }
 
   /** A session expires by the wall clock, because express-session accepts any session that the store returns. */
-  async #write(id: string, endMs: number, write: ExpiringWrite<unknown>, isNew = false): Promise<unknown> {
+  async #writeSession(id: string, endMs: number, write: ExpiringWrite<unknown>, isNew = false): Promise<unknown> {
     const call: Repeatable = { id, isNew };
     this.#repeatable.add(call);
     try {
@@ -320,7 +320,7 @@ class Sessions {
 
   /** When a session ends, given that other requests may have renewed it or changed its `maxAge`, as far as this node knows. */
   #sharedExpiryOf(id: string, session: Session): number {
-    const entry = this.#readLocal(id);
+    const entry = this.#readLocalSession(id);
     if (entry?.expiresInMs === undefined) return this.#expiryOf(session);
     const storedEndMs = Date.now() + entry.expiresInMs;
     return hasSameAge(entry.value.cookie, session.cookie)
@@ -329,7 +329,7 @@ class Sessions {
   }
 
   /** Whether renewing the entry until `endMs` would gain too little to be worth a write. */
-  #isFresh(entry: MapEntry<Session> | undefined, endMs: number, afterMs: number): boolean {
+  #canSkipRenewal(entry: MapEntry<Session> | undefined, endMs: number, afterMs: number): boolean {
     if (entry?.expiresInMs === undefined) return false;
     const lifetimeMs = endMs - Date.now();
     const gainMs = Math.max(0, lifetimeMs - entry.expiresInMs);
@@ -337,7 +337,7 @@ class Sessions {
     return gainMs < Math.min(afterMs, lifetimeMs / 10);
   }
 
-  #readLocal(id: string): MapEntry<Session> | undefined {
+  #readLocalSession(id: string): MapEntry<Session> | undefined {
     return readIfReady(() => this.#sessions.entry(storedKey(id)));
   }
 }

@@ -125,7 +125,7 @@ class Guard {
     this.#jobWitness = new SignalWitness(false, (name) => {
       this.#hasGroupGotSigterm ||= name === "SIGTERM";
     });
-    this.#backup = this.#startBackup();
+    this.#backup = this.#startBackupGuard();
   }
 
   obey({ allowedMs, since = thisMoment(), signal, isForwarded, family }: GuardOrder): void {
@@ -133,7 +133,7 @@ class Guard {
     if (allowedMs !== undefined) this.#extendDeadline(allowedMs, since);
     if (signal === undefined) return;
     if (this.#family === undefined) {
-      if (this.#mayStart && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
+      if (this.#mayStart && END_SIGNALS.includes(signal)) this.#reportAndExit(exitCodeOfSignal(signal));
     } else if (isForwarded) void this.#forwardSignal(signal);
     else this.#sendSignal(signal);
   }
@@ -144,13 +144,13 @@ class Guard {
   }
 
   /** This guard is ready only once its backup is, because a backup that is still loading cannot kill anything. */
-  #startBackup(): ChildProcess {
+  #startBackupGuard(): ChildProcess {
     const backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
     const onGone = (signal: NodeJS.Signals | null): void => {
       if (!this.#mayStart) return;
       // A signal for all processes may reach the backup first.
-      if (signal !== null && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
-      else this.#cannotRun("its backup guard failed", EXIT_CANNOT_START);
+      if (signal !== null && END_SIGNALS.includes(signal)) this.#reportAndExit(exitCodeOfSignal(signal));
+      else this.#failToStart("its backup guard failed", EXIT_CANNOT_START);
     };
     backup.on("message", (given: { isReady?: true }) => {
       if (given.isReady) report({ isReady: true });
@@ -178,7 +178,7 @@ class Guard {
     clearTimeout(this.#limit);
     this.#limit = setTimeout(() => this.#killProgram(), Math.max(0, Math.min(leftMs, TIMER_MS_MAX)));
     this.#limitWallMs = now.wallMs + leftMs;
-    if (this.#mayStart) this.#start();
+    if (this.#mayStart) this.#startProgram();
     sendOrder(this.#backup, { allowedMs, since });
   }
 
@@ -197,20 +197,20 @@ class Guard {
     else signalFamily(this.#family, signal);
   }
 
-  #start(): void {
+  #startProgram(): void {
     this.#mayStart = false;
     const [file = "", ...args] = this.#program;
     const mark = sharesTerminal() ? randomUUID() : undefined;
     const placement = mark === undefined ? { detached: true } : { env: markedEnvironment(mark) };
     const child = spawn(file, args, { stdio: "inherit", ...placement });
     child.on("error", (error: NodeJS.ErrnoException) => {
-      this.#cannotRun(`${error.code}`, error.code === "ENOENT" ? EXIT_NOT_FOUND : EXIT_CANNOT_START);
+      this.#failToStart(`${error.code}`, error.code === "ENOENT" ? EXIT_NOT_FOUND : EXIT_CANNOT_START);
     });
     child.on("exit", async (code, signal) => {
       // The backup may have killed the program while this guard was suspended.
       if (signal === "SIGKILL") this.#checkDeadline();
       await this.#endChildren();
-      this.#finish(code ?? exitCodeOfSignal(signal ?? "SIGKILL"));
+      this.#reportAndExit(code ?? exitCodeOfSignal(signal ?? "SIGKILL"));
     });
     if (child.pid === undefined) return;
     const family = mark === undefined ? { pid: child.pid } : sharedFamily(child.pid, mark);
@@ -230,12 +230,12 @@ class Guard {
     if (!(await isGoneWithin(this.#family, CHILDREN_MS))) await killFamily(this.#family);
   }
 
-  #cannotRun(reason: string, exitCode: number): void {
+  #failToStart(reason: string, exitCode: number): void {
     process.stderr.write(`mosaik: cannot run the command: ${reason}\n`);
-    this.#finish(exitCode);
+    this.#reportAndExit(exitCode);
   }
 
-  #finish(exitCode: number): void {
+  #reportAndExit(exitCode: number): void {
     // An order that is still on its way must not start the program now.
     this.#mayStart = false;
     this.#family = undefined;

@@ -130,7 +130,7 @@ export class PublicDiscovery implements Discovery {
     const release = this.#measureRoundTrips(options);
     const unsubscribe = this.#directory.onChange((change) => {
       try {
-        const event = this.#eventOf(change, fitting, options);
+        const event = this.#peerEventOf(change, fitting, options);
         if (event !== undefined) queue.push(event);
       } catch (reason) {
         // The user's `where` threw. The error belongs to the reader of the events.
@@ -167,10 +167,10 @@ export class PublicDiscovery implements Discovery {
   }
 
   dial(addresses: OneOrMore<string>, options: Wait = {}): Promise<void> {
-    return allowUnhandled(this.#dial(addresses, options), options.signal);
+    return allowUnhandled(this.#dialAddresses(addresses, options), options.signal);
   }
 
-  async #dial(addresses: OneOrMore<string>, options: Wait): Promise<void> {
+  async #dialAddresses(addresses: OneOrMore<string>, options: Wait): Promise<void> {
     this.#requireOpen();
     checkOptions(options, ["signal"], { method: "discovery.dial", logger: this.#logger });
     const targets = parseAddresses(addresses, "addresses");
@@ -252,7 +252,7 @@ export class PublicDiscovery implements Discovery {
   }
 
   /** @param fitting - the peers that the reader knows to match the rule. This method updates it. */
-  #eventOf({ type, entry }: DirectoryChange, fitting: Map<PeerId, Peer>, rule: PeerRule): PeerEvent | undefined {
+  #peerEventOf({ type, entry }: DirectoryChange, fitting: Map<PeerId, Peer>, rule: PeerRule): PeerEvent | undefined {
     const before = fitting.get(entry.id);
     const peer = type === "left" ? undefined : this.#directory.peer(entry.id);
     if (peer !== undefined && this.#matchesRule(peer, rule)) {

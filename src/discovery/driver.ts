@@ -119,12 +119,12 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.catalog = new Catalog({ network: init.network, selfId, expireAfterMs: settings.expireAfterMs });
     this.admission = new NetworkAdmission({
       ...{ ...init, scope, catalog: this.catalog },
-      onChange: (change) => this.#onPeer(change),
+      onChange: (change) => this.#onPeerChange(change),
     });
     this.links = new LinkTable({ selfId, scope, owner: this, nowMs });
     const { neighboursMax, linksMax } = settings;
     this.#linkLimit = new LinkLimit({ links: this.links, random: env.random, nowMs, neighboursMax, linksMax });
-    this.#gossipRunner = this.#makeExchange();
+    this.#gossipRunner = this.#makeGossipRunner();
     const shared = {
       env,
       scope,
@@ -142,7 +142,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       hasRandomPort: init.hasRandomPort,
       nowMs,
       resolve: (address, options) => init.endpoint.resolve(address, options),
-      adopt: (link, isCheck) => this.#adoptSource(link, isCheck),
+      adopt: (link, isCheck) => this.#adoptBootstrapLink(link, isCheck),
       peersByAddress: () => this.#peersByAddress(),
       peerCount: () => this.catalog.size,
       isKnown: (id) => this.links.get(id) !== undefined || this.admission.get(id) !== undefined,
@@ -153,7 +153,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.watches = this.#makeWatches();
     this.#reachability = this.#makeReachability();
     this.#dialBacks = this.#makeDialBacks();
-    this.#clocks = this.#makeClocks();
+    this.#clocks = this.#makeClockDrift();
     this.#registerProtocols(init.endpoint);
   }
 
@@ -192,7 +192,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       () => antiEntropyMsOf(settings, this.catalog.size),
       () => this.#syncWithRandomNeighbour(),
     );
-    this.#scope.everyAligned(settings.sweepMs, () => this.#sweep());
+    this.#scope.everyAligned(settings.sweepMs, () => this.#runMaintenance());
   }
 
   /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */
@@ -244,7 +244,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       release = this.admission.gate.start(link, handlers);
     };
     const isWanted = !this.isClosed && this.admission.admits(link.remoteId);
-    if (isWanted && this.#checkOpening(link)) this.links.adopt(link, start);
+    if (isWanted && this.#readHelloAndCheckClock(link)) this.links.adopt(link, start);
     else {
       start({ onFrame: () => {}, onClose: () => {} });
       // A 0.1.0 peer treats only some codes as a rejection. After any other code, it redials immediately and never stops.
@@ -256,7 +256,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /** Dials a relayed neighbor again. `LinkTable` prefers the direct link. After a failure the relayed one stays, and the endpoint tries again later. */
-  #moveToDirect(id: PeerId): void {
+  #upgradeToDirectLink(id: PeerId): void {
     const isRelayed = (): boolean => this.links.get(id)?.link.relay !== undefined;
     const addresses = this.admission.get(id)?.addresses;
     if (addresses === undefined || !isRelayed()) return;
@@ -342,7 +342,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /** Closes a link whose queued news turned out to be invalid. For other frames, the link closes itself. */
-  #onLateViolation(link: Link, cause: DecodeError): void {
+  #closeForInvalidNews(link: Link, cause: DecodeError): void {
     this.onViolation(link.remoteId, cause);
     void link.close(cause.closeCode, cause.message);
   }
@@ -365,7 +365,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (chosen !== undefined) this.#gossipRunner.compare(chosen);
   }
 
-  #sweep(): void {
+  #runMaintenance(): void {
     this.#gossipRunner.sweep();
     this.#clocks.sweep();
     this.admission.sweep();
@@ -418,7 +418,7 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   // ── Peers that come and go ──
 
-  #onPeer(change: DirectoryChange): void {
+  #onPeerChange(change: DirectoryChange): void {
     const { type, entry } = change;
     if (type === "joined") {
       this.counters.peersJoined += 1;
@@ -439,7 +439,7 @@ export class DiscoveryDriver implements LinkTableOwner {
    * Takes a link to a bootstrap address. If it only served to find out which peer answers there, and there are enough links, a
    * random older one is closed. The new link stays, because it may be the only one between two parts of the network.
    */
-  #adoptSource(link: Link, isCheck: boolean): void {
+  #adoptBootstrapLink(link: Link, isCheck: boolean): void {
     this.adopt(link);
     if (isCheck) this.#linkLimit.replaceOne(link);
   }
@@ -451,7 +451,7 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   // ── Startup and shutdown ──
 
-  #makeExchange(): GossipRunner {
+  #makeGossipRunner(): GossipRunner {
     const { env, logger, settings, local, problems } = this.#init;
     return new GossipRunner({
       catalog: this.catalog,
@@ -469,7 +469,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       onLeft: (entry) => this.admission.onCatalog({ type: "left", entry }),
       onAhead: (id, version) => this.#clocks.onRefused(id, version),
       onSuspected: (id) => this.dialer.onSuspected(id),
-      onViolation: (link, cause) => this.#onLateViolation(link, cause),
+      onViolation: (link, cause) => this.#closeForInvalidNews(link, cause),
       onProgress: () => this.dialer.dialMissing(),
     });
   }
@@ -520,7 +520,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     });
   }
 
-  #makeClocks(): ClockDrift {
+  #makeClockDrift(): ClockDrift {
     const wallMs = (): number => this.#now().wallMs;
     return new ClockDrift({ problems: this.#init.problems, wallMs, entryOf: (id) => this.catalog.get(id) });
   }
@@ -555,7 +555,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       },
       onLink: (link) => this.#onAccepted(link),
       isEssential: true,
-      onDirect: (id) => this.#moveToDirect(id),
+      onDirect: (id) => this.#upgradeToDirectLink(id),
     });
   }
 
@@ -576,7 +576,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /** Reads the hello of a new link, and compares the clocks. Returns false if the hello cannot be decoded. */
-  #checkOpening(link: Link): boolean {
+  #readHelloAndCheckClock(link: Link): boolean {
     try {
       this.#clocks.compare(link, decodeDiscoveryHello(link.remotePayload).wallMs);
       return true;

@@ -134,15 +134,15 @@ export class Directory implements PeerDirectory {
   }
 
   inGroup(group: UniqueId): readonly PeerEntry[] {
-    return this.#entries().filter((entry) => entry.groups.includes(group));
+    return this.#admittedEntries().filter((entry) => entry.groups.includes(group));
   }
 
   producing(stream: UniqueId): readonly PeerEntry[] {
-    return this.#entries().filter((entry) => entry.streams.includes(stream));
+    return this.#admittedEntries().filter((entry) => entry.streams.includes(stream));
   }
 
   serving(service: UniqueId): readonly PeerEntry[] {
-    return this.#entries().filter((entry) => entry.services?.includes(service));
+    return this.#admittedEntries().filter((entry) => entry.services?.includes(service));
   }
 
   onChange(listener: (change: DirectoryChange) => void): () => void {
@@ -229,10 +229,10 @@ export class Directory implements PeerDirectory {
   }
 
   peers(): readonly Peer[] {
-    return this.#entries().map((entry) => this.peerOf(entry));
+    return this.#admittedEntries().map((entry) => this.peerOf(entry));
   }
 
-  #entries(): readonly PeerEntry[] {
+  #admittedEntries(): readonly PeerEntry[] {
     return this.#driver().admission.entries();
   }
 

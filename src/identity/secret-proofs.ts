@@ -64,7 +64,7 @@ export class SecretProofs {
 
   /** @param exported - returns the key material for `Secret.prove`. Not called if there is no secret */
   prove(stream: Stream, exported: () => Uint8Array): Uint8Array {
-    const choice = this.#choiceFor(stream.remoteId);
+    const choice = this.#secretChoiceFor(stream.remoteId);
     if (choice === undefined) return NOTHING;
     this.#shownOn.set(stream, choice);
     return choice.secret.prove(this.#selfId, exported(), choice.form);
@@ -87,7 +87,7 @@ export class SecretProofs {
       const form = secret.formOf(remoteId, material, proof);
       const choice = this.#choices.find((one) => one.secret === secret && one.form === form);
       if (choice === undefined) continue;
-      this.#remember(remoteId, { choice, refused: [] });
+      this.#rememberPeer(remoteId, { choice, refused: [] });
       return true;
     }
     return false;
@@ -103,19 +103,19 @@ export class SecretProofs {
     const shown = this.#shownOn.get(stream);
     if (shown === undefined) return false;
     // Another dial has changed the choice for this peer in the meantime, or the secrets were replaced.
-    if (shown !== this.#choiceFor(remoteId)) return true;
+    if (shown !== this.#secretChoiceFor(remoteId)) return true;
     const refused = [...(this.#memory.get(remoteId)?.refused ?? []), shown];
     const choice = this.#choices.find((one) => !refused.includes(one));
     if (choice === undefined) this.#memory.delete(remoteId);
-    else this.#remember(remoteId, { choice, refused });
+    else this.#rememberPeer(remoteId, { choice, refused });
     return choice !== undefined;
   }
 
-  #choiceFor(peer: PeerId): Choice | undefined {
+  #secretChoiceFor(peer: PeerId): Choice | undefined {
     return this.#memory.get(peer)?.choice ?? this.#choices[0];
   }
 
-  #remember(peer: PeerId, memory: Memory): void {
+  #rememberPeer(peer: PeerId, memory: Memory): void {
     this.#memory.delete(peer);
     this.#memory.set(peer, memory);
     if (this.#memory.size > PEERS_MAX) this.#memory.delete(this.#memory.keys().next().value as PeerId);

@@ -73,12 +73,15 @@ export class CollectionReader {
   async read(request: Omit<ReadRequest, "proof" | "group">, signal: AbortSignal): Promise<ReadCollection> {
     checkName("collection", request.collection);
     if (request.key !== undefined && request.key !== "") checkName("key", request.key, LIMITS.collectionKeyBytesMax);
-    return this.#read(request, signal);
+    return this.#readFromAnyMember(request, signal);
   }
 
   /** Lists the collections that are not empty, as items with a `kind` and a `size`. @throws as `read` */
   async list(isCurrent: boolean, signal: AbortSignal): Promise<Pick<ReadCollection, "size" | "items">> {
-    const answer = await this.#read({ collection: "", key: undefined, isCurrent, known: undefined }, signal);
+    const answer = await this.#readFromAnyMember(
+      { collection: "", key: undefined, isCurrent, known: undefined },
+      signal,
+    );
     if (answer.kind !== undefined) return answer;
     // 0.2.0 lists only the largest collections, in its report.
     const { count = 0, listed = [] } = this.#members[0]?.groups.find(({ id }) => id === this.#group)?.collections ?? {};
@@ -99,11 +102,13 @@ export class CollectionReader {
    */
   async definitions(collection: string, signal: AbortSignal): Promise<readonly ReadCollection["opened"][]> {
     checkName("collection", collection);
-    const endMs = this.#endMs;
+    const endMs = this.#readDeadlineMs;
     await this.#findMembers(signal, endMs);
     const request = { collection, key: "", isCurrent: false, known: undefined };
-    const answerMs = this.#answerMs(endMs, this.#members.length === 1);
-    const answers = await Promise.allSettled(this.#members.map(({ id }) => this.#ask(id, request, answerMs, signal)));
+    const answerMs = this.#answerTimeoutMs(endMs, this.#members.length === 1);
+    const answers = await Promise.allSettled(
+      this.#members.map(({ id }) => this.#askMember(id, request, answerMs, signal)),
+    );
     signal.throwIfAborted();
     return answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value.opened] : []));
   }
@@ -113,21 +118,21 @@ export class CollectionReader {
   }
 
   /** When a read that starts now gives up. Undefined without a timeout. */
-  get #endMs(): number | undefined {
+  get #readDeadlineMs(): number | undefined {
     return this.#timeoutMs === undefined ? undefined : this.#nowMs + this.#timeoutMs;
   }
 
   /** @param isLast - no other member could answer instead */
-  #answerMs(endMs: number | undefined, isLast: boolean): number {
+  #answerTimeoutMs(endMs: number | undefined, isLast: boolean): number {
     if (endMs === undefined) return ANSWER_MS;
     const leftMs = Math.max(endMs - this.#nowMs, ANSWER_MS_MIN);
     return isLast ? leftMs : Math.min(leftMs, ANSWER_MS);
   }
 
-  async #read(
+  async #readFromAnyMember(
     request: Omit<ReadRequest, "proof" | "group">,
     signal: AbortSignal,
-    endMs = this.#endMs,
+    endMs = this.#readDeadlineMs,
   ): Promise<ReadCollection> {
     const isNew = this.#members.length === 0;
     if (isNew) await this.#findMembers(signal, endMs);
@@ -137,8 +142,8 @@ export class CollectionReader {
       const [member, ...others] = this.#members;
       if (member === undefined) break;
       try {
-        const answerMs = request.known === undefined ? this.#answerMs(endMs, others.length === 0) : CHANGE_MS;
-        return await this.#ask(member.id, request, answerMs, signal);
+        const answerMs = request.known === undefined ? this.#answerTimeoutMs(endMs, others.length === 0) : CHANGE_MS;
+        return await this.#askMember(member.id, request, answerMs, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof VisitError)) throw error;
@@ -153,14 +158,18 @@ export class CollectionReader {
     }
     // The previously known members are gone, and others may have joined. After a restart, the known position may belong to a different history.
     if (!isNew)
-      return this.#read({ ...request, known: undefined }, signal, request.known === undefined ? endMs : undefined);
+      return this.#readFromAnyMember(
+        { ...request, known: undefined },
+        signal,
+        request.known === undefined ? endMs : undefined,
+      );
     if (!mayBeBusy || endMs === undefined || this.#nowMs + AGAIN_MS >= endMs)
       throw new ReadError("not-read", reasons.join("; "));
     await new Promise<void>((resolve) => this.#env.after(AGAIN_MS, resolve));
-    return this.#read(request, signal, endMs);
+    return this.#readFromAnyMember(request, signal, endMs);
   }
 
-  async #ask(
+  async #askMember(
     id: string,
     request: Omit<ReadRequest, "proof" | "group">,
     answerMs: number,

@@ -182,13 +182,13 @@ class Round {
   }
 
   async run(): Promise<void> {
-    for (const { id, address } of this.#visits.values()) this.#add({ id, name: "", addresses: [address] });
+    for (const { id, address } of this.#visits.values()) this.#enqueueNode({ id, name: "", addresses: [address] });
     for (const address of this.#o.addresses) {
       const { id: pinned, addresses = [address] } = parsePeerAddress(address) ?? {};
       if (this.#visits.has(pinned ?? this.#found.get(address) ?? "")) continue;
       this.#waiting.push({ id: undefined, name: "", addresses, pinned });
     }
-    const endSearch = this.#o.search && this.#search(this.#o.search);
+    const endSearch = this.#o.search && this.#queryAnnouncedNodes(this.#o.search);
     await new Promise<void>((resolve) => {
       this.#onDone = resolve;
       this.#startNextQueries();
@@ -207,7 +207,7 @@ class Round {
   }
 
   /** Queries announced nodes as they are found. The round waits for the search only until a node answers. Returns a function that stops it. */
-  #search(search: NodeSearch): () => void {
+  #queryAnnouncedNodes(search: NodeSearch): () => void {
     const keyOf = ({ id, address }: AnnouncedNode): string => `${id}@${address}`;
     const current = new Set(this.#visits.size === 0 ? [] : search.found.map(keyOf));
     for (const key of this.#tried) if (!current.has(key)) this.#tried.delete(key);
@@ -239,7 +239,7 @@ class Round {
     };
   }
 
-  #add(target: Target & { readonly id: PeerId }): void {
+  #enqueueNode(target: Target & { readonly id: PeerId }): void {
     if (this.#known.has(target.id)) return;
     if (this.#known.size >= LIMITS.surveyNodesMax) {
       this.leftOut++;
@@ -346,7 +346,7 @@ class Round {
     const id = target.id ?? target.announced ?? target.pinned;
     if (id !== undefined && this.#linked.has(id)) return undefined;
     const known = id === undefined ? undefined : this.#visits.get(id);
-    const visit = known?.isOpen === true ? known : await this.#dial(target, id, attempt.signal);
+    const visit = known?.isOpen === true ? known : await this.#dialNode(target, id, attempt.signal);
     for (const address of id === undefined ? addresses : []) this.#found.set(address, visit.id);
     if (this.#linked.has(visit.id)) {
       void visit.close();
@@ -363,7 +363,7 @@ class Round {
     return visit;
   }
 
-  #dial({ addresses, isRelayed }: Target, id: PeerId | undefined, signal: AbortSignal): Promise<InspectionLink> {
+  #dialNode({ addresses, isRelayed }: Target, id: PeerId | undefined, signal: AbortSignal): Promise<InspectionLink> {
     const { inspector } = this.#o;
     if (id === undefined || isRelayed !== true) return inspector.visit(id, addresses, signal);
     return inspector.visitThrough(this.#relays.get(id) ?? [], id, addresses[0] ?? "", signal);
@@ -381,7 +381,7 @@ class Round {
       const history = since === undefined ? [] : readHistory(await visit.ask(TOPIC.history, since));
       this.reports.set(visit.id, { ...report, id: visit.id, relay: visit.relay, receivedMs, events, history });
       for (const { id, name, addresses, hasRelayLink } of report.peers) {
-        this.#add({ id, name, addresses });
+        this.#enqueueNode({ id, name, addresses });
         // A circuit starts at the relay's address, so the relay must be reached directly.
         if (hasRelayLink !== true || visit.relay !== undefined || !this.#known.has(id)) continue;
         this.#relays.set(id, [...(this.#relays.get(id) ?? []), visit]);

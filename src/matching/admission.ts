@@ -49,7 +49,7 @@ export class ConsumerAdmission<Key> {
   readonly #clients = new Map<PeerId, ConsumerPeer<Key>>();
   readonly #owners = new Map<Key, ConsumerPeer<Key>>();
   /**
-   * Clients with events that `#decide` has not seen yet. A producer may have thousands of clients, so a new one must
+   * Clients with events that `#evaluateDueClients` has not seen yet. A producer may have thousands of clients, so a new one must
    * not cost a pass over all of them.
    */
   readonly #touched = new Set<ConsumerPeer<Key>>();
@@ -95,7 +95,7 @@ export class ConsumerAdmission<Key> {
   /** Called when the link of a consumer has ended. */
   leave(key: Key, nowMs: number): void {
     this.#advanceClock(nowMs);
-    this.#release(key);
+    this.#removeConsumer(key);
   }
 
   /** The newest known entry of a peer with a consumer here, even if the peer has left the catalog. */
@@ -146,7 +146,7 @@ export class ConsumerAdmission<Key> {
    * A removed consumer has lost its slot already.
    */
   takeEffects(): readonly AdmissionEffect<Key>[] {
-    if (!this.#isDecided) this.#decide();
+    if (!this.#isDecided) this.#evaluateDueClients();
     const effects = this.#effects;
     this.#effects = [];
     return effects;
@@ -182,7 +182,7 @@ export class ConsumerAdmission<Key> {
     return known;
   }
 
-  #decide(): void {
+  #evaluateDueClients(): void {
     const isDue = this.#nowMs >= this.#dueMs;
     const clients = isDue ? [...this.#clients.values()] : [...this.#touched];
     if (isDue) this.#dueMs = Number.POSITIVE_INFINITY;
@@ -190,7 +190,7 @@ export class ConsumerAdmission<Key> {
     for (const client of clients) {
       client.review?.tick(this.#nowMs);
       if (client.consumers.size > 0) this.#evaluateClient(client);
-      if (client.isForgettable) this.#forget(client);
+      if (client.isForgettable) this.#forgetClient(client);
       else for (const atMs of client.dates) if (atMs > this.#nowMs) this.#dueMs = Math.min(this.#dueMs, atMs);
     }
     this.#isDecided = true;
@@ -201,7 +201,7 @@ export class ConsumerAdmission<Key> {
     const reason = client.objection(this.#nowMs);
     if (reason !== undefined) {
       for (const key of [...consumers.keys()]) {
-        this.#release(key);
+        this.#removeConsumer(key);
         this.#effects.push({ type: "remove", key, code: client.refusalCode, reason });
       }
       return;
@@ -219,11 +219,11 @@ export class ConsumerAdmission<Key> {
   }
 
   /** The peer may have come back and have a new client. */
-  #forget(client: ConsumerPeer<Key>): void {
+  #forgetClient(client: ConsumerPeer<Key>): void {
     if (this.#clients.get(client.id) === client) this.#clients.delete(client.id);
   }
 
-  #release(key: Key): void {
+  #removeConsumer(key: Key): void {
     const client = this.#owners.get(key);
     if (client === undefined) return;
     this.#owners.delete(key);

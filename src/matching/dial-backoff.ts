@@ -103,9 +103,9 @@ export class DialBackoff {
   }
 
   onEnded(ended: RetryReason, nowMs: number): void {
-    if (this.#hadSettled(nowMs)) {
+    if (this.#wasLinkStable(nowMs)) {
       this.#failures = 0;
-      this.#restart();
+      this.#resetFailures();
     }
     this.#acceptedMs = undefined;
     this.#ended = ended;
@@ -118,7 +118,7 @@ export class DialBackoff {
   /** Called when the consumer itself ended the link. */
   onDropped(nowMs: number): void {
     if (this.#acceptedMs !== undefined) this.#failures = 0;
-    if (this.#hadSettled(nowMs)) this.#restart();
+    if (this.#wasLinkStable(nowMs)) this.#resetFailures();
     this.#acceptedMs = undefined;
     this.#ended = undefined;
     this.#cuts += 1;
@@ -130,7 +130,7 @@ export class DialBackoff {
     if (this.#ended === undefined || !PACES[this.#ended].cutShortBy.includes(change)) return;
     const isNewLife = change === "life" && nowMs - this.#lifeMs >= LIFE_MS;
     if (change === "life") this.#lifeMs = nowMs;
-    if (isNewLife) this.#restart();
+    if (isNewLife) this.#resetFailures();
     // A peer controls its own entry and start time, so their changes raise the back-off. Changes of our own entry do
     // not.
     const isOnceMore = change !== "self" && !isNewLife;
@@ -138,11 +138,11 @@ export class DialBackoff {
     this.#notBeforeMs = Math.min(this.#notBeforeMs, nowMs + this.#waitMs(SOON, isOnceMore ? this.#cuts : 1));
   }
 
-  #hadSettled(nowMs: number): boolean {
+  #wasLinkStable(nowMs: number): boolean {
     return this.#acceptedMs !== undefined && nowMs - this.#acceptedMs >= SETTLED_MS;
   }
 
-  #restart(): void {
+  #resetFailures(): void {
     this.#rows.clear();
     this.#cuts = 0;
   }

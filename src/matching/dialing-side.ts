@@ -72,7 +72,7 @@ export class DialingSide<OwnDial extends Dial> {
     this.#driver = new MatchingDriver({
       ...{ context, scope, whose, validators },
       core: this.#selection,
-      perform: (effect) => this.#perform(effect),
+      perform: (effect) => this.#performEffect(effect),
     });
   }
 
@@ -93,8 +93,8 @@ export class DialingSide<OwnDial extends Dial> {
       }),
       ...(require.maxRttMs === undefined ? [] : [measure()]),
     ];
-    for (const { id } of announced) this.#check(id);
-    this.#check(directory.selfId);
+    for (const { id } of announced) this.#refreshCandidate(id);
+    this.#refreshCandidate(directory.selfId);
     this.#driver.settle();
   }
 
@@ -140,7 +140,7 @@ export class DialingSide<OwnDial extends Dial> {
 
   /** Checks a peer again, by its newest entry. */
   refresh(id: PeerId): void {
-    this.#check(id);
+    this.#refreshCandidate(id);
     this.#driver.settle();
     this.#o.onChange(id);
   }
@@ -171,7 +171,7 @@ export class DialingSide<OwnDial extends Dial> {
     this.refresh(id);
   }
 
-  #check(id: PeerId): void {
+  #refreshCandidate(id: PeerId): void {
     const { context, isAnnounced, hasDetached } = this.#o;
     const candidate = candidateOf(context.directory, id);
     // A closing producer withdraws its announcement before it has sent its last values or replies, so it counts until its link ends.
@@ -181,15 +181,15 @@ export class DialingSide<OwnDial extends Dial> {
     else this.#selection.onPeer(candidate, this.nowMs);
   }
 
-  #perform(effect: OwnerEffect<ProducerSelectionEffect>): void {
+  #performEffect(effect: OwnerEffect<ProducerSelectionEffect>): void {
     if (effect.type === "disconnect") {
       void this.#disconnect(effect.id, effect.code, effect.reason);
       this.#o.onChange(undefined);
     } else if (effect.type === "introduce") this.#o.context.directory.introduce(effect.id);
-    else this.#connect(effect.id);
+    else this.#dialPeer(effect.id);
   }
 
-  #connect(id: PeerId): void {
+  #dialPeer(id: PeerId): void {
     const { scope, extend, connect, onLink } = this.#o;
     const dial = extend({ id, controller: new AbortController(), link: undefined });
     const adopt = (link: PeerLink): void => {

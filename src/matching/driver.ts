@@ -82,7 +82,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
     this.#isSettling = true;
     for (let effects = core.takeEffects(); effects.length > 0; effects = core.takeEffects()) {
       for (const effect of effects) {
-        if (isValidate(effect)) this.#validate(effect);
+        if (isValidate(effect)) this.#validateTickets(effect);
         else this.#o.perform(effect as OwnerEffect<Effect>);
       }
     }
@@ -111,7 +111,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
     context.logger.warn({ ...problem, ...name }, `a ${end}'s rule threw`);
   }
 
-  #validate({ id, candidate }: Validate): void {
+  #validateTickets({ id, candidate }: Validate): void {
     const { context, core, validators, whose } = this.#o;
     const { env, logger } = context;
     // Not a task of the scope, because a scope waits for its tasks, and a user's validator may never answer.

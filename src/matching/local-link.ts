@@ -87,26 +87,26 @@ class LocalEnd implements PeerLink {
 
   start(handlers: LinkHandlers): void {
     this.#handlers = handlers;
-    this.#schedule();
+    this.#scheduleDelivery();
   }
 
   send(kind: number, payload: Uint8Array): boolean {
-    return this.#send({ kind, payload });
+    return this.#sendFrame({ kind, payload });
   }
 
   sendEncoded(frame: Uint8Array): boolean {
     // A copy, because the receiver keeps values that point into the frame, and the sender may reuse its buffer.
-    return this.#send(splitFrame(new Uint8Array(frame)));
+    return this.#sendFrame(splitFrame(new Uint8Array(frame)));
   }
 
-  #send(frame: Frame): boolean {
+  #sendFrame(frame: Frame): boolean {
     const { payload } = frame;
     if (!this.isOpen) return false;
     const { other } = this;
     other.#frames.push(frame);
     other.#bytes += payload.length;
     this.sentBytes += payload.length;
-    other.#schedule();
+    other.#scheduleDelivery();
     this.#awaitsDrain = other.#bytes >= LIMITS.consumerLinkBytes;
     return !this.#awaitsDrain;
   }
@@ -120,7 +120,7 @@ class LocalEnd implements PeerLink {
 
   resume(): void {
     this.#isPaused = false;
-    this.#schedule();
+    this.#scheduleDelivery();
   }
 
   async close(code: number, reason: string): Promise<void> {
@@ -129,25 +129,25 @@ class LocalEnd implements PeerLink {
     this.#end = { code, reason, by: "us" };
     this.#frames = [];
     this.#bytes = 0;
-    this.#schedule();
-    this.other.#endAs({ code, reason, by: "peer" });
+    this.#scheduleDelivery();
+    this.other.#endWithReason({ code, reason, by: "peer" });
   }
 
-  #endAs(end: LinkClose): void {
+  #endWithReason(end: LinkClose): void {
     this.#end ??= end;
-    this.#schedule();
+    this.#scheduleDelivery();
   }
 
-  #schedule(): void {
+  #scheduleDelivery(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#scope.after(0, () => {
       this.#isScheduled = false;
-      this.#deliver();
+      this.#deliverFrames();
     });
   }
 
-  #deliver(): void {
+  #deliverFrames(): void {
     const handlers = this.#handlers;
     if (handlers === undefined) return;
     // Frames that arrive meanwhile wait for the next tick, so that other work can run in between.

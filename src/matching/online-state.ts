@@ -22,8 +22,8 @@ export class OnlineState {
   constructor(options: OnlineStateOptions) {
     this.#o = options;
     this.#waits = new ConditionWaits(options.whose);
-    this.#endMeasuring = this.#measure(options.onlineWhen);
-    this.#isOnline = this.#isMet();
+    this.#endMeasuring = this.#measureRoundTripsFor(options.onlineWhen);
+    this.#isOnline = this.#meetsOnlineRule();
   }
 
   get isClosed(): boolean {
@@ -35,7 +35,7 @@ export class OnlineState {
 
   /** Call it when a peer connected, left or changed. */
   update(): void {
-    this.#isOnline = !this.#isClosed && this.#isMet();
+    this.#isOnline = !this.#isClosed && this.#meetsOnlineRule();
     this.#waits.notify();
   }
 
@@ -50,8 +50,8 @@ export class OnlineState {
 
   readonly when: Conditions<"online" | "offline"> &
     Record<"subscribed" | "unsubscribed", (rule?: PeerCount & Wait) => Promise<void>> = {
-    online: (wait = {}) => this.#until(() => this.#isOnline, wait),
-    offline: (wait = {}) => this.#until(() => !this.#isOnline, wait),
+    online: (wait = {}) => this.#untilCondition(() => this.#isOnline, wait),
+    offline: (wait = {}) => this.#untilCondition(() => !this.#isOnline, wait),
     subscribed: (options = {}) => this.#untilPeers(options, (rule) => !this.#isClosed && this.#hasEnoughPeers(rule)),
     unsubscribed: (options = {}) =>
       this.#untilPeers(options, (rule) => this.#isClosed || !this.#hasEnoughPeers(rule, mayFit)),
@@ -59,21 +59,21 @@ export class OnlineState {
 
   async #untilPeers({ signal, ...count }: PeerCount & Wait, holds: (rule: PeerCount) => boolean): Promise<void> {
     const rule = checkPeerCount(count, {}, "rule");
-    const endMeasuring = this.#measure(rule);
+    const endMeasuring = this.#measureRoundTripsFor(rule);
     try {
-      await this.#until(() => holds(rule), { signal });
+      await this.#untilCondition(() => holds(rule), { signal });
     } finally {
       endMeasuring();
     }
   }
 
   /** Round trips are measured only while a rule asks for them. */
-  #measure(rule: PeerCount): () => void {
+  #measureRoundTripsFor(rule: PeerCount): () => void {
     return rule.maxRttMs === undefined ? () => {} : this.#o.measure();
   }
 
   /** An error of the user's `where` rejects the call that brought this rule. */
-  async #until(holds: () => boolean, { signal }: Wait): Promise<void> {
+  async #untilCondition(holds: () => boolean, { signal }: Wait): Promise<void> {
     const probe = (): { readonly cause?: unknown } | undefined => {
       try {
         return holds() ? {} : undefined;
@@ -85,7 +85,7 @@ export class OnlineState {
     if ("cause" in met) throw met.cause;
   }
 
-  #isMet(): boolean {
+  #meetsOnlineRule(): boolean {
     try {
       return this.#hasEnoughPeers(this.#o.onlineWhen);
     } catch {

@@ -161,7 +161,7 @@ export class ProducerSelection {
     if (this.#leaving.delete(id)) return;
     const source = this.#sources.get(id);
     if (!source?.isLinked) return;
-    this.#end(source, close.code, this.#classifyRejection(close.code));
+    this.#onSourceEnded(source, close.code, this.#classifyRejection(close.code));
     if (close.code === CLOSE.unknownPeer) this.#unknownPeers.add(id);
   }
 
@@ -182,7 +182,7 @@ export class ProducerSelection {
    * Decides, and returns what the driver has to do. After an empty result there is nothing to do until the next event.
    */
   takeEffects(): readonly ProducerSelectionEffect[] {
-    if (!this.#isDecided) this.#decide();
+    if (!this.#isDecided) this.#updateSelection();
     const effects = this.#effects;
     this.#effects = [];
     return effects;
@@ -216,7 +216,7 @@ export class ProducerSelection {
     return code === CLOSE.streamNotAllowed && isSpreading ? "early-refusal" : retryReasonOf(code);
   }
 
-  #decide(): void {
+  #updateSelection(): void {
     for (const id of this.#leaving) this.#disconnect(id, "the peer no longer produces this stream");
     for (const id of this.#unknownPeers) this.#effects.push({ type: "introduce", id });
     this.#leaving.clear();
@@ -228,7 +228,7 @@ export class ProducerSelection {
     this.#dropSurplusSources();
     this.#fillFreeSlots();
     this.#isDecided = true;
-    this.#nextAtMs = this.#earliestMs();
+    this.#nextAtMs = this.#nextDeadlineMs();
   }
 
   /** Moves a source with a slot to its next phase, or takes its slot away. */
@@ -237,13 +237,13 @@ export class ProducerSelection {
     if (source.phase === "idle") return source.review?.rest();
     const objection = source.objection(nowMs);
     if (objection !== undefined) {
-      if (source.isLinked) this.#drop(source, objection);
+      if (source.isLinked) this.#dropSource(source, objection);
       else source.become("idle", nowMs);
     } else if (source.phase === "connecting" && nowMs >= source.sinceMs + ACCEPT_MS_MAX) {
       this.#disconnect(source.id, "the producer did not admit this consumer in time");
-      this.#end(source, CLOSE.handshakeTimeout, "outage");
-    } else if (source.phase === "validating" && source.isSettled(nowMs)) this.#connect(source);
-    else this.#validate(source);
+      this.#onSourceEnded(source, CLOSE.handshakeTimeout, "outage");
+    } else if (source.phase === "validating" && source.isSettled(nowMs)) this.#connectSource(source);
+    else this.#validateTickets(source);
   }
 
   #dropSurplusSources(): void {
@@ -252,7 +252,7 @@ export class ProducerSelection {
       const worst = worstOf(connected);
       if (worst === undefined) return;
       connected.splice(connected.indexOf(worst), 1);
-      this.#drop(worst, "other producers are preferred");
+      this.#dropSource(worst, "other producers are preferred");
     }
   }
 
@@ -264,11 +264,11 @@ export class ProducerSelection {
     const slow = trying.filter(({ sinceMs }) => this.#nowMs >= sinceMs + SLOW_AFTER_MS);
     const free = Math.min(this.#max - placed.length, TRYING_MAX - (trying.length - slow.length));
     const started = open.splice(0, Math.max(0, free));
-    for (const source of started) this.#start(source);
+    for (const source of started) this.#validateOrConnect(source);
 
     const [next] = open;
     if (next === undefined || placed.length + started.length !== this.#max) return;
-    if (slow.length > 0 || this.#isWorthSwitching(next, placed)) this.#start(next);
+    if (slow.length > 0 || this.#isWorthSwitching(next, placed)) this.#validateOrConnect(next);
   }
 
   #isWorthSwitching(next: ProducerPeer, placed: readonly ProducerPeer[]): boolean {
@@ -277,24 +277,24 @@ export class ProducerSelection {
     return isClearlyBetter(next.score, worst.score);
   }
 
-  #start(source: ProducerPeer): void {
-    if (source.isSettled(this.#nowMs)) return this.#connect(source);
+  #validateOrConnect(source: ProducerPeer): void {
+    if (source.isSettled(this.#nowMs)) return this.#connectSource(source);
     source.become("validating", this.#nowMs);
-    this.#validate(source);
+    this.#validateTickets(source);
   }
 
-  #connect(source: ProducerPeer): void {
+  #connectSource(source: ProducerPeer): void {
     source.become("connecting", this.#nowMs);
     this.#effects.push({ type: "connect", id: source.id });
   }
 
-  #validate({ id, review, candidate }: ProducerPeer): void {
+  #validateTickets({ id, review, candidate }: ProducerPeer): void {
     if (!review?.isWanted(this.#nowMs)) return;
     review.ask(this.#nowMs);
     this.#effects.push({ type: "validate", id, candidate });
   }
 
-  #drop(source: ProducerPeer, reason: string): void {
+  #dropSource(source: ProducerPeer, reason: string): void {
     this.#disconnect(source.id, reason);
     source.lastCode = CLOSE.cancelled;
     source.become("idle", this.#nowMs);
@@ -305,13 +305,13 @@ export class ProducerSelection {
     this.#effects.push({ type: "disconnect", id, code: CLOSE.cancelled, reason });
   }
 
-  #end(source: ProducerPeer, code: number, ended: RetryReason): void {
+  #onSourceEnded(source: ProducerPeer, code: number, ended: RetryReason): void {
     source.lastCode = code;
     source.become("idle", this.#nowMs);
     source.backoff.onEnded(ended, this.#nowMs);
   }
 
-  #earliestMs(): number | undefined {
+  #nextDeadlineMs(): number | undefined {
     let earliestMs = Number.POSITIVE_INFINITY;
     for (const source of this.#sources.values()) {
       for (const atMs of this.#deadlinesOf(source)) if (atMs > this.#nowMs) earliestMs = Math.min(earliestMs, atMs);

@@ -111,9 +111,9 @@ export class TicketReview {
     if (verdict === "undecided") return this.#keepUndecided(nowMs);
     const endsAtMs = verdict === "refused" ? nowMs : (verdict.validUntilMs ?? Number.POSITIVE_INFINITY);
     // Negated, so that NaN counts as expired.
-    if (!(endsAtMs > nowMs)) this.#refuse(nowMs);
+    if (!(endsAtMs > nowMs)) this.#markRejected(nowMs);
     else {
-      this.#settle("valid");
+      this.#setVerdict("valid");
       this.#endsAtMs = endsAtMs;
       this.#askAtMs = Math.max(endsAtMs, nowMs + BETWEEN_MS_MIN);
     }
@@ -123,7 +123,7 @@ export class TicketReview {
   tick(nowMs: number): void {
     if (this.#openSinceMs === undefined || nowMs < this.#openSinceMs + QUESTION_MS_MAX) return;
     this.#asked = undefined;
-    this.#refuse(nowMs);
+    this.#markRejected(nowMs);
   }
 
   /**
@@ -142,20 +142,20 @@ export class TicketReview {
 
   /** Valid tickets stay valid until they expire. Others count as rejected until the next question. */
   #keepUndecided(nowMs: number): void {
-    if (this.#verdict === "valid" && nowMs < this.#endsAtMs) this.#settle("valid");
-    else this.#refuse(nowMs);
+    if (this.#verdict === "valid" && nowMs < this.#endsAtMs) this.#setVerdict("valid");
+    else this.#markRejected(nowMs);
     this.#isUndecided = true;
     this.#askAtMs = nowMs + UNDECIDED_AGAIN_MS;
   }
 
-  #refuse(nowMs: number): void {
+  #markRejected(nowMs: number): void {
     this.#isUndecided = false;
-    this.#settle("refused");
+    this.#setVerdict("refused");
     this.#endsAtMs = nowMs;
     this.#askAtMs = nowMs + REFUSED_AGAIN_MS;
   }
 
-  #settle(verdict: "valid" | "refused"): void {
+  #setVerdict(verdict: "valid" | "refused"): void {
     this.#verdict = verdict;
     this.#isOfNow = true;
     this.#openSinceMs = undefined;

@@ -50,7 +50,7 @@ export class MetricsRegistry {
    * @returns a function that removes the series. It may be called more than once
    */
   register(metric: Metric, collect: () => Value, labels: Labels = {}): () => void {
-    return this.#add(metric, labels, () => [[labels, collect()]]);
+    return this.#addSeries(metric, labels, () => [[labels, collect()]]);
   }
 
   /**
@@ -62,7 +62,7 @@ export class MetricsRegistry {
    * @returns a function that removes them
    */
   registerEach(metric: Metric, collect: Collect, labels: Labels = {}): () => void {
-    return this.#add(metric, labels, () => [...collect()].map(([own, value]) => [{ ...labels, ...own }, value]));
+    return this.#addSeries(metric, labels, () => [...collect()].map(([own, value]) => [{ ...labels, ...own }, value]));
   }
 
   /** Adds series that share one reading. */
@@ -94,7 +94,7 @@ export class MetricsRegistry {
     return families.map((family) => this.#familyText(family, relabel)).join("");
   }
 
-  #add(metric: Metric, labels: Labels, collect: Collect): () => void {
+  #addSeries(metric: Metric, labels: Labels, collect: Collect): () => void {
     const key = labelText(checkedLabels(labels));
     const family = this.#familyOf(metric);
     assert(!family.sources.has(key), `metric ${metric.name} already has a series with these labels`);

@@ -56,11 +56,11 @@ export class NetworkMetrics {
     this.#disk = parts.disk;
     this.#registry = new MetricsRegistry({ network: parts.network });
     this.#released = new MetricsRegistry({ network: UniqueId.short(parts.networkId) });
-    this.#addNode(parts);
-    this.#addAccess(parts);
-    this.#addStreams(parts.streams);
-    this.#addServices(parts.services);
-    this.#addReleased(parts);
+    this.#addNodeMetrics(parts);
+    this.#addAccessMetrics(parts);
+    this.#addStreamMetrics(parts.streams);
+    this.#addServiceMetrics(parts.services);
+    this.#addLegacyMetrics(parts);
   }
 
   /**
@@ -154,7 +154,7 @@ export class NetworkMetrics {
     const removals = [
       eachLocks(METRICS.leasesLost, "lost"),
       eachLocks(METRICS.lockWaiters, "waiting"),
-      ...this.#addQueues(group, readQueues),
+      ...this.#addQueueMetrics(group, readQueues),
       ...addAll(this.#registry, { group }, [
         [METRICS.groupCollections, () => sizes.bytes],
         [METRICS.groupCollectionsMax, () => sizes.bytesMax],
@@ -165,7 +165,7 @@ export class NetworkMetrics {
     };
   }
 
-  #addQueues(group: string, read: () => readonly QueueStats[]): readonly (() => void)[] {
+  #addQueueMetrics(group: string, read: () => readonly QueueStats[]): readonly (() => void)[] {
     const queues = this.#registry.readOnce(read);
     const add = (metric: Metric, of: (stats: QueueStats) => number): (() => void) =>
       this.#registry.registerEach(metric, () => queues().map((one) => [{ queue: one.name }, of(one)]), { group });
@@ -183,7 +183,7 @@ export class NetworkMetrics {
     ];
   }
 
-  #addNode({ name, peerId, endpoint, discovery, relay, disk }: NodeParts): void {
+  #addNodeMetrics({ name, peerId, endpoint, discovery, relay, disk }: NodeParts): void {
     const info = { node: name, peer: UniqueId.short(peerId), version: VERSION };
     this.#registry.register(METRICS.nodeInfo, () => 1, info);
     addAll(this.#registry, {}, [
@@ -205,7 +205,7 @@ export class NetworkMetrics {
     this.#registry.registerEach(METRICS.linksRefused, () => refusalsOf(endpoint));
   }
 
-  #addAccess({ endpoint, discovery: { admission }, ticketEndMs, isTicketOverdue }: NodeParts): void {
+  #addAccessMetrics({ endpoint, discovery: { admission }, ticketEndMs, isTicketOverdue }: NodeParts): void {
     const hasSecret = (): boolean => endpoint.secrets.length > 0;
     addAll(this.#registry, {}, [
       [METRICS.peersWithoutFirstSecret, () => (hasSecret() ? peersWithoutFirstSecret(endpoint).length : undefined)],
@@ -216,7 +216,7 @@ export class NetworkMetrics {
   }
 
   /** Consumers come and go, so each stream has one series, however many use it. It is removed with the last producer and consumer. */
-  #addStreams(streams: StreamRegistry): void {
+  #addStreamMetrics(streams: StreamRegistry): void {
     type Stats = typeof streams.statsOfEach extends ReadonlyMap<string, infer One> ? One : never;
     const statsOfEach = this.#registry.readOnce(() => streams.statsOfEach);
     const add = (metric: Metric, of: (stats: Stats) => number | undefined): unknown =>
@@ -230,7 +230,7 @@ export class NetworkMetrics {
   }
 
   /** A service has the series of a caller or a server only while this node has that role. */
-  #addServices(services: ServiceRegistry): void {
+  #addServiceMetrics(services: ServiceRegistry): void {
     const statsOfEach = this.#registry.readOnce(() => [...services.statsOfEach]);
     const having = (role: "clients" | "servers") => statsOfEach().filter(([, stats]) => stats[role].length > 0);
     const add = (metric: Metric, role: "clients" | "servers", of: (stats: ServiceStats) => Value): unknown =>
@@ -251,7 +251,7 @@ export class NetworkMetrics {
     add(METRICS.serviceHandlersRunning, "servers", (stats) => stats.running);
   }
 
-  #addReleased({ endpoint, discovery, streams }: NodeParts): void {
+  #addLegacyMetrics({ endpoint, discovery, streams }: NodeParts): void {
     this.#released.register(RELEASED_METRICS.linksOpen, () => linksOfPeers(endpoint).length);
     this.#released.register(RELEASED_METRICS.gossipNeighbors, () => discovery.neighbourCount);
     this.#released.register(RELEASED_METRICS.catalogSize, () => discovery.directory.peers().length + 1);

@@ -140,7 +140,7 @@ export class Node {
   constructor(name: string, options: CheckedOptions, tickets: readonly Ticket[], world: World) {
     const { env, identity, storage, probe } = world;
     const { logger } = options;
-    const onBug = (cause: unknown): void => this.#fail(cause);
+    const onBug = (cause: unknown): void => this.#closeWithError(cause);
     this.#closer = new Closer({ method: "network.close", logger });
     this.closed = this.#closer.closed;
     this.#world = world;
@@ -195,8 +195,8 @@ export class Node {
     this.#collections = this.#makeCollections(env, identity.peerId, logger);
     this.#metrics = this.#makeMetrics(name, options);
     this.#adminServer = this.#makeAdminServer(logger);
-    this.#offerInternals(options);
-    if (options.inspection) this.#offerInspection(options);
+    this.#exposeInternals(options);
+    if (options.inspection) this.#startInspectionServer(options);
     for (const part of [this, this.#streams, this.#services, this.#groups, this.#collections]) bindMethods(part);
     showAs(this, () => ({ id: this.id, peerId: this.peerId, ...this.status() }));
   }
@@ -217,16 +217,16 @@ export class Node {
       name: options.nodeName ?? host ?? "",
       maxRttMs: options.maxRttMs,
       isRelay: options.relay,
-      openRendezvous: rendezvousOf(this.#searcher(), this.#world.loadSearch ?? loadRealSearch),
+      openRendezvous: rendezvousOf(this.#makeRendezvousSearcher(), this.#world.loadSearch ?? loadRealSearch),
       hasRandomPort: options.listen.endsWith(":0"),
       hasSecret: () => this.#endpoint.secrets.length > 0,
-      onFailure: (cause) => this.#fail(cause),
+      onFailure: (cause) => this.#closeWithError(cause),
     });
     discovery.directory.onChange(({ type, entry }) => type === "changed" && this.#endpoint.onAlive(entry.id));
     return discovery;
   }
 
-  #searcher(): Searcher {
+  #makeRendezvousSearcher(): Searcher {
     const endpoint = this.#endpoint;
     return {
       env: this.#world.env,
@@ -238,7 +238,7 @@ export class Node {
         return { id, addresses, localAddresses: endpoint.localAddresses, isRelay: this.#options.relay };
       },
       resolve: (address, within) => endpoint.resolve(address, within),
-      onBug: (cause) => this.#fail(cause),
+      onBug: (cause) => this.#closeWithError(cause),
     };
   }
 
@@ -271,7 +271,7 @@ export class Node {
     });
   }
 
-  #offerInternals({ logger, bootstrap }: CheckedOptions): void {
+  #exposeInternals({ logger, bootstrap }: CheckedOptions): void {
     const value: NodeInternals = {
       env: this.#world.env,
       logger,
@@ -285,7 +285,7 @@ export class Node {
     Object.defineProperty(this, INTERNALS, { value });
   }
 
-  #offerInspection({ logger }: CheckedOptions): void {
+  #startInspectionServer({ logger }: CheckedOptions): void {
     const { directory, admission } = this.#discovery;
     offerInspection(this.#endpoint, {
       ...{ logger, directory, scope: this.#scope, groups: this.#groups, problems: this.#problems },
@@ -450,7 +450,7 @@ export class Node {
     await Promise.all([this.#streams.whenOnline(signal), ...groups, ...startups]);
   }
 
-  #fail(cause: unknown): void {
+  #closeWithError(cause: unknown): void {
     const error = MosaikError.is(cause)
       ? cause
       : mosaikError("closed", "the network stopped because of a bug in mosaik", { cause });
@@ -485,11 +485,15 @@ export class Node {
     await this.#scope.close(mosaikError("closed", "the network is closed"));
     const { releasing } = this.#groups;
     // A group that gave up on the disk has waited already.
-    await endsWithin(this.#world.env, releasing === undefined ? LIMITS.closeDiskWaitMs : 0, this.#release(releasing));
+    await endsWithin(
+      this.#world.env,
+      releasing === undefined ? LIMITS.closeDiskWaitMs : 0,
+      this.#unlockDataDirectory(releasing),
+    );
   }
 
   /** Unlocks the data directory, but not while a write to a store may still be in flight. */
-  async #release(stores: Promise<unknown> | undefined): Promise<void> {
+  async #unlockDataDirectory(stores: Promise<unknown> | undefined): Promise<void> {
     await stores;
     await this.#rememberedVoters.write();
     await this.#world.close?.();

@@ -54,13 +54,13 @@ export class RememberedVoters {
   /** Writes the voters, and resolves when all that are known now are written. Disk errors are ignored. */
   write(): Promise<void> {
     this.#isStale = true;
-    this.#writing ??= this.#writeAll().finally(() => {
+    this.#writing ??= this.#persistVoters().finally(() => {
       this.#writing = undefined;
     });
     return this.#writing;
   }
 
-  async #writeAll(): Promise<void> {
+  async #persistVoters(): Promise<void> {
     while (this.#isStale) {
       this.#isStale = false;
       if (this.voters.all.length > 0) await this.#notes?.write(this.voters.encode()).catch(() => undefined);
@@ -70,12 +70,12 @@ export class RememberedVoters {
   #dialLater(scope: Scope, discovery: Discovery, backoff: Backoff, round: number): void {
     scope.after(backoffMs(round, backoff), () => {
       if (discovery.peers().length > 0) return this.#dialLater(scope, discovery, CHECK_MS, 1);
-      this.#dialAll(discovery);
+      this.#dialVoters(discovery);
       this.#dialLater(scope, discovery, backoff, round + 1);
     });
   }
 
-  #dialAll(discovery: Discovery): void {
+  #dialVoters(discovery: Discovery): void {
     for (const [peer, { addresses }] of this.voters.all.slice(-DIALLED_MAX)) {
       for (const address of addresses) discovery.dial(`${peer}@${address}`).catch(() => undefined);
     }

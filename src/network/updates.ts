@@ -56,9 +56,9 @@ export class NetworkUpdates {
     // A revocation must not wait for an issuer that an earlier update is calling.
     const isEmpty = Object.values(change).every((value) => value === undefined);
     if (isEmpty || (change.tickets === undefined && this.#waiting === undefined))
-      return this.#apply(change, []).evaluated;
+      return this.#applyUpdate(change, []).evaluated;
     const applied = Promise.resolve(this.#waiting).then(async () =>
-      this.#apply(change, await this.#renewal.issue(change.tickets ?? [])),
+      this.#applyUpdate(change, await this.#renewal.issue(change.tickets ?? [])),
     );
     const waiting = applied
       .catch(() => {})
@@ -75,7 +75,7 @@ export class NetworkUpdates {
   }
 
   /** Everything that can fail comes first. @returns `evaluated`, which resolves when the rules have been evaluated */
-  #apply(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly evaluated: Promise<void> } {
+  #applyUpdate(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly evaluated: Promise<void> } {
     const { endpoint, discovery, options } = this.#init;
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");
     const { secrets = endpoint.secrets, require = this.#require } = change;

@@ -99,7 +99,7 @@ export class AdminServer {
     // No other process can be listening there, because this one has locked the directory.
     rmSync(`${this.#folder}/${OPERATOR_SOCKET}`, { force: true });
     const at = socketFolder(this.#folder);
-    const server = createServer((socket) => this.#receive(socket));
+    const server = createServer((socket) => this.#acceptConnection(socket));
     // Accept extra connections, so that they get a `busy` error.
     server.maxConnections = 2 * LIMITS.operatorsMax;
     server.on("error", (cause) => {
@@ -132,7 +132,7 @@ export class AdminServer {
     this.#o.logger.warn({ folder: this.#folder }, `${text}: ${reason}`);
   }
 
-  #receive(socket: Socket): void {
+  #acceptConnection(socket: Socket): void {
     const { idleMs = LIMITS.operatorIdleMs } = this.#o;
     const gone = new AbortController();
     const isBusy = this.#sockets.size >= LIMITS.operatorsMax;
@@ -154,12 +154,12 @@ export class AdminServer {
       isAsked = true;
       const isOneLine = end === received.length - 1 && end <= LIMITS.operatorRequestBytesMax;
       const line = isOneLine ? received.toString("utf8", 0, end) : "";
-      void this.#answer(socket, isBusy ? undefined : line, gone.signal);
+      void this.#answerRequest(socket, isBusy ? undefined : line, gone.signal);
     });
   }
 
   /** Never rejects. @param line - undefined if the node answers others, and this one has to come back */
-  async #answer(socket: Socket, line: string | undefined, signal: AbortSignal): Promise<void> {
+  async #answerRequest(socket: Socket, line: string | undefined, signal: AbortSignal): Promise<void> {
     const { idleMs = LIMITS.operatorIdleMs, logger } = this.#o;
     let end: string;
     let alive: Timer | undefined;
@@ -173,7 +173,7 @@ export class AdminServer {
       const request = decodeRequest(line);
       mayChange = CHANGING.has(request.task);
       logger.info({ ...request }, `an operator on this host requested: ${request.task}`);
-      end = encodeDone(await this.#sendAll(socket, request, signal));
+      end = encodeDone(await this.#performAndSendAnswer(socket, request, signal));
     } catch (cause) {
       if (signal.aborted) return;
       const { code, message, outcome = mayChange ? "unknown" : "not-applied" } = this.#errorOf(cause);
@@ -185,7 +185,7 @@ export class AdminServer {
     socket.end(end);
   }
 
-  async #sendAll(socket: Socket, request: OperatorRequest, signal: AbortSignal): Promise<object> {
+  async #performAndSendAnswer(socket: Socket, request: OperatorRequest, signal: AbortSignal): Promise<object> {
     const { idleMs = LIMITS.operatorIdleMs, perform } = this.#o;
     const answer = perform(request, signal);
     try {

@@ -108,7 +108,7 @@ export class Durability {
     this.#snapshot = undefined;
     this.#truncateFrom = undefined;
     this.#handed = lastIndex;
-    this.#push({ writeId, upTo: lastIndex });
+    this.#addPendingWrite({ writeId, upTo: lastIndex });
     return persist;
   }
 
@@ -116,7 +116,7 @@ export class Durability {
    * Drops the previous write if it makes no entry durable. Otherwise the list would grow with each new term while
    * entries wait for disk space.
    */
-  #push(write: { readonly writeId: number; upTo: Index }): void {
+  #addPendingWrite(write: { readonly writeId: number; upTo: Index }): void {
     const pending = this.#pending;
     const last = pending[pending.length - 1];
     if (last !== undefined && last.upTo <= (pending[pending.length - 2]?.upTo ?? this.#durable)) pending.pop();

@@ -48,9 +48,9 @@ export class Follower {
   onReceiving(from: MemberId): void {
     const core = this.#core;
     if (core.role !== "follower" || core.leader !== from) return;
-    this.#restartTimer();
+    this.#restartElectionTimer();
     const last = this.#lastAnswer;
-    if (last?.to === from && last.term === core.term) this.#reply(from, accepted(last));
+    if (last?.to === from && last.term === core.term) this.#replyToLeader(from, accepted(last));
   }
 
   onAppendRequest(from: MemberId, request: AppendRequest): void {
@@ -60,7 +60,7 @@ export class Follower {
       return;
     }
     this.#onLeaderContact(from);
-    this.#append(from, request);
+    this.#handleAppendRequest(from, request);
   }
 
   /**
@@ -129,7 +129,7 @@ export class Follower {
       this.#answered = question;
       const { to, index, round } = question;
       this.#lastAnswer = { to, term, index: Math.min(index, durability.durableIndex), round };
-      this.#reply(to, accepted(this.#lastAnswer));
+      this.#replyToLeader(to, accepted(this.#lastAnswer));
     }
     if (promise?.term === term) outbox.sendAfterPersist(promise.to, accepted(promise));
   }
@@ -147,22 +147,22 @@ export class Follower {
     const core = this.#core;
     assert(core.role !== "leader", `term ${core.term} must have only one leader, got ${core.self} and ${from}`);
     if (core.role !== "follower" || core.leader !== from) core.becomeFollower(core.term, from);
-    this.#restartTimer();
+    this.#restartElectionTimer();
   }
 
-  #restartTimer(): void {
+  #restartElectionTimer(): void {
     this.#core.leaderSilentTicks = 0;
     this.#core.timer.restart();
   }
 
-  #append(from: MemberId, request: AppendRequest): void {
+  #handleAppendRequest(from: MemberId, request: AppendRequest): void {
     const core = this.#core;
     const { prev, entries, round, term } = request;
     const plan = planAppend(core.log, core.commit, request);
     if (plan.type === "malformed") return;
     if (plan.type === "conflict") {
       this.#lastAnswer = { to: from, term, index: 0, round };
-      this.#reply(from, { type: "append-reply", term, round, conflict: plan.hint, index: prev.index });
+      this.#replyToLeader(from, { type: "append-reply", term, round, conflict: plan.hint, index: prev.index });
       return;
     }
     this.#storeEntries(plan);
@@ -180,11 +180,11 @@ export class Follower {
   #refuseOldTerm(from: MemberId, index: Index): void {
     const { term, last } = this.#core;
     // Round 0 matches no request, so no leader of the current term counts this reply.
-    this.#reply(from, { type: "append-reply", term, round: 0, conflict: last, index });
+    this.#replyToLeader(from, { type: "append-reply", term, round: 0, conflict: last, index });
   }
 
   /** Sends a reply that promises only durable state, except for the current term, which may still have to be written. */
-  #reply(to: MemberId, reply: AppendReply): void {
+  #replyToLeader(to: MemberId, reply: AppendReply): void {
     const { outbox, durability } = this.#core;
     if (durability.isHardStateDurable) outbox.send(to, reply);
     else outbox.sendAfterHardState(to, reply);

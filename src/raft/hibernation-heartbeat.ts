@@ -122,7 +122,7 @@ export class HibernationHeartbeat<Offer, Holder> {
     if (beat.number <= session.received || beat.echo > session.sent) return false;
     session.peer = beat.from;
     // Changes come first, because this beat says nothing for the seats that it ends.
-    for (const change of beat.changes) if (change.since > session.received) this.#apply(change);
+    for (const change of beat.changes) if (change.since > session.received) this.#applySeatChange(change);
     session.received = beat.number;
     session.heardMs = nowMs;
     if (beat.to !== 0 && beat.echo > session.echoed.number) this.#onEcho(beat.echo);
@@ -137,7 +137,7 @@ export class HibernationHeartbeat<Offer, Holder> {
     this.#session = newSession(this.#events.drawId());
   }
 
-  #apply(change: SeatChange<Offer>): void {
+  #applySeatChange(change: SeatChange<Offer>): void {
     const { led, followed, changes, sent } = this.#session;
     const { seat } = change;
     if (change.type === "offer") {

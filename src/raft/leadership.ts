@@ -85,7 +85,7 @@ export class Leadership {
   /** A leader can commit entries of earlier terms only through an entry from the current term (Raft paper, section 8). */
   begin(): void {
     const { leaseMs, self: leader } = this.#core.options;
-    this.#append({
+    this.#appendEntry({
       kind: ENTRY_NOOP,
       data: leaseMs === undefined ? NO_DATA : encodeLeaderAnnouncement({ leader, leaseMs }),
     });
@@ -134,8 +134,8 @@ export class Leadership {
       kind: proposal.kind,
       data: proposal.data,
     });
-    if (voters !== undefined && !this.#isChangeAllowed(voters)) return false;
-    this.#append(proposal);
+    if (voters !== undefined && !this.#isVoterChangeAllowed(voters)) return false;
+    this.#appendEntry(proposal);
     return true;
   }
 
@@ -168,7 +168,7 @@ export class Leadership {
     if (!core.isVoter && core.configuration.index <= core.commit) core.becomeFollower(core.term, undefined);
   }
 
-  #append({ kind, data }: Proposal): void {
+  #appendEntry({ kind, data }: Proposal): void {
     const { log, term } = this.#core;
     this.#core.append({ index: log.lastIndex + 1, term, kind, data });
   }
@@ -190,7 +190,7 @@ export class Leadership {
    * Allows one change of one voter at a time, and only after a commit of this term (the thesis, section 4.1, with its
    * erratum of 2015).
    */
-  #isChangeAllowed(voters: readonly MemberId[]): boolean {
+  #isVoterChangeAllowed(voters: readonly MemberId[]): boolean {
     const { configuration, commit } = this.#core;
     const isSettled = configuration.index <= commit && this.#hasCommittedInTerm;
     return isSettled && isSingleChange(configuration.voters, voters);

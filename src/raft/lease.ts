@@ -81,7 +81,7 @@ export class FormerLeases {
   onTerm({ term, data }: Pick<Entry, "term" | "data">, nowMs: number): void {
     const note = decodeLeaderAnnouncement(data);
     const { leaseMs = this.#ownMs, leader } = note ?? {};
-    this.#follow({ term, leaseMs, isSelf: leader === this.#self, hasNote: note !== undefined }, nowMs);
+    this.#recordNewLeader({ term, leaseMs, isSelf: leader === this.#self, hasNote: note !== undefined }, nowMs);
   }
 
   /** Called for later no-ops of a term, because the log may start after the first one. */
@@ -93,7 +93,7 @@ export class FormerLeases {
 
   /** Called when terms have passed whose entries this member lacks. */
   onUnknownTerms(term: Term, nowMs: number): void {
-    this.#follow({ term, leaseMs: this.#ownMs, isSelf: false, hasNote: false }, nowMs);
+    this.#recordNewLeader({ term, leaseMs: this.#ownMs, isSelf: false, hasNote: false }, nowMs);
   }
 
   /** Called when this member is elected in this term at the request of the previous leader. */
@@ -101,7 +101,7 @@ export class FormerLeases {
     if (this.#last?.hasNote === true && this.#last.term === term - 1) this.#last = undefined;
   }
 
-  #follow(leader: LastLeader, nowMs: number): void {
+  #recordNewLeader(leader: LastLeader, nowMs: number): void {
     const last = this.#last;
     this.#last = leader;
     if (last === undefined || last.isSelf) return;

@@ -109,7 +109,7 @@ export class Replication {
   bestFollower(): Progress | undefined {
     let best: Progress | undefined;
     for (const follower of this.#followers) {
-      if (best === undefined || this.#isBetter(follower, best)) best = follower;
+      if (best === undefined || this.#isBetterSuccessor(follower, best)) best = follower;
     }
     return best;
   }
@@ -125,7 +125,7 @@ export class Replication {
         this.#flushSnapshot(follower, snapshot);
         continue;
       }
-      if (this.#isRoundDue) this.#send(follower, NO_ENTRIES, commit);
+      if (this.#isRoundDue) this.#sendAppend(follower, NO_ENTRIES, commit);
       if (follower.state === "probe") this.#flushProbe(follower, commit);
       else this.#flushReplicate(follower, commit);
     }
@@ -148,17 +148,17 @@ export class Replication {
     if (follower.isProbeSent) return;
     follower.isProbeSent = true;
     this.#round++;
-    this.#send(follower, this.#nextBatch(follower), commit);
+    this.#sendAppend(follower, this.#nextBatch(follower), commit);
   }
 
   #flushReplicate(follower: Progress, commit: Index): void {
     while (follower.next <= this.#log.lastIndex && follower.window.bytes < this.#options.inflightBytesMax) {
       const entries = this.#nextBatch(follower);
-      this.#send(follower, entries, commit);
+      this.#sendAppend(follower, entries, commit);
       follower.next += entries.length;
       follower.window.push(follower.next - 1, sumOfBytes(entries));
     }
-    if (commit > follower.sentCommit) this.#send(follower, NO_ENTRIES, commit);
+    if (commit > follower.sentCommit) this.#sendAppend(follower, NO_ENTRIES, commit);
   }
 
   #nextBatch(follower: Progress): readonly Entry[] {
@@ -166,7 +166,7 @@ export class Replication {
     return this.#log.batch(follower.next, this.#log.lastIndex, { entriesMax, bytesMax });
   }
 
-  #send(follower: Progress, entries: readonly Entry[], commit: Index): void {
+  #sendAppend(follower: Progress, entries: readonly Entry[], commit: Index): void {
     follower.sentCommit = commit;
     this.#outbox.send(follower.member, {
       type: "append",
@@ -184,7 +184,7 @@ export class Replication {
     return reachedByMajority(values);
   }
 
-  #isBetter(a: Progress, b: Progress): boolean {
+  #isBetterSuccessor(a: Progress, b: Progress): boolean {
     const { electionTicksMin } = this.#options;
     const isReachable = a.silentTicks <= electionTicksMin;
     if (isReachable !== b.silentTicks <= electionTicksMin) return isReachable;

@@ -57,34 +57,34 @@ export class RelayClient {
 
   constructor(options: RelayClientOptions) {
     this.#o = options;
-    options.directory.onChange((change) => this.#onChange(change));
+    options.directory.onChange((change) => this.#onPeerChange(change));
   }
 
   isLinked(relay: PeerId): boolean {
-    return this.#find(relay)?.link !== undefined;
+    return this.#findCandidate(relay)?.link !== undefined;
   }
 
   /** @param signal - must have a deadline @throws DialError; the reason of `signal` */
   async request(relay: PeerId, target: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
-    const candidate = this.#find(relay);
+    const candidate = this.#findCandidate(relay);
     if (candidate === undefined) throw new DialError("unreachable", "the relay is not in the network");
-    const link = candidate.link ?? (await orAborted(this.#connect(candidate), signal));
+    const link = candidate.link ?? (await orAborted(this.#connectOnce(candidate), signal));
     if (link instanceof DialError) throw link;
     return link.request(target, signal, isEssential);
   }
 
-  #find(relay: PeerId): Candidate | undefined {
+  #findCandidate(relay: PeerId): Candidate | undefined {
     return this.#candidates.find(({ id }) => id === relay);
   }
 
-  #onChange({ type, entry }: DirectoryChange): void {
+  #onPeerChange({ type, entry }: DirectoryChange): void {
     const { id, version, isRelay } = entry;
-    const known = this.#find(id);
+    const known = this.#findCandidate(id);
     if (type === "left" || isRelay !== true) {
       // An open link stays, because discovery may have dropped a relay that is still working.
       if (known === undefined || known.link !== undefined) return;
-      this.#forget(known);
-    } else if (known === undefined) this.#add(id, version.startMs);
+      this.#removeCandidate(known);
+    } else if (known === undefined) this.#addCandidate(id, version.startMs);
     else if (known.startMs !== version.startMs) {
       known.pause?.cancel();
       Object.assign(known, { startMs: version.startMs, failures: 0, pause: undefined });
@@ -92,15 +92,15 @@ export class RelayClient {
     this.#dialBestRelays();
   }
 
-  #add(id: PeerId, startMs: number): void {
+  #addCandidate(id: PeerId, startMs: number): void {
     const rank = UniqueId.from(`relay ${id} for ${this.#o.directory.selfId}`);
     const unused = { link: undefined, dialing: undefined, isSlow: false, failures: 0, pause: undefined };
     const added: Candidate = { id, rank, startMs, ...unused };
     this.#candidates = [...this.#candidates, added].sort((a, b) => (a.rank < b.rank ? -1 : 1));
-    this.#releasing ??= this.#o.scope.every(RELEASE_MS, () => this.#releaseSurplus());
+    this.#releasing ??= this.#o.scope.every(RELEASE_MS, () => this.#releaseSurplusRelays());
   }
 
-  #forget(candidate: Candidate): void {
+  #removeCandidate(candidate: Candidate): void {
     candidate.pause?.cancel();
     this.#candidates = this.#candidates.filter((other) => other !== candidate);
   }
@@ -110,21 +110,21 @@ export class RelayClient {
     let missing = RELAYS;
     for (const candidate of this.#candidates) {
       if (missing === 0) return;
-      if (candidate.link === undefined) void this.#connect(candidate);
+      if (candidate.link === undefined) void this.#connectOnce(candidate);
       if (candidate.link !== undefined || (candidate.failures === 0 && !candidate.isSlow)) missing--;
     }
   }
 
   /** Callers share one dial. The promise never rejects. */
-  #connect(candidate: Candidate): Promise<RelayLink | DialError> {
+  #connectOnce(candidate: Candidate): Promise<RelayLink | DialError> {
     const { scope } = this.#o;
     if (candidate.pause !== undefined || scope.isClosed)
       return Promise.resolve(candidate.full ?? new DialError("unreachable", "the relay is not reachable"));
-    candidate.dialing ??= new Promise((resolve) => scope.spawn(() => this.#dial(candidate).then(resolve)));
+    candidate.dialing ??= new Promise((resolve) => scope.spawn(() => this.#dialRelay(candidate).then(resolve)));
     return candidate.dialing;
   }
 
-  async #dial(candidate: Candidate): Promise<RelayLink | DialError> {
+  async #dialRelay(candidate: Candidate): Promise<RelayLink | DialError> {
     const { endpoint, directory, scope, transport } = this.#o;
     const { id } = candidate;
     const peer = { id, addresses: directory.get(id)?.addresses ?? [] };
@@ -156,11 +156,11 @@ export class RelayClient {
     candidate.link = relayLink;
     // The relay has left the catalog during the dial.
     if (!this.#candidates.includes(candidate)) relayLink.link.destroy();
-    this.#announceSoon();
+    this.#announceRelaysSoon();
     void relayLink.link.closed.then((close) => {
       candidate.link = undefined;
-      this.#announceSoon();
-      if (this.#o.directory.get(candidate.id)?.isRelay !== true) this.#forget(candidate);
+      this.#announceRelaysSoon();
+      if (this.#o.directory.get(candidate.id)?.isRelay !== true) this.#removeCandidate(candidate);
       const isSteady = clock.monotonicUs() - upUs >= STEADY_US;
       if (isSteady) candidate.failures = 0;
       if (isSteady && close.code === CLOSE.success) this.#dialBestRelays();
@@ -192,7 +192,7 @@ export class RelayClient {
     return this.#candidates.filter(({ link }) => link !== undefined);
   }
 
-  #announceSoon(): void {
+  #announceRelaysSoon(): void {
     const { scope, directory, logger } = this.#o;
     this.#announcing ??= scope.after(ANNOUNCE_AFTER_MS, () => {
       this.#announcing = undefined;
@@ -206,7 +206,7 @@ export class RelayClient {
     });
   }
 
-  #releaseSurplus(): void {
+  #releaseSurplusRelays(): void {
     for (const { link } of this.#connectedRelays().slice(RELAYS)) link?.release();
   }
 }

@@ -35,7 +35,7 @@ export class RelayLink {
     const answer = await orAborted(answered, signal).finally(() => this.#requests.delete(number));
     if (answer.type === "deny")
       throw answer.isFull ? new RelayFull(answer.reason) : new DialError("unreachable", answer.reason);
-    return this.#circuit(answer.token);
+    return this.#circuitForToken(answer.token);
   }
 
   /** Lets the relay close this link if no circuit depends on it. */
@@ -44,11 +44,11 @@ export class RelayLink {
   }
 
   #onMessage(message: RelayMessage | undefined): void {
-    if (message?.type === "incoming") this.#transport.acceptCircuit(message.from, this.#circuit(message.token));
+    if (message?.type === "incoming") this.#transport.acceptCircuit(message.from, this.#circuitForToken(message.token));
     else if (message?.type === "grant" || message?.type === "deny") this.#requests.get(message.number)?.(message);
   }
 
-  #circuit(token: Uint8Array): Circuit {
+  #circuitForToken(token: Uint8Array): Circuit {
     return { relay: this.link.remoteId, address: this.link.remoteAddress, token };
   }
 }

@@ -45,7 +45,7 @@ export class RelayServer {
 
   /** Whether closing this link would end a circuit. */
   carries(link: Link): boolean {
-    return this.#dependingOn(link).length > 0;
+    return this.#circuitsOnLink(link).length > 0;
   }
 
   hasRoomFor(peer: PeerId): boolean {
@@ -83,7 +83,7 @@ export class RelayServer {
     const links = from === undefined ? [target] : [from, target];
     this.#requireCapacity(links, isEssential);
     const circuit = { splice: this.#transport.splice(), links, isEssential };
-    this.#add(circuit);
+    this.#addCircuit(circuit);
     const [dialerToken, token] = circuit.splice.tokens;
     send(target, { type: "incoming", from: from?.remoteId ?? this.#selfId, token });
     return dialerToken;
@@ -102,7 +102,7 @@ export class RelayServer {
     check(this.#circuits, LIMITS.circuitsMax, "");
   }
 
-  #add(circuit: OpenCircuit): void {
+  #addCircuit(circuit: OpenCircuit): void {
     this.counters.opened++;
     this.#circuits.add(circuit);
     for (const link of circuit.links) {
@@ -110,7 +110,7 @@ export class RelayServer {
       if (this.#watched.has(link)) continue;
       this.#watched.add(link);
       void link.closed.then(() => {
-        for (const { splice } of this.#dependingOn(link)) splice.destroy();
+        for (const { splice } of this.#circuitsOnLink(link)) splice.destroy();
       });
     }
     void circuit.splice.closed.then(() => {
@@ -127,7 +127,7 @@ export class RelayServer {
     return this.#circuitsByPeer.get(peer) ?? new Set();
   }
 
-  #dependingOn(link: Link): readonly OpenCircuit[] {
+  #circuitsOnLink(link: Link): readonly OpenCircuit[] {
     return [...this.#circuitsOf(link.remoteId)].filter(({ links }) => links.includes(link));
   }
 

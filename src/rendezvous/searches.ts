@@ -68,18 +68,18 @@ export class Searches implements Rendezvous {
     }
     for (const [secret, { search, failure }] of this.#slots) {
       if (wanted.includes(secret) && failure === undefined) search?.refresh();
-      else this.#end(secret);
+      else this.#stopSearch(secret);
     }
-    for (const secret of wanted) if (!this.#slots.has(secret)) void this.#begin(secret);
+    for (const secret of wanted) if (!this.#slots.has(secret)) void this.#startSearch(secret);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const secret of this.#slots.keys()) this.#end(secret);
+    for (const secret of this.#slots.keys()) this.#stopSearch(secret);
     await Promise.all(this.#closing);
   }
 
-  async #begin(secret: string): Promise<void> {
+  async #startSearch(secret: string): Promise<void> {
     const slot: Slot = { search: undefined, failure: undefined };
     this.#slots.set(secret, slot);
     const onChange = (): void => {
@@ -96,7 +96,7 @@ export class Searches implements Rendezvous {
     }
   }
 
-  #end(secret: string): void {
+  #stopSearch(secret: string): void {
     const closing = this.#slots.get(secret)?.search?.close();
     this.#slots.delete(secret);
     if (closing === undefined) return;

@@ -55,9 +55,9 @@ export class ClientLinks {
       ...{ context, scope, require },
       whose: { service: context.service.name, end: "server" },
       maxConsumers: LIMITS.serviceLinksMax,
-      onAdmitted: (client) => this.#admit(client),
-      onRevoked: (client, code, reason) => this.#revoke(client, code, reason),
-      onChange: (id) => this.#onPeer(id),
+      onAdmitted: (client) => this.#admitClient(client),
+      onRevoked: (client, code, reason) => this.#revokeClient(client, code, reason),
+      onChange: (id) => this.#onPeerChange(id),
     });
   }
 
@@ -81,11 +81,11 @@ export class ClientLinks {
       onDrain: () => atEndOfTurn(onRoom),
       // Even without open calls: a blocked client may have replies to read, or calls that it has not written yet.
       onSilent: () => true,
-      onClose: () => this.#remove(client),
+      onClose: () => this.#removeClient(client),
     });
     const decision = this.#acceptor.enter(client, link.remoteId);
     if (decision.type === "refuse") this.drain(client, decision.code, decision.reason);
-    else if (decision.type === "admit") this.#admit(client);
+    else if (decision.type === "admit") this.#admitClient(client);
     this.#acceptor.settle();
   }
 
@@ -154,13 +154,13 @@ export class ClientLinks {
     await Promise.all(this.#closing);
   }
 
-  #admit(client: ClientLink): void {
+  #admitClient(client: ClientLink): void {
     if (client.end !== undefined) return;
     client.peer = this.#acceptor.peer(client.link.remoteId);
     client.outbox.add(MESSAGE.accept, 0, this.#o.concurrency);
   }
 
-  #revoke(client: ClientLink, code: number, reason: string): void {
+  #revokeClient(client: ClientLink, code: number, reason: string): void {
     this.drain(client, code, reason);
     this.#o.scope.after(LIMITS.revokedCallsGraceMs, () => {
       this.hurry(client);
@@ -168,14 +168,14 @@ export class ClientLinks {
     });
   }
 
-  #remove(client: ClientLink): void {
+  #removeClient(client: ClientLink): void {
     client.stopWaiting?.();
     this.all.delete(client);
     this.#acceptor.leave(client);
     this.#o.onClosed(client);
   }
 
-  #onPeer(id: PeerId | undefined): void {
+  #onPeerChange(id: PeerId | undefined): void {
     const peer = id === undefined ? undefined : this.#acceptor.peer(id);
     if (peer === undefined) return;
     for (const client of this.all) if (client.peer?.id === id) client.peer = peer;

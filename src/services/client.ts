@@ -107,16 +107,16 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
   }
 
   call(request: unknown, options?: CallOptions): Promise<unknown> {
-    return callTracer.isActive ? this.#trace(request, options) : this.#call(request, options);
+    return callTracer.isActive ? this.#callTraced(request, options) : this.#startCall(request, options);
   }
 
-  #trace(request: unknown, options: CallOptions): Promise<unknown> {
+  #callTraced(request: unknown, options: CallOptions): Promise<unknown> {
     const message = { service: this.#context.service.name, traceContext: {} };
-    return callTracer.trace(message, (span) => this.#call(request, options, span));
+    return callTracer.trace(message, (span) => this.#startCall(request, options, span));
   }
 
   /** Every call starts here, and ends in `end`. */
-  #call(request: unknown, options: CallOptions, span?: Span<CallTrace>): Promise<unknown> {
+  #startCall(request: unknown, options: CallOptions, span?: Span<CallTrace>): Promise<unknown> {
     const { counters } = this.#context;
     let resolve: (reply: unknown) => void;
     let reject: (error: unknown) => void;
@@ -147,7 +147,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       reject(result);
     };
     try {
-      const call = this.#prepare(request, options, nowMs, end, span);
+      const call = this.#buildOutgoingCall(request, options, nowMs, end, span);
       pending = call;
       if (options?.signal !== undefined) {
         stopListening = whenAborted(options.signal, (reason) =>
@@ -161,7 +161,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     return promise;
   }
 
-  #prepare(
+  #buildOutgoingCall(
     value: unknown,
     options: CallOptions,
     nowMs: number,

@@ -46,12 +46,12 @@ export class Dispatcher {
 
   constructor(context: ServiceContext, scope: Scope, require: AdmissionRule, onChange: () => void) {
     this.#context = context;
-    this.alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
-    this.#wakeUp = new StallDetector(scope, this.alarm, () => this.#sendWaiting());
+    this.alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#expireDueCalls(nowMs));
+    this.#wakeUp = new StallDetector(scope, this.alarm, () => this.#sendWaitingCalls());
     this.links = new ServerLinks({
       ...{ context, scope, require, onChange },
       onMessage: (server, message) => this.#onMessage(server, message),
-      onRoom: () => this.#sendWaiting(),
+      onRoom: () => this.#sendWaitingCalls(),
       onSilent: (server) => this.#onUnresponsive(server),
       onResponsive: (server) => this.#onResponsive(server),
       onClosed: (server) => this.#onClosed(server),
@@ -64,9 +64,9 @@ export class Dispatcher {
     this.alarm.setBy(call.deadlineMs);
     this.links.use();
     const server = this.waiting === 0 && !this.#wakeUp.isBehind(nowMs) ? this.#chooseServer(call.to, nowMs) : undefined;
-    if (server !== undefined) return this.#send(call, server, nowMs);
-    this.#enqueue(call);
-    this.#sendWaiting();
+    if (server !== undefined) return this.#sendCall(call, server, nowMs);
+    this.#enqueueCall(call);
+    this.#sendWaitingCalls();
   }
 
   /**
@@ -77,10 +77,10 @@ export class Dispatcher {
    */
   abandon(call: OutgoingCall, why: string, unsent: () => unknown, cause?: unknown): void {
     const { server } = call;
-    if (server === undefined) this.#dequeue(call);
-    else this.#cancel(call, server);
+    if (server === undefined) this.#dequeueCall(call);
+    else this.#cancelOnServer(call, server);
     const peer = server?.id ?? call.lostAt;
-    this.#end(call, false, peer === undefined ? unsent() : noReply(this.#context, peer, why, cause));
+    this.#endCall(call, false, peer === undefined ? unsent() : noReply(this.#context, peer, why, cause));
   }
 
   /** All calls that have not ended. */
@@ -93,13 +93,13 @@ export class Dispatcher {
     return calls;
   }
 
-  #cancel(call: OutgoingCall, server: ServerLink): void {
+  #cancelOnServer(call: OutgoingCall, server: ServerLink): void {
     server.calls.set(call.id, undefined);
     server.outbox.add(MESSAGE.cancel, call.id, call.deadlineMs <= this.alarm.nowMs ? 1 : 0);
   }
 
-  #end(call: OutgoingCall, isReply: boolean, result: unknown): void {
-    if (call.others !== undefined) for (const other of call.others) this.#cancel(call, other);
+  #endCall(call: OutgoingCall, isReply: boolean, result: unknown): void {
+    if (call.others !== undefined) for (const other of call.others) this.#cancelOnServer(call, other);
     this.open--;
     this.openBytes -= call.request.length;
     if (this.waiting > 0 && call.server !== undefined)
@@ -120,7 +120,7 @@ export class Dispatcher {
     return best;
   }
 
-  #send(call: OutgoingCall, server: ServerLink, nowMs: number): void {
+  #sendCall(call: OutgoingCall, server: ServerLink, nowMs: number): void {
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - nowMs));
     if (server.granted !== undefined) server.granted--;
     if (server.lastCall === 0) this.#used.add(server);
@@ -132,7 +132,7 @@ export class Dispatcher {
   }
 
   /** Sends waiting calls while servers have room. Then returns the reserved slots that are left. */
-  #sendWaiting(): void {
+  #sendWaitingCalls(): void {
     while (this.waiting > 0) {
       const { nowMs } = this.alarm;
       if (this.#wakeUp.isBehind(nowMs)) return;
@@ -144,10 +144,10 @@ export class Dispatcher {
         if (call !== undefined && (oldest === undefined || call.id < oldest.id)) [oldest, chosen] = [call, server];
       }
       if (oldest === undefined || chosen === undefined) break;
-      if (oldest.deadlineMs <= nowMs) this.#expire(oldest);
+      if (oldest.deadlineMs <= nowMs) this.#expireCall(oldest);
       else {
-        this.#dequeue(oldest);
-        this.#send(oldest, chosen, nowMs);
+        this.#dequeueCall(oldest);
+        this.#sendCall(oldest, chosen, nowMs);
       }
     }
     for (const server of this.links.ready) {
@@ -157,7 +157,7 @@ export class Dispatcher {
     }
   }
 
-  #enqueue(call: OutgoingCall): void {
+  #enqueueCall(call: OutgoingCall): void {
     const queue = this.#queues.get(call.to) ?? new CallQueue();
     this.#queues.set(call.to, queue);
     queue.add(call);
@@ -165,7 +165,7 @@ export class Dispatcher {
     this.waiting++;
   }
 
-  #dequeue(call: OutgoingCall): void {
+  #dequeueCall(call: OutgoingCall): void {
     const queue = this.#queues.get(call.to) as CallQueue;
     queue.remove(call);
     if (queue.first === undefined) this.#queues.delete(call.to);
@@ -196,7 +196,7 @@ export class Dispatcher {
     }
     if (type === MESSAGE.aborted) {
       const why = "its deadline passed, the server shut down, or this client no longer matches the server's `require`";
-      return this.#onLost(server, id, why);
+      return this.#retryOrFailCall(server, id, why);
     }
     // Decoded first: if that throws, the link closes with the call still on it.
     const isReply = type === MESSAGE.reply;
@@ -205,25 +205,25 @@ export class Dispatcher {
     if (type === MESSAGE.failed) countFailure(server, this.alarm.nowMs);
     else if (isReply && server.failures > 0) server.failures--;
     if (call === undefined) return;
-    if (call.server !== server) this.#returnTo(server, call);
+    if (call.server !== server) this.#reassignCallTo(server, call);
     if (isReply) this.#onReply(call, result);
-    else this.#end(call, false, result);
+    else this.#endCall(call, false, result);
   }
 
   #onReply(call: OutgoingCall, value: unknown): void {
     const { service } = this.#context;
-    if (service.reply === undefined) return this.#end(call, true, value);
+    if (service.reply === undefined) return this.#endCall(call, true, value);
     const reply = this.#asyncContext.run(tryValidate, service.reply, value);
-    if (reply.ok) return this.#end(call, true, reply.value);
+    if (reply.ok) return this.#endCall(call, true, reply.value);
     const message = `the reply from service \`${service.name}\` does not match this node's schema`;
     const init = { outcome: "applied", details: { issues: reply.issues }, hidden: { rejected: [value] } } as const;
-    this.#end(call, false, mosaikError("schema-rejected", message, init));
+    this.#endCall(call, false, mosaikError("schema-rejected", message, init));
   }
 
   /** Queues a call again that its server did not start. */
   #requeueUnstarted(server: ServerLink, id: number): void {
     const call = this.#detachCall(server, id);
-    if (call !== undefined) this.#enqueue(call);
+    if (call !== undefined) this.#enqueueCall(call);
   }
 
   /** Removes a call from a server that will not answer it. Returns the call if it needs another server now. */
@@ -235,15 +235,15 @@ export class Dispatcher {
     if (call.server !== server) return undefined;
     const responsive = call.others.find(({ link }) => !link.isSilent);
     if (responsive === undefined) return call;
-    this.#returnTo(responsive, call);
+    this.#reassignCallTo(responsive, call);
     return undefined;
   }
 
   /** Makes one of a call's `others` its server again. */
-  #returnTo(server: ServerLink, call: OutgoingCall): void {
+  #reassignCallTo(server: ServerLink, call: OutgoingCall): void {
     const previous = call.server;
     const others = (call.others ?? []).filter((other) => other !== server);
-    if (previous === undefined) this.#dequeue(call);
+    if (previous === undefined) this.#dequeueCall(call);
     else if (previous.calls.has(call.id)) others.push(previous);
     call.others = others;
     call.server = server;
@@ -253,34 +253,34 @@ export class Dispatcher {
     for (const call of server.calls.values()) {
       if (call?.server !== server) continue;
       const responsive = call.others?.find(({ link }) => !link.isSilent);
-      if (responsive !== undefined) this.#returnTo(responsive, call);
+      if (responsive !== undefined) this.#reassignCallTo(responsive, call);
       else if (this.#retryCall(server, call)) call.others = [...(call.others ?? []), server];
     }
-    this.#sendWaiting();
+    this.#sendWaitingCalls();
   }
 
   /** Withdraws the repeats that no other server has taken. */
   #onResponsive(server: ServerLink): void {
     for (const call of server.calls.values()) {
       if (call === undefined || call.server !== undefined) continue;
-      this.#returnTo(server, call);
+      this.#reassignCallTo(server, call);
       if (--call.losses === 0) call.lostAt = undefined;
     }
   }
 
   #onClosed(server: ServerLink): void {
     this.#used.delete(server);
-    for (const id of [...server.calls.keys()]) this.#onLost(server, id, "the connection broke");
-    this.#sendWaiting();
+    for (const id of [...server.calls.keys()]) this.#retryOrFailCall(server, id, "the connection broke");
+    this.#sendWaitingCalls();
   }
 
   /** Repeats or fails a call that may have run on this server, and will get no reply from it. */
-  #onLost(server: ServerLink, id: number, why: string): void {
+  #retryOrFailCall(server: ServerLink, id: number, why: string): void {
     const call = this.#detachCall(server, id);
     if (call === undefined || this.#retryCall(server, call)) return;
     const other = call.others?.[0];
-    if (other !== undefined) this.#returnTo(other, call);
-    else this.#end(call, false, noReply(this.#context, server.id, why));
+    if (other !== undefined) this.#reassignCallTo(other, call);
+    else this.#endCall(call, false, noReply(this.#context, server.id, why));
   }
 
   /** Queues a call again that may have run on this server. Returns false if that is not allowed. */
@@ -290,23 +290,23 @@ export class Dispatcher {
     call.losses++;
     call.lostAt = server.id;
     counters.callsRepeated++;
-    this.#enqueue(call);
+    this.#enqueueCall(call);
     return true;
   }
 
   // ── Deadlines ──
 
-  #onDue(nowMs: number): number {
+  #expireDueCalls(nowMs: number): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const call of this.calls) {
-      if (call.deadlineMs <= nowMs) this.#expire(call);
+      if (call.deadlineMs <= nowMs) this.#expireCall(call);
       else nextMs = Math.min(nextMs, call.deadlineMs);
     }
     // A pass visits every open call, so with thousands of them the passes are a few milliseconds apart.
     return Math.max(nextMs, nowMs + this.open / 1_000);
   }
 
-  #expire(call: OutgoingCall): void {
+  #expireCall(call: OutgoingCall): void {
     const { links } = this;
     const hasServer = call.server !== undefined || (call.others?.length ?? 0) > 0;
     this.abandon(call, hasServer ? "its deadline passed" : "the connection broke", () => {

@@ -197,13 +197,13 @@ export class ServiceRegistry implements Services {
     const close = (wait: Wait = {}): Promise<void> => {
       const closing = closer.start(shutDown);
       giveUpOnAbort(wait, closing, () => server.giveUp());
-      return closer.wait(wait, this.#limitCloseTime(closing, server, wait));
+      return closer.wait(wait, this.#applyCloseTimeout(closing, server, wait));
     };
     return { closed: closer.closed, close, [Symbol.asyncDispose]: () => close() };
   }
 
   /** Unlike other handles, a server has no bound on its `close`, so it obeys the `timeoutMs` that they all accept. */
-  async #limitCloseTime(closing: Promise<void>, server: Server, wait: Deadline): Promise<void> {
+  async #applyCloseTimeout(closing: Promise<void>, server: Server, wait: Deadline): Promise<void> {
     if (wait?.timeoutMs === undefined) return closing;
     const timeoutMs = checkTimeout(wait.timeoutMs);
     const timer = Number.isFinite(timeoutMs) ? this.#scope.after(timeoutMs, () => server.giveUp()) : undefined;
@@ -222,7 +222,7 @@ export class ServiceRegistry implements Services {
       ...{ env, logger, problems, directory, onBug, id, service, counters: shared.counters },
       isServedBy: (peer) =>
         peer === directory.selfId ? this.#serving.has(id) : directory.get(peer)?.services?.includes(id) === true,
-      dial: (peer, signal) => (peer === directory.selfId ? this.#dialLocal(id) : this.#dial(id, peer, signal)),
+      dial: (peer, signal) => (peer === directory.selfId ? this.#dialLocal(id) : this.#dialServer(id, peer, signal)),
     };
   }
 
@@ -231,7 +231,7 @@ export class ServiceRegistry implements Services {
     if (shared !== undefined && --shared.users === 0) this.#counters.delete(name);
   }
 
-  #dial(service: UniqueId, id: PeerId, signal: AbortSignal): Promise<PeerLink> {
+  #dialServer(service: UniqueId, id: PeerId, signal: AbortSignal): Promise<PeerLink> {
     const { endpoint, directory } = this.#o;
     return this.#connectionCap.run(id, signal, () => {
       const addresses = directory.get(id)?.addresses ?? [];

@@ -27,16 +27,16 @@ export class HandlerCall implements ProxyHandler<Fields> {
   }
 
   get(fields: Fields, key: PropertyKey): unknown {
-    if (key === "signal") this.#addSignal(fields);
+    if (key === "signal") this.#addAbortSignal(fields);
     return fields[key as keyof Fields];
   }
 
   getOwnPropertyDescriptor(fields: Fields, key: PropertyKey): PropertyDescriptor | undefined {
-    if (key === "signal") this.#addSignal(fields);
+    if (key === "signal") this.#addAbortSignal(fields);
     return Reflect.getOwnPropertyDescriptor(fields, key);
   }
 
-  #addSignal(fields: Fields): void {
+  #addAbortSignal(fields: Fields): void {
     if (fields.signal !== undefined) return;
     this.#controller ??= new AbortController();
     if (this.reason !== undefined) this.#controller.abort(this.reason);

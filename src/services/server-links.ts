@@ -72,16 +72,16 @@ export class ServerLinks {
       whose: { service: context.service.name, end: "client" },
       rechecksOnClose: true,
       isAnnounced: context.isServedBy,
-      hasDetached: (id) => this.#drainingOf(id).length > 0,
+      hasDetached: (id) => this.#drainingLinksOf(id).length > 0,
       measure: () => this.measure(),
       extend: (dial) => ({ ...dial, server: undefined }),
       connect: context.dial,
       onLink: (dial, link) => this.#onLink(dial, link),
       onEnded: (dial) => this.#onEnded(dial),
-      onChange: (id) => this.#onPeer(id),
+      onChange: (id) => this.#onPeerChange(id),
     });
     scope.every(MEASURE_MS, () => {
-      if (!this.#isUsed) this.#endMeasuring();
+      if (!this.#isUsed) this.#stopMeasuringRoundTrips();
       this.#isUsed = false;
     });
     this.#dialer.start(context.directory.serving(context.id));
@@ -94,7 +94,7 @@ export class ServerLinks {
   /** Every known server, with or without a link. */
   inspect() {
     return this.#dialer.inspect().map((view) => {
-      const links = [this.#dialer.dials.get(view.peer)?.server, ...this.#drainingOf(view.peer)];
+      const links = [this.#dialer.dials.get(view.peer)?.server, ...this.#drainingLinksOf(view.peer)];
       return { ...view, open: links.reduce((sum, server) => sum + (server?.calls.size ?? 0), 0) };
     });
   }
@@ -121,19 +121,19 @@ export class ServerLinks {
 
   async close(): Promise<void> {
     this.#dialer.stop();
-    this.#endMeasuring();
+    this.#stopMeasuringRoundTrips();
     await Promise.all([
       ...this.#dialer.disconnectAll("the client is closed"),
       ...[...this.#draining.keys()].map((server) => this.#endDraining(server)),
     ]);
   }
 
-  #endMeasuring(): void {
+  #stopMeasuringRoundTrips(): void {
     this.#stopMeasuring?.();
     this.#stopMeasuring = undefined;
   }
 
-  #onPeer(id: PeerId | undefined): void {
+  #onPeerChange(id: PeerId | undefined): void {
     const server = id === undefined ? undefined : this.#dialer.dials.get(id)?.server;
     if (server === undefined) return;
     server.rttMs = this.#o.context.directory.peer(server.id)?.rttMs ?? server.rttMs;
@@ -194,7 +194,7 @@ export class ServerLinks {
     if (!isAwaited(server)) return false;
     // No probe shows soon whether a circuit is dead, so the server is dialed again meanwhile.
     if (server.link.relay !== undefined) this.#beginDraining(server, CLOSE.keepAliveTimeout);
-    else if (this.ready.includes(server)) this.#retire(server);
+    else if (this.ready.includes(server)) this.#removeFromReady(server);
     this.#o.onSilent(server);
     return true;
   }
@@ -208,7 +208,7 @@ export class ServerLinks {
     atEndOfTurn(this.#o.onRoom);
   }
 
-  #drainingOf(id: PeerId): readonly ServerLink[] {
+  #drainingLinksOf(id: PeerId): readonly ServerLink[] {
     return [...this.#draining.keys()].filter((server) => server.id === id);
   }
 
@@ -220,7 +220,7 @@ export class ServerLinks {
       if (!isAwaited(server) || !isTrusted) void this.#endDraining(server);
     };
     this.#draining.set(server, this.#o.scope.every(LIMITS.revokedCallsGraceMs, review));
-    this.#retire(server);
+    this.#removeFromReady(server);
     this.#dialer.detach(server.id, code);
   }
 
@@ -233,14 +233,14 @@ export class ServerLinks {
     await closed;
   }
 
-  #retire(server: ServerLink): void {
+  #removeFromReady(server: ServerLink): void {
     this.ready = this.ready.filter((other) => other !== server);
     this.#o.onChange();
   }
 
   #onEnded({ server }: ServerDial): void {
     if (server === undefined) return;
-    this.#retire(server);
+    this.#removeFromReady(server);
     this.#o.onClosed(server);
   }
 }

@@ -64,7 +64,7 @@ export class Server {
     this.#o = options;
     this.#scope = scope;
     this.#slots = new Slots(options.concurrency, scope);
-    this.#alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.#alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#expireDueCalls(nowMs));
     this.#backlog = new Backlog(scope, this.#alarm, (running, arrival, nowMs) =>
       this.#onSlotGranted(running, arrival, nowMs),
     );
@@ -77,10 +77,10 @@ export class Server {
         for (const running of client.calls.values())
           if (running.state === "queued") this.#returnToClient(running, client);
       },
-      onRevoked: (client) => this.#abortAll(client, "the caller no longer matches `require`"),
+      onRevoked: (client) => this.#abortCallsOfClient(client, "the caller no longer matches `require`"),
       onClosed: (client) => {
         this.#slots.leave(client);
-        this.#abortAll(client, "the caller disconnected");
+        this.#abortCallsOfClient(client, "the caller disconnected");
       },
     });
   }
@@ -121,8 +121,8 @@ export class Server {
     else if (message.type === MESSAGE.cancel) {
       const running = client.calls.get(message.id);
       if (running === undefined) return;
-      if (message.number === 1) this.#expire(running, client);
-      else this.#abort(running, client, "the caller no longer waits for the reply");
+      if (message.number === 1) this.#expireCall(running, client);
+      else this.#abortCall(running, client, "the caller no longer waits for the reply");
     } else if (message.type === MESSAGE.idle) this.#slots.leave(client);
     else if (message.type !== MESSAGE.wait) throw message.unexpected();
     else if (client.peer !== undefined && client.end === undefined) this.#slots.join(client);
@@ -147,7 +147,7 @@ export class Server {
 
   #onSlotGranted(running: RunningCall, arrival: Arrival, nowMs: number): void {
     const { client } = arrival;
-    if (running.dueMs <= nowMs) this.#expire(running, client);
+    if (running.dueMs <= nowMs) this.#expireCall(running, client);
     else if (arrival.startByMs < nowMs || client.outbox.isFull) this.#returnToClient(running, client);
     else this.#asyncContext.run(this.#start, running, arrival);
   }
@@ -156,7 +156,7 @@ export class Server {
   #returnToClient(running: RunningCall, client: ClientLink): void {
     this.#context.counters.passedOn++;
     client.outbox.add(MESSAGE.notStarted, running.id);
-    this.#release(running, client);
+    this.#releaseCall(running, client);
   }
 
   readonly #start = (running: RunningCall, { client, value, metadata }: Arrival): void => {
@@ -164,21 +164,21 @@ export class Server {
     const request = tryValidate(this.#context.service.request, value);
     if (!request.ok) {
       client.outbox.add(MESSAGE.invalid, running.id, 0, encodeIssues(request.issues));
-      this.#release(running, client);
-    } else if (handlerTracer.isActive) this.#trace(running, client, request.value, metadata);
-    else this.#invoke(running, client, request.value);
+      this.#releaseCall(running, client);
+    } else if (handlerTracer.isActive) this.#invokeTraced(running, client, request.value, metadata);
+    else this.#invokeHandler(running, client, request.value);
   };
 
-  #trace(running: RunningCall, client: ClientLink, request: unknown, metadata: CallMetadata): void {
+  #invokeTraced(running: RunningCall, client: ClientLink, request: unknown, metadata: CallMetadata): void {
     const names = { service: this.#context.service.name, caller: client.link.remoteId };
     traceHandler({ ...names, traceContext: validTraceContext(metadata), requestBytes: running.bytes }, (span) => {
       running.span = span;
-      this.#invoke(running, client, request);
+      this.#invokeHandler(running, client, request);
     });
   }
 
   /** The only place where a handler is invoked. Each invocation ends in `#onReturned` or `#onThrown`. */
-  #invoke(running: RunningCall, client: ClientLink, request: unknown): void {
+  #invokeHandler(running: RunningCall, client: ClientLink, request: unknown): void {
     const { handler } = this.#o;
     this.#context.counters.handled++;
     let reply: unknown;
@@ -207,19 +207,20 @@ export class Server {
     else client.outbox.add(MESSAGE.aborted, running.id);
     if (running.state === "awaited") running.span?.succeed();
     else running.span?.fail(running.call.reason);
-    this.#release(running, client);
+    this.#releaseCall(running, client);
   }
 
   #onThrown(running: RunningCall, client: ClientLink, cause: unknown): void {
     running.span?.fail(cause);
     if (running.state !== "awaited") {
       client.outbox.add(MESSAGE.aborted, running.id);
-      if (!isRejection(cause) && !isCausedBy(cause, running.call.reason)) this.#report(client, FAILURE.threw, cause);
+      if (!isRejection(cause) && !isCausedBy(cause, running.call.reason))
+        this.#reportHandlerFailure(client, FAILURE.threw, cause);
     } else if (isRejection(cause)) {
       this.#context.counters.handledRejected++;
       this.#sendReply(running, client, "rejection", cause);
-    } else this.#fail(running, client, FAILURE.threw, cause);
-    this.#release(running, client);
+    } else this.#failCall(running, client, FAILURE.threw, cause);
+    this.#releaseCall(running, client);
   }
 
   #sendReply(running: RunningCall, client: ClientLink, part: "reply" | "rejection", value: unknown): void {
@@ -229,10 +230,15 @@ export class Server {
     } catch (cause) {
       const invalid = MosaikError.is(cause, "schema-rejected") ? FAILURE.replyInvalid : FAILURE.replyNotEncodable;
       const failure = MosaikError.is(cause, "too-large") ? FAILURE.replyTooLarge : invalid;
-      return this.#fail(running, client, failure, cause);
+      return this.#failCall(running, client, failure, cause);
     }
     if (this.#isLinkFull(client, bytes.length)) {
-      return this.#fail(running, client, FAILURE.repliesUnread, new Error("the caller reads its replies too slowly"));
+      return this.#failCall(
+        running,
+        client,
+        FAILURE.repliesUnread,
+        new Error("the caller reads its replies too slowly"),
+      );
     }
     client.outbox.add(part === "reply" ? MESSAGE.reply : MESSAGE.rejected, running.id, 0, bytes);
   }
@@ -245,25 +251,25 @@ export class Server {
     return link.queuedBytes + bytes > LIMITS.unreadRepliesBytesMax || total > LIMITS.unreadRepliesTotalBytesMax;
   }
 
-  #fail({ id, span }: RunningCall, client: ClientLink, failure: number, cause: unknown): void {
+  #failCall({ id, span }: RunningCall, client: ClientLink, failure: number, cause: unknown): void {
     span?.fail(cause);
-    this.#report(client, failure, cause);
+    this.#reportHandlerFailure(client, failure, cause);
     client.outbox.add(MESSAGE.failed, id, failure);
   }
 
-  #report({ link }: ClientLink, failure: number, cause: unknown): void {
+  #reportHandlerFailure({ link }: ClientLink, failure: number, cause: unknown): void {
     const { counters, logger, service } = this.#context;
     counters.handledFailed++;
     const message = failure === FAILURE.threw ? "a service's handler threw" : "a service's reply could not be sent";
     logger.warn({ service: service.name, peer: UniqueId.short(link.remoteId), cause }, message);
   }
 
-  #release(running: RunningCall, client: ClientLink): void {
+  #releaseCall(running: RunningCall, client: ClientLink): void {
     if (running.state === "queued") this.#backlog.delete(running);
     else this.#running.delete(running);
     client.calls.delete(running.id);
     if (running.state === "queued" || running.state === "awaited") client.awaited--;
-    else if (running.state === "stuck") this.#countStuck(-1);
+    else if (running.state === "stuck") this.#countStuckHandlers(-1);
     this.#slots.release(running.memory);
     this.#links.closeIfDrained(client);
     if (this.#isClosing) this.#waits.notify();
@@ -271,14 +277,14 @@ export class Server {
 
   // ── Deadlines ──
 
-  #abortAll(client: ClientLink, why: string): void {
-    for (const running of client.calls.values()) this.#abort(running, client, why);
+  #abortCallsOfClient(client: ClientLink, why: string): void {
+    for (const running of client.calls.values()) this.#abortCall(running, client, why);
   }
 
-  #abort(running: RunningCall, client: ClientLink, why: string, name = "AbortError"): void {
+  #abortCall(running: RunningCall, client: ClientLink, why: string, name = "AbortError"): void {
     if (running.state === "queued") {
       client.outbox.add(MESSAGE.aborted, running.id);
-      return this.#release(running, client);
+      return this.#releaseCall(running, client);
     }
     if (running.state !== "awaited") return;
     running.state = "aborted";
@@ -289,26 +295,26 @@ export class Server {
     this.#links.closeIfDrained(client);
   }
 
-  #expire(running: RunningCall, client: ClientLink): void {
-    this.#abort(running, client, "the call's deadline passed", "TimeoutError");
+  #expireCall(running: RunningCall, client: ClientLink): void {
+    this.#abortCall(running, client, "the call's deadline passed", "TimeoutError");
   }
 
-  #onDue(nowMs: number): number {
+  #expireDueCalls(nowMs: number): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const [running, client] of this.#running) {
       if (running.dueMs > nowMs) nextMs = Math.min(nextMs, running.dueMs);
-      else if (running.state === "awaited") this.#expire(running, client);
+      else if (running.state === "awaited") this.#expireCall(running, client);
       else {
         running.state = "stuck";
         running.dueMs = Number.POSITIVE_INFINITY;
-        this.#countStuck(1);
+        this.#countStuckHandlers(1);
       }
     }
     this.#waits.notify();
     return nextMs;
   }
 
-  #countStuck(change: number): void {
+  #countStuckHandlers(change: number): void {
     const { problems, service } = this.#context;
     this.#stuck += change;
     if (this.#scope.isClosed) return;
@@ -342,7 +348,7 @@ export class Server {
     this.#isGivenUp = true;
     for (const client of this.#links.all) this.#links.hurry(client);
     this.#links.drainAll("all");
-    for (const [running, client] of this.#running) this.#abort(running, client, "the server is closed");
+    for (const [running, client] of this.#running) this.#abortCall(running, client, "the server is closed");
     this.#waits.notify();
   }
 

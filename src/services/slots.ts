@@ -101,7 +101,7 @@ export class Slots {
       this.#bytes += count * each;
       waiter.reserved += count;
       waiter.reservedBytes += count * each;
-      waiter.timer ??= this.#expireLater(user, waiter);
+      waiter.timer ??= this.#expireReservationLater(user, waiter);
       this.#waiters.delete(user);
       this.#waiters.set(user, waiter);
       user.outbox.add(MESSAGE.grant, 0, count);
@@ -109,12 +109,12 @@ export class Slots {
   }
 
   /** A client whose request is still arriving keeps one slot for it, until it becomes unresponsive. */
-  #expireLater(user: SlotUser, waiter: Waiter): Timer {
+  #expireReservationLater(user: SlotUser, waiter: Waiter): Timer {
     return this.#scope.after(RESERVED_MS, () => {
       const kept = user.link.isMidFrame && !user.link.isSilent ? 1 : 0;
       waiter.isStalled = true;
       this.#unreserve(waiter, waiter.reserved - kept);
-      if (kept > 0) waiter.timer = this.#expireLater(user, waiter);
+      if (kept > 0) waiter.timer = this.#expireReservationLater(user, waiter);
       this.grant();
     });
   }

@@ -31,12 +31,12 @@ export class StallDetector {
 
   /** If true, `onCaughtUp` follows. */
   isBehind(nowMs: number): boolean {
-    if (!this.#isBehind && nowMs - this.#checkedMs > BLOCKED_MS) this.#catchUp();
+    if (!this.#isBehind && nowMs - this.#checkedMs > BLOCKED_MS) this.#waitForSocketReads();
     return this.#isBehind;
   }
 
   /** Waits for `READ_MS` and for two ticks at the same time, because the application may block again in every tick. */
-  #catchUp(): void {
+  #waitForSocketReads(): void {
     this.#isBehind = true;
     let waitsLeft = 2;
     const onWaited = (): void => {

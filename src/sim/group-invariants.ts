@@ -180,9 +180,9 @@ export class GroupInvariants implements GroupMonitor {
       this.#starts.set(source.member, this.startsOf(source.member) + 1);
       this.#logs.set(source.member, { facts: [...facts], base, committed: start?.snapshot.index ?? 0 });
       this.#positions.set(source.member, 0);
-      this.#stores.onStart(this.#name(source), source, entries, start?.snapshot.index);
-      this.#durability.onStart(this.#name(source), source.member, hardState, entries, start?.base);
-      this.#observer(source).onStart(source.member, hardState, facts, start);
+      this.#stores.onStart(this.#memberName(source), source, entries, start?.snapshot.index);
+      this.#durability.onStart(this.#memberName(source), source.member, hardState, entries, start?.base);
+      this.#raftInvariantsOf(source).onStart(source.member, hardState, facts, start);
     });
   }
 
@@ -217,7 +217,9 @@ export class GroupInvariants implements GroupMonitor {
 
   onHardStateDurable(source: MonitorSource, writeId: number, hardState: HardState): void {
     this.#durability.onHardStateDurable(source.member, writeId);
-    this.#runGuarded(() => this.#observer(source).onHardState(source.member, hardState.term, hardState.votedFor));
+    this.#runGuarded(() =>
+      this.#raftInvariantsOf(source).onHardState(source.member, hardState.term, hardState.votedFor),
+    );
   }
 
   onVote(source: MonitorSource, term: Term, candidate: MemberId): void {
@@ -226,49 +228,49 @@ export class GroupInvariants implements GroupMonitor {
       const earlier = this.#votes.get(key) ?? candidate;
       this.#votes.set(key, earlier);
       if (earlier === candidate) return;
-      throw new InvariantViolation("one-vote-per-term", `${this.#name(source)} voted twice in term ${term}`);
+      throw new InvariantViolation("one-vote-per-term", `${this.#memberName(source)} voted twice in term ${term}`);
     });
   }
 
   onTruncate(source: MonitorSource, from: Index): void {
     this.#runGuarded(() => {
-      const log = this.#log(source);
+      const log = this.#logOfMember(source);
       log.facts.length = Math.min(log.facts.length, Math.max(0, from - log.base - 1));
       this.#stores.onTruncate(source.member, from);
-      this.#observer(source).onTruncate(source.member, from);
+      this.#raftInvariantsOf(source).onTruncate(source.member, from);
     });
   }
 
   onAppend(source: MonitorSource, entries: readonly Entry[]): void {
     this.#runGuarded(() => {
       const facts = entries.map(factOf);
-      this.#log(source).facts.push(...facts);
-      this.#stores.onAppend(this.#name(source), source.member, entries);
-      this.#time.onAppend(this.#name(source), source, entries);
-      this.#observer(source).onAppend(source.member, facts);
+      this.#logOfMember(source).facts.push(...facts);
+      this.#stores.onAppend(this.#memberName(source), source.member, entries);
+      this.#time.onAppend(this.#memberName(source), source, entries);
+      this.#raftInvariantsOf(source).onAppend(source.member, facts);
     });
   }
 
   onLeader(source: MonitorSource, term: Term, _voters: readonly MemberId[]): void {
     this.#leaderships++;
     this.#time.onLeader(source, term);
-    this.#runGuarded(() => this.#observer(source).onLeader(source.member, term));
+    this.#runGuarded(() => this.#raftInvariantsOf(source).onLeader(source.member, term));
   }
 
   onCommit(source: MonitorSource, index: Index, term: Term): void {
     this.#runGuarded(() => {
-      const log = this.#log(source);
+      const log = this.#logOfMember(source);
       for (let i = log.committed + 1; i <= index; i++) {
         const fact = log.facts[i - log.base - 1];
         if (fact === undefined) {
           throw new InvariantViolation(
             "log-matching",
-            `${this.#name(source)} committed entry ${i}, which it does not hold`,
+            `${this.#memberName(source)} committed entry ${i}, which it does not hold`,
           );
         }
         this.#commits++;
-        this.#countChange(source, fact);
-        this.#observer(source).onCommit(source.member, term, fact);
+        this.#reportVoterCountChange(source, fact);
+        this.#raftInvariantsOf(source).onCommit(source.member, term, fact);
       }
       log.committed = Math.max(log.committed, index);
     });
@@ -291,9 +293,9 @@ export class GroupInvariants implements GroupMonitor {
       const fact = factOf(entry);
       this.#recordApplied(source, entry);
       this.#options.onApply?.(source, fact, position);
-      this.#observer(source).onApply(source.member, fact);
+      this.#raftInvariantsOf(source).onApply(source.member, fact);
       this.#checkPosition(source, entry.index, position);
-      this.#time.onApply(this.#name(source), source, entry);
+      this.#time.onApply(this.#memberName(source), source, entry);
     });
   }
 
@@ -302,21 +304,21 @@ export class GroupInvariants implements GroupMonitor {
     this.#runGuarded(() => {
       this.#logs.set(source.member, { facts: [], base: snapshot.index, committed: snapshot.index });
       this.#stores.onSnapshot(source.member, snapshot.index);
-      this.#observer(source).onSnapshot(source.member, snapshot);
+      this.#raftInvariantsOf(source).onSnapshot(source.member, snapshot);
     });
   }
 
   onRepair(source: MonitorSource, place: SnapshotMark): void {
-    this.#runGuarded(() => this.#observer(source).onRepair(source.member, place));
+    this.#runGuarded(() => this.#raftInvariantsOf(source).onRepair(source.member, place));
   }
 
   onCompact(source: MonitorSource, upTo: Index, snapshot: Index): void {
     this.#compactions++;
     this.#runGuarded(() => {
-      const log = this.#log(source);
+      const log = this.#logOfMember(source);
       log.facts = log.facts.slice(Math.max(0, upTo - log.base));
       log.base = upTo;
-      this.#observer(source).onCompact(source.member, upTo, snapshot);
+      this.#raftInvariantsOf(source).onCompact(source.member, upTo, snapshot);
     });
   }
 
@@ -353,7 +355,8 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onSetAside(source: MonitorSource): void {
-    if (!this.#stale.has(source.member)) this.#runGuarded(() => this.#stores.onSetAside(this.#name(source), source));
+    if (!this.#stale.has(source.member))
+      this.#runGuarded(() => this.#stores.onSetAside(this.#memberName(source), source));
     this.#present.delete(`${source.peer}/${source.group}`);
     this.#logs.delete(source.member);
     this.#positions.delete(source.member);
@@ -376,12 +379,12 @@ export class GroupInvariants implements GroupMonitor {
     const first = places.get(index) ?? position;
     places.set(index, first);
     if (first === position) return;
-    const text = `${this.#name(source)} is at position ${position} after entry ${index}, but another member was at ${first}`;
+    const text = `${this.#memberName(source)} is at position ${position} after entry ${index}, but another member was at ${first}`;
     throw new RunViolation("dense-positions", text);
   }
 
   /** Reports each change of the number of voters once. */
-  #countChange({ incarnation }: MonitorSource, fact: EntryFact): void {
+  #reportVoterCountChange({ incarnation }: MonitorSource, fact: EntryFact): void {
     if (fact.voters === undefined || incarnation === undefined) return;
     const before = this.#voters.get(incarnation);
     if (before !== undefined && before.index >= fact.index) return;
@@ -406,7 +409,7 @@ export class GroupInvariants implements GroupMonitor {
     if (position < before) {
       throw new RunViolation(
         "dense-positions",
-        `${this.#name(source)} went from position ${before} back to ${position}`,
+        `${this.#memberName(source)} went from position ${before} back to ${position}`,
       );
     }
     this.#positions.set(source.member, position);
@@ -419,10 +422,13 @@ export class GroupInvariants implements GroupMonitor {
     throw new RunViolation("one-open-incarnation", `incarnations ${one} and ${two} of a group both accepted writes`);
   }
 
-  #observer(source: MonitorSource): RaftInvariants {
+  #raftInvariantsOf(source: MonitorSource): RaftInvariants {
     const { member, incarnation } = source;
     if (this.#stale.has(member)) {
-      throw new RunViolation("stale-store", `${this.#name(source)} kept running with a store that was rolled back`);
+      throw new RunViolation(
+        "stale-store",
+        `${this.#memberName(source)} kept running with a store that was rolled back`,
+      );
     }
     if (incarnation === undefined)
       throw new InvariantViolation("log-matching", "a store without an incarnation must not have a log");
@@ -434,7 +440,7 @@ export class GroupInvariants implements GroupMonitor {
     return observer;
   }
 
-  #log({ member }: MonitorSource): LogFacts {
+  #logOfMember({ member }: MonitorSource): LogFacts {
     let log = this.#logs.get(member);
     if (log === undefined) {
       log = { facts: [], base: 0, committed: 0 };
@@ -443,7 +449,7 @@ export class GroupInvariants implements GroupMonitor {
     return log;
   }
 
-  #name(source: MonitorSource): string {
+  #memberName(source: MonitorSource): string {
     return this.#options.nameOf(source);
   }
 

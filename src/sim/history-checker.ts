@@ -59,7 +59,7 @@ export class HistoryChecker {
     this.#networkId = networkId;
     let watched = this.#watched.get(group);
     if (watched === undefined) {
-      watched = new Proxy(group, { get: (target, property) => this.#get(target, property) });
+      watched = new Proxy(group, { get: (target, property) => this.#interceptProperty(target, property) });
       this.#watched.set(group, watched);
     }
     return watched;
@@ -68,14 +68,14 @@ export class HistoryChecker {
   /** @throws RunViolation `linearizability` */
   verify(): void {
     if (this.#witnessed.length === 0) return;
-    this.#checkOrder();
+    this.#checkRealTimeOrder();
     const failures = new FailedCommands();
     const entries = this.#simulation.invariants.appliedIn(this.#groupId as UniqueId);
     for (const place of recordedIn(entries)) failures.add(place, "recorded");
     while (!this.#checkResults(failures));
   }
 
-  #get(target: Group<AnyMachine>, property: string | symbol): unknown {
+  #interceptProperty(target: Group<AnyMachine>, property: string | symbol): unknown {
     const value: unknown = Reflect.get(target, property, target);
     if (typeof value !== "function") return value;
     const method = value.bind(target) as (...args: unknown[]) => Promise<{ position: number; result: unknown }>;
@@ -128,7 +128,7 @@ export class HistoryChecker {
   }
 
   /** A call that started after another one returned must not have an earlier position. No two commands share a position. */
-  #checkOrder(): void {
+  #checkRealTimeOrder(): void {
     const taken = new Set<number>();
     const byReturn = [...this.#witnessed].sort((a, b) => a.returned - b.returned);
     let [next, highest] = [0, 0];
@@ -177,7 +177,7 @@ export class HistoryChecker {
     });
     const answer = (): void => {
       for (const { query, results } of atPosition.get(replica.position) ?? []) {
-        this.#compare(`a query at position ${replica.position}`, results[0], replica.query(query));
+        this.#assertSameResult(`a query at position ${replica.position}`, results[0], replica.query(query));
       }
       atPosition.delete(replica.position);
     };
@@ -202,13 +202,13 @@ export class HistoryChecker {
       results.forEach((result, i) => {
         const at = position - results.length + 1 + i;
         if (!expected.has(at)) throw new RunViolation("linearizability", `nothing was applied at position ${at}`);
-        this.#compare(`the command at position ${at}`, result, expected.get(at));
+        this.#assertSameResult(`the command at position ${at}`, result, expected.get(at));
       });
     }
     return true;
   }
 
-  #compare(what: string, result: unknown, expected: unknown): void {
+  #assertSameResult(what: string, result: unknown, expected: unknown): void {
     // `result` is a clone. In Jest, clones have different prototypes than the objects of a test, so only two clones can be equal.
     if (isDeepStrictEqual(result, structuredClone(expected))) return;
     const texts = [result, expected].map((value) => JSON.stringify(value));

@@ -62,7 +62,7 @@ export class NetworkFaults implements NetworkConditions {
   delayUs(from: Address, to: Address): number {
     let delayUs = this.#randomDelayUs(this.#usual);
     for (const { kind, delay, perMillion } of this.#faultsBetween(from, to)) {
-      if (delay === undefined || this.#isSpared(perMillion)) continue;
+      if (delay === undefined || this.#escapesFault(perMillion)) continue;
       delayUs += this.#randomDelayUs(delay);
       this.#counter.count(kind);
     }
@@ -77,7 +77,7 @@ export class NetworkFaults implements NetworkConditions {
 
   #isPartitioned(from: Address, to: Address, length: number): number {
     for (const { kind, isCutting, perMillion } of this.#faultsBetween(from, to)) {
-      if (isCutting !== true || length < 2 || this.#isSpared(perMillion)) continue;
+      if (isCutting !== true || length < 2 || this.#escapesFault(perMillion)) continue;
       this.#counter.count(kind);
       // Half of the pieces are tiny, so that headers and length fields are split, too.
       return this.#random.chance(1, 2)
@@ -117,7 +117,7 @@ export class NetworkFaults implements NetworkConditions {
     return [...this.#faultsBetween(from, to)].some(({ isBlocking }) => isBlocking === true);
   }
 
-  #isSpared(perMillion: number | undefined): boolean {
+  #escapesFault(perMillion: number | undefined): boolean {
     return perMillion !== undefined && !this.#random.chance(perMillion, 1_000_000);
   }
 

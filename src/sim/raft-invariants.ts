@@ -122,7 +122,7 @@ export class RaftInvariants {
 
   /** A snapshot replaced the member's log and its state. */
   onSnapshot(node: string, snapshot: SnapshotMark, state?: string): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     check(snapshot.index > facts.commit, "committed-prefix-immutable", () => {
       return `${node} installed a snapshot at ${snapshot.index}, although its commit index was ${facts.commit}`;
     });
@@ -136,7 +136,7 @@ export class RaftInvariants {
 
   /** The member's state machine took the state of another member. The log stays. */
   onRepair(node: string, place: SnapshotMark): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     check(place.index >= facts.applied, "state-machine-safety", () => {
       return `${node} went back from entry ${facts.applied} to the state of ${place.index}`;
     });
@@ -146,7 +146,7 @@ export class RaftInvariants {
 
   /** The member's log now starts after `upTo`. @param snapshot - the last index that the member's snapshot covers */
   onCompact(node: string, upTo: Index, snapshot: Index): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     const { base, log } = facts;
     const last = log[upTo - base.index - 1];
     check(upTo <= snapshot && snapshot <= facts.applied, "snapshot-is-prefix", () => {
@@ -171,7 +171,7 @@ export class RaftInvariants {
 
   /** A term and a vote are durable. */
   onHardState(node: string, term: Term, votedFor: MemberId | undefined): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     check(term >= facts.hardState.term, "one-vote-per-term", () => {
       return `${node} went back from term ${facts.hardState.term} to ${term}`;
     });
@@ -187,13 +187,13 @@ export class RaftInvariants {
 
   /** The log in memory got these entries. */
   onAppend(node: string, entries: readonly EntryFact[]): void {
-    const { log, base } = this.#node(node);
+    const { log, base } = this.#factsOfNode(node);
     for (const entry of entries) {
       const before = log[log.length - 1] ?? base;
       check(entry.index === before.index + 1, "log-matching", () => {
         return `${node} appended entry ${entry.index} after ${before.index}`;
       });
-      const isNew = this.#checkMatching(node, entry, before.term);
+      const isNew = this.#checkLogMatching(node, entry, before.term);
       if (entry.voters !== undefined) this.#onConfiguration(node, entry, isNew);
       log.push(entry);
     }
@@ -201,7 +201,7 @@ export class RaftInvariants {
 
   /** The log in memory lost its entries from `from` on. */
   onTruncate(node: string, from: Index): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     check(from > facts.commit, "committed-prefix-immutable", () => {
       return `${node} removed entry ${from}, although its commit index was ${facts.commit}`;
     });
@@ -216,7 +216,7 @@ export class RaftInvariants {
       return `${other} and ${node} both lead term ${term}`;
     });
     this.#leaders.set(term, node);
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     const { log, base } = facts;
     const voters = votersInForce(facts);
     const granted = voters?.filter((voter) => this.#votes.get(`${voter}/${term}`) === node);
@@ -240,14 +240,14 @@ export class RaftInvariants {
    * @param nodeTerm - the member's own term at that moment
    */
   onCommit(node: string, nodeTerm: Term, entry: EntryFact): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     const { index, term, digest } = entry;
     check(index === facts.commit + 1, "committed-prefix-immutable", () => {
       return `${node} committed entry ${index} after ${facts.commit}`;
     });
     facts.commit = index;
     const known = this.#committed[index - 1];
-    if (known !== undefined) return this.#checkSame(node, entry, known, "committed");
+    if (known !== undefined) return this.#checkSameEntry(node, entry, known, "committed");
     this.#committed.push({ ...entry, index, term, digest, knownInTerm: nodeTerm });
     if (entry.voters !== undefined) this.#committedConfiguration = entry;
     // The first member that knows of a commit is the leader that counted the copies of the entry.
@@ -261,14 +261,14 @@ export class RaftInvariants {
 
   /** The member's state machine applied an entry. */
   onApply(node: string, entry: EntryFact): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     check(entry.index === facts.applied + 1, "state-machine-safety", () => {
       return `${node} applied entry ${entry.index} after ${facts.applied}`;
     });
     facts.applied = entry.index;
     const known = this.#committed[entry.index - 1];
     check(known !== undefined, "state-machine-safety", () => `${node} applied uncommitted entry ${entry.index}`);
-    if (known !== undefined) this.#checkSame(node, entry, known, "applied");
+    if (known !== undefined) this.#checkSameEntry(node, entry, known, "applied");
   }
 
   /**
@@ -330,7 +330,7 @@ export class RaftInvariants {
   }
 
   /** Compares the entry with those of other logs. True if no log had it before. */
-  #checkMatching(node: string, { index, term, digest }: EntryFact, termBefore: Term): boolean {
+  #checkLogMatching(node: string, { index, term, digest }: EntryFact, termBefore: Term): boolean {
     const key = `${index}/${term}`;
     const known = this.#entries.get(key);
     if (known === undefined) this.#entries.set(key, { digest, termBefore, holders: new Set([node]) });
@@ -342,12 +342,12 @@ export class RaftInvariants {
   }
 
   #onConfiguration(node: string, entry: EntryFact, isNew: boolean): void {
-    const facts = this.#node(node);
+    const facts = this.#factsOfNode(node);
     const before = votersInForce(facts);
     if (before !== undefined) {
       checkOverlap(node, entry, before);
       // The first member with a new configuration is the leader that made it.
-      if (isNew) this.#checkChange(node, entry, facts.configurations.at(-1)?.index ?? 0);
+      if (isNew) this.#checkVoterChange(node, entry, facts.configurations.at(-1)?.index ?? 0);
     }
     facts.configurations.push(entry);
   }
@@ -356,7 +356,7 @@ export class RaftInvariants {
    * A leader may change the voters once the previous change is committed, and an entry of its current term, too. This is the erratum of 2015 to Raft:
    * otherwise two leaders could change one configuration, and each could commit its change without the other's voters.
    */
-  #checkChange(node: string, { index, term }: EntryFact, previous: Index): void {
+  #checkVoterChange(node: string, { index, term }: EntryFact, previous: Index): void {
     check(previous <= this.#committed.length, "change-after-commit", () => {
       return `${node} changed the voters at ${index}, though the change at ${previous} is not committed`;
     });
@@ -367,14 +367,14 @@ export class RaftInvariants {
     });
   }
 
-  #checkSame(node: string, entry: EntryFact, known: EntryFact, what: string): void {
+  #checkSameEntry(node: string, entry: EntryFact, known: EntryFact, what: string): void {
     check(entry.term === known.term && entry.digest === known.digest, "state-machine-safety", () => {
       const { index, term, digest } = entry;
       return `${node} ${what} entry ${index} of term ${term} (${digest}), but other members have term ${known.term} (${known.digest})`;
     });
   }
 
-  #node(node: string): NodeFacts {
+  #factsOfNode(node: string): NodeFacts {
     const facts = this.#nodes.get(node);
     if (facts === undefined) throw new Error(`${node} was not started`);
     return facts;

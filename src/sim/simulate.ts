@@ -196,7 +196,10 @@ export class Director implements Sim {
   }
 
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: Options<{ oneWay: boolean }> = {}): void {
-    const [senders, receivers] = [from, to].map((side) => new Set(this.#addresses(side))) as [Set<string>, Set<string>];
+    const [senders, receivers] = [from, to].map((side) => new Set(this.#addressesOf(side))) as [
+      Set<string>,
+      Set<string>,
+    ];
     const isOneWay = options.oneWay === true;
     const disturbance: NetworkFault = {
       kind: isOneWay ? "cut-one-way" : "cut",
@@ -235,7 +238,7 @@ export class Director implements Sim {
     return this.#members.get(node) ?? this.simulation.node(node.name);
   }
 
-  #addresses(side: OneOrMore<SimNode>): string[] {
+  #addressesOf(side: OneOrMore<SimNode>): string[] {
     const nodes: readonly SimNode[] = Array.isArray(side) ? side : [side as SimNode];
     return nodes.map((node) => this.nodeOf(node).address);
   }

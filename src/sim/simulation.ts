@@ -397,7 +397,7 @@ export class SimulatedNode {
       storage: this.#isDurable ? this.#disk.storage(env) : memoryStorageFactory(env),
       hasLastingIdentity: true,
       backups: { find: async (group) => this.backups?.backupsOf(env).find(group) },
-      logger: this.#logger(),
+      logger: this.#makeLogger(),
       probe: this.#simulation.invariants,
       groupCode: this.#simulation.groupCode,
       onTickets: (change) => {
@@ -500,7 +500,7 @@ export class SimulatedNode {
   }
 
   /** Ends the run if a node logs an error. That is a bug, because nodes log expected failures of peers and networks at lower levels. */
-  #logger(): Logger {
+  #makeLogger(): Logger {
     const note = (fields: object, message: string): void => {
       const { reason } = fields as { readonly reason?: unknown };
       this.#addToTrace(`logs: ${message}${typeof reason === "string" ? `: ${reason}` : ""}`);

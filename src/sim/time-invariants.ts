@@ -70,12 +70,12 @@ export class TimeInvariants {
   }
 
   onLeader({ member }: MonitorSource, term: Term): void {
-    this.#member(member).ledTerm = term;
+    this.#stateOfMember(member).ledTerm = term;
   }
 
   /** @param name - the member's name, for the message */
   onAppend(name: string, { member, incarnation }: MonitorSource, entries: readonly Entry[]): void {
-    const own = this.#member(member);
+    const own = this.#stateOfMember(member);
     for (const entry of entries) {
       if (entry.kind !== ENTRY_COMMANDS || incarnation === undefined) continue;
       const now = { timeMs: timeOf(entry), atUs: this.#nowUs(), key: keyOf(incarnation, entry) };
@@ -84,7 +84,7 @@ export class TimeInvariants {
       if (entry.term !== own.ledTerm || this.#stampings.has(now.key)) continue;
       this.#stampings.set(now.key, { ...now, leader: name, previous });
       const genesis = this.#genesis.get(incarnation);
-      if (genesis !== undefined) this.#checkAhead(name, genesis, now);
+      if (genesis !== undefined) this.#checkNotTooFast(name, genesis, now);
     }
   }
 
@@ -102,25 +102,25 @@ export class TimeInvariants {
     if (timeMs < latest.timeMs)
       this.#fail(`the time went back by ${latest.timeMs - timeMs} ms at entry ${entry.index}, as ${name} applied it`);
     if (stamping === undefined) return;
-    if (latest.stamping !== undefined) this.#checkAhead(stamping.leader, latest.stamping, stamping);
-    if (stamping.previous?.key === latest.key) this.#checkBehind(stamping.leader, stamping.previous, stamping);
+    if (latest.stamping !== undefined) this.#checkNotTooFast(stamping.leader, latest.stamping, stamping);
+    if (stamping.previous?.key === latest.key) this.#checkNotTooSlow(stamping.leader, stamping.previous, stamping);
   }
 
-  #checkAhead(name: string, from: TimeSample, now: TimeSample): void {
+  #checkNotTooFast(name: string, from: TimeSample, now: TimeSample): void {
     const mostMs = (passedMs(from, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs > mostMs)
       this.#fail(`${name} advanced the time by ${gainedMs} ms while ${passedMs(from, now)} ms passed`);
   }
 
-  #checkBehind(name: string, from: TimeSample, now: TimeSample): void {
+  #checkNotTooSlow(name: string, from: TimeSample, now: TimeSample): void {
     const leastMs = (passedMs(from, now) * (MILLION - DRIFT_PPM_MAX)) / MILLION - ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs < leastMs)
       this.#fail(`${name} advanced the time by ${gainedMs} ms while ${passedMs(from, now)} ms passed since its start`);
   }
 
-  #member(member: MemberId): MemberTime {
+  #stateOfMember(member: MemberId): MemberTime {
     let known = this.#members.get(member);
     if (known === undefined) this.#members.set(member, (known = { ledTerm: undefined, held: undefined }));
     return known;

@@ -26,7 +26,7 @@ export class Trace {
     const line = `${this.#nowUs()} ${who} ${what}\n`;
     this.#lines?.push(line);
     this.#pending += line;
-    if (this.#pending.length > 0x1_0000) this.#flush();
+    if (this.#pending.length > 0x1_0000) this.#hashPendingText();
   }
 
   /** The lines so far. Empty without `keepLines`. */
@@ -36,11 +36,11 @@ export class Trace {
 
   /** SHA-256 of all lines, in hex. */
   digest(): string {
-    this.#flush();
+    this.#hashPendingText();
     return this.#hash.copy().digest("hex");
   }
 
-  #flush(): void {
+  #hashPendingText(): void {
     this.#hash.update(this.#pending);
     this.#onText?.(this.#pending);
     this.#pending = "";

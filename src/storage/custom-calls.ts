@@ -36,7 +36,7 @@ export class CustomCalls {
     this.#env = env;
     this.#name = name;
     this.#onFailure = onFailure;
-    end.addEventListener("abort", () => this.#end(), { once: true });
+    end.addEventListener("abort", () => this.#startShutdownTimeout(), { once: true });
   }
 
   /** The method that has been pending longest, if that is long enough to report. */
@@ -104,7 +104,7 @@ export class CustomCalls {
     return mosaikError("storage-full", text, { outcome: "not-applied", details, cause });
   }
 
-  #end(): void {
+  #startShutdownTimeout(): void {
     this.#isEnding = true;
     if (this.#calls.size === 0) return;
     const open = [...this.#calls];

@@ -64,10 +64,10 @@ export class LocalConsumer {
       maxProducers: checked.maxProducers,
       prefer: checked.prefer,
       rechecksOnClose: false,
-      isAnnounced: (id) => this.#produces(id),
+      isAnnounced: (id) => this.#peerProducesStream(id),
       measure,
       extend: (dial) => this.#withDecoder(dial),
-      connect: (id, signal) => this.#dial(id, signal),
+      connect: (id, signal) => this.#dialProducer(id, signal),
       onLink: (source, link) => this.#onLink(source, link),
       onEnded: (source, close) => this.#onEnded(source, close),
       onChange: () => this.onlineState.update(),
@@ -76,7 +76,7 @@ export class LocalConsumer {
     this.onlineState = new OnlineState({
       whose: `the consumer of \`${runtime.name}\``,
       onlineWhen: checked.onlineWhen,
-      connected: () => this.#onAccepted(),
+      connected: () => this.#acceptedProducers(),
       measure,
     });
     this.closed = new Promise((resolve) => {
@@ -91,7 +91,7 @@ export class LocalConsumer {
   }
 
   get channels(): readonly Channel[] {
-    return [...this.#onAccepted()].map(({ id, peer, decoder, sinceUs }) => ({
+    return [...this.#acceptedProducers()].map(({ id, peer, decoder, sinceUs }) => ({
       peer,
       queued: this.inbox.countOf(id),
       items: decoder.items,
@@ -104,7 +104,7 @@ export class LocalConsumer {
 
   /** The number of producers that admitted this consumer. */
   get producerCount(): number {
-    return [...this.#onAccepted()].length;
+    return [...this.#acceptedProducers()].length;
   }
 
   inspect(): object {
@@ -131,7 +131,7 @@ export class LocalConsumer {
     this.#resolveClosed(undefined);
   }
 
-  *#onAccepted(): Iterable<{
+  *#acceptedProducers(): Iterable<{
     id: PeerId;
     peer: Peer;
     decoder: StreamDecoder;
@@ -145,7 +145,7 @@ export class LocalConsumer {
 
   // ── Links ──
 
-  #produces(id: PeerId): boolean {
+  #peerProducesStream(id: PeerId): boolean {
     const { directory } = this.#context;
     const entry = id === directory.selfId ? directory.self : directory.get(id);
     return entry?.streams.includes(this.#o.stream) ?? false;
@@ -182,7 +182,7 @@ export class LocalConsumer {
     return checked;
   }
 
-  async #dial(id: PeerId, signal: AbortSignal): Promise<PeerLink> {
+  async #dialProducer(id: PeerId, signal: AbortSignal): Promise<PeerLink> {
     const { endpoint, directory, dialLocal, connectionCap } = this.#context;
     const { stream, runtime, criteria } = this.#o;
     const opening = { stream, codec: runtime.codec.name, criteria: criteria?.bytes, criteriaForm: criteria?.form ?? 1 };
@@ -219,7 +219,7 @@ export class LocalConsumer {
     if (!this.#dialer.isCurrent(source)) return;
     if (kind === STREAM_FRAME.values) {
       source.decoder.onValues(payload);
-      this.#read(source);
+      this.#moveValuesToInbox(source);
     } else if (kind === STREAM_FRAME.accept) {
       source.decoder.onAccept(payload);
       source.sinceUs = this.#context.env.clock.monotonicUs();
@@ -233,7 +233,7 @@ export class LocalConsumer {
    * values allows it.
    * @throws DecodeError
    */
-  #read(source: ProducerLink): void {
+  #moveValuesToInbox(source: ProducerLink): void {
     const { decoder, link } = source;
     const { counters } = this.#context;
     const before = { items: decoder.items, bytes: decoder.bytes, invalid: decoder.invalid };
@@ -241,7 +241,7 @@ export class LocalConsumer {
       while (this.inbox.hasRoom && !this.#isThrottled) {
         const { invalid } = decoder;
         const arrival = decoder.next(LIMITS.streamRefusedBeforeRestMax - this.#refused);
-        this.#countRefused(decoder.invalid - invalid);
+        this.#countInvalidValues(decoder.invalid - invalid);
         if (arrival === undefined) break;
         this.inbox.push(arrival);
       }
@@ -264,7 +264,7 @@ export class LocalConsumer {
     return this.#refused >= LIMITS.streamRefusedBeforeRestMax;
   }
 
-  #countRefused(count: number): void {
+  #countInvalidValues(count: number): void {
     if (count === 0) return;
     if (this.#refused === 0) {
       this.#scope.after(0, () => {
@@ -289,7 +289,7 @@ export class LocalConsumer {
       // The next round starts with another source.
       this.#dialer.moveToEnd(source);
       try {
-        this.#read(source);
+        this.#moveValuesToInbox(source);
         if (!source.decoder.hasFrame && !this.#isThrottled) source.link?.resume();
       } catch (cause) {
         if (!(cause instanceof DecodeError)) throw cause;

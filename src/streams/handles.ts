@@ -49,13 +49,13 @@ abstract class HandleBase {
     this.#onlineState = whole.onlineState;
     const { when } = whole.onlineState;
     this.when = requireCalls({
-      online: (options) => this.call("when.online", options, (signal) => this.#until(signal, when.online)),
+      online: (options) => this.call("when.online", options, (signal) => this.#runWait(signal, when.online)),
       offline: (options) => this.call("when.offline", options, (signal) => this.#untilOrClosed(signal, when.offline)),
       subscribed: (rule) =>
         this.call(
           "when.subscribed",
           rule,
-          (signal) => this.#until(signal, (wait) => when.subscribed({ ...rule, ...wait })),
+          (signal) => this.#runWait(signal, (wait) => when.subscribed({ ...rule, ...wait })),
           COUNT,
         ),
       unsubscribed: (rule) =>
@@ -123,14 +123,14 @@ abstract class HandleBase {
   /** The error for calls after the end, and for waits that the end interrupts. */
   protected abstract closedError(): MosaikError;
 
-  #until(signal: AbortSignal | undefined, wait: (wait: Wait) => Promise<void>): Promise<void> {
+  #runWait(signal: AbortSignal | undefined, wait: (wait: Wait) => Promise<void>): Promise<void> {
     return this.waits.run(signal, (either) => wait({ signal: either }));
   }
 
   /** A closed handle is offline and has no peers, so the end of the handle resolves this wait. */
   async #untilOrClosed(signal: AbortSignal | undefined, wait: (wait: Wait) => Promise<void>): Promise<void> {
     try {
-      await this.#until(signal, wait);
+      await this.#runWait(signal, wait);
     } catch (cause) {
       if (cause !== this.waits.reason) throw cause;
     }
@@ -197,7 +197,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
 
   #sendOne(value: In, options: Wait | undefined, span?: Span<SendTrace>): Promise<void> {
     try {
-      const waiting = this.#send(value, this.signalOf("send", options), this.#functions.keep, span);
+      const waiting = this.#queueOrWait(value, this.signalOf("send", options), this.#functions.keep, span);
       if (waiting !== undefined) {
         if (span !== undefined) waiting.then(span.succeed, span.fail);
         return allowUnhandled(waiting, options?.signal);
@@ -230,14 +230,14 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     if (Symbol.asyncIterator in kinds) {
       return this.waits.run(signal, async (either) => {
         for await (const value of untilAborted(values as AsyncIterable<In>, either))
-          await this.#send(value, either, borrow, span);
+          await this.#queueOrWait(value, either, borrow, span);
       });
     }
     if (!(Symbol.iterator in kinds))
       throw badOption("values", "must be an iterable, such as an array; use `send` for a single value");
     // Most values are queued immediately, so the loop awaits only when the tick's budget is spent or a queue is full.
     for (const value of values as Iterable<In>) {
-      const waiting = this.#send(value, signal, borrow, span);
+      const waiting = this.#queueOrWait(value, signal, borrow, span);
       if (waiting !== undefined) await waiting;
     }
   }
@@ -251,7 +251,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   /** Returns undefined if the value was queued immediately. */
-  #send(
+  #queueOrWait(
     value: In,
     signal: AbortSignal | undefined,
     hold: ProducerCallbacks["keep"],
@@ -305,11 +305,11 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   messages(options: Wait & { readonly keepOpen?: boolean | undefined } = {}): AsyncIterable<Message<Out>> {
     const signal = this.signalOf("messages", options, [...WAIT, "keepOpen"]);
     const { keepOpen = false } = options;
-    return { [Symbol.asyncIterator]: () => this.#iterator((message) => message as Message<Out>, signal, keepOpen) };
+    return { [Symbol.asyncIterator]: () => this.#makeIterator((message) => message as Message<Out>, signal, keepOpen) };
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Out, void> {
-    return this.#iterator((message) => message.value as Out, undefined, false);
+    return this.#makeIterator((message) => message.value as Out, undefined, false);
   }
 
   protected end(): Promise<void> {
@@ -320,7 +320,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
     return mosaikError("closed", "the consumer is closed");
   }
 
-  #iterator<T>(
+  #makeIterator<T>(
     pick: (message: Message<unknown>) => T,
     signal: AbortSignal | undefined,
     keepOpen: boolean,

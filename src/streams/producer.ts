@@ -94,7 +94,7 @@ export class LocalProducer {
       drawToken: () => Buffer.from(env.random.bytes(16)).toString("hex"),
       nowMs: () => this.#nowMs,
       onProblem: (cause) => context.logger.warn({ cause, stream: runtime.name }, "a stream's `undelivered` threw"),
-      onGathered: () => atEndOfTurn(() => this.#flush()),
+      onGathered: () => atEndOfTurn(() => this.#flushFanout()),
     });
     this.onlineState = new OnlineState({
       whose: `the producer of \`${runtime.name}\``,
@@ -108,9 +108,9 @@ export class LocalProducer {
       whose: { stream: runtime.name, end: "producer" },
       require: where === undefined ? rest : { ...rest, where: fitsAll },
       maxConsumers,
-      onAdmitted: (client) => this.#admit(client),
+      onAdmitted: (client) => this.#admitConsumer(client),
       onRevoked: (client, code, reason) => this.#evictConsumer(client, code, reason),
-      onChange: () => this.#onPresence(),
+      onChange: () => this.#onConsumersChange(),
     });
     this.#scope.every(LIMITS.streamLaneKeptMs, () => this.#fanout.sweep());
     this.closed = new Promise((resolve) => {
@@ -162,7 +162,7 @@ export class LocalProducer {
     if (this.#end !== undefined) throw this.#end;
     functions.check(value);
     if (!this.onlineState.isOnline) return "offline";
-    return this.#sends.isEmpty && this.#offer(value, functions) ? "queued" : "full";
+    return this.#sends.isEmpty && this.#offerToFanout(value, functions) ? "queued" : "full";
   }
 
   /**
@@ -188,31 +188,31 @@ export class LocalProducer {
     return mosaikError("overloaded", message, { outcome: "not-applied", hidden: { rejected: [value] } });
   }
 
-  #offer(value: unknown, functions: ValueFunctions<unknown>): boolean {
+  #offerToFanout(value: unknown, functions: ValueFunctions<unknown>): boolean {
     const outcome = this.#fanout.offer(value, functions);
-    if (outcome === "next-turn") this.#serveSoon();
+    if (outcome === "next-turn") this.#scheduleWaitingSends();
     return outcome === "taken";
   }
 
   /** Waiting values are sent in a later tick, so that links and timers can run in between. */
-  #serveSoon(): void {
+  #scheduleWaitingSends(): void {
     if (this.#isServeScheduled) return;
     this.#isServeScheduled = true;
     this.#scope.after(0, () => {
       this.#isServeScheduled = false;
-      this.#serve();
+      this.#processWaitingSends();
     });
   }
 
-  #serve(): void {
+  #processWaitingSends(): void {
     if (!this.onlineState.isOnline || this.#end !== undefined) return;
-    this.#sends.serve((kept) => this.#offer(kept.value, kept));
+    this.#sends.serve((kept) => this.#offerToFanout(kept.value, kept));
     if (this.#sends.isEmpty) this.#isRefusing = false;
   }
 
-  #flush(): void {
+  #flushFanout(): void {
     this.#fanout.flush();
-    if (!this.#sends.isEmpty) this.#serveSoon();
+    if (!this.#sends.isEmpty) this.#scheduleWaitingSends();
   }
 
   /** Accepts no more values, sends the queued ones for a limited time, and closes the links. Idempotent. */
@@ -289,7 +289,7 @@ export class LocalProducer {
         if (kind < STREAM_FRAME.skippable) throw new DecodeError(`unexpected frame kind ${kind} from a consumer`);
       },
       onDrain: () => this.#onDrain(client),
-      onClose: () => this.#remove(client),
+      onClose: () => this.#removeAfterOffer(client),
     });
     const verdict =
       this.#end === undefined
@@ -301,7 +301,7 @@ export class LocalProducer {
       return;
     }
     this.#clients.add(client);
-    if (verdict.type === "admit") this.#admit(client);
+    if (verdict.type === "admit") this.#admitConsumer(client);
     this.#acceptor.settle();
   }
 
@@ -310,7 +310,7 @@ export class LocalProducer {
     return { refuse, reason };
   }
 
-  #admit(client: ConsumerLink): void {
+  #admitConsumer(client: ConsumerLink): void {
     this.#fanout.afterOffer(() => {
       if (this.#clients.has(client)) this.#addConsumer(client);
     });
@@ -330,7 +330,7 @@ export class LocalProducer {
     client.subscriber = subscriber;
     client.sinceUs = this.#context.env.clock.monotonicUs();
     this.#context.counters.consumersAccepted++;
-    this.#onPresence();
+    this.#onConsumersChange();
   }
 
   /** Warns the user that the criteria of a consumer have no effect. */
@@ -356,7 +356,7 @@ export class LocalProducer {
   #onDrain({ subscriber }: ConsumerLink): void {
     if (subscriber === undefined) return;
     const hasRoom = this.#fanout.drained(subscriber);
-    if (hasRoom && !this.#sends.isEmpty) this.#serveSoon();
+    if (hasRoom && !this.#sends.isEmpty) this.#scheduleWaitingSends();
     this.#onMoved();
   }
 
@@ -364,16 +364,16 @@ export class LocalProducer {
     this.#fanout.afterOffer(() => {
       if (!this.#clients.has(client)) return;
       this.#context.counters.consumersRejected++;
-      this.#remove(client);
+      this.#removeAfterOffer(client);
       void client.link.close(code, reason);
     });
   }
 
-  #remove(client: ConsumerLink): void {
-    this.#fanout.afterOffer(() => this.#forget(client));
+  #removeAfterOffer(client: ConsumerLink): void {
+    this.#fanout.afterOffer(() => this.#removeConsumer(client));
   }
 
-  #forget(client: ConsumerLink): void {
+  #removeConsumer(client: ConsumerLink): void {
     if (!this.#clients.delete(client)) return;
     if (client.subscriber !== undefined) {
       this.#fanout.leave(client.subscriber);
@@ -384,14 +384,14 @@ export class LocalProducer {
       counters.itemsDropped += missed;
     }
     this.#acceptor.leave(client);
-    this.#onPresence();
+    this.#onConsumersChange();
     this.#onMoved();
   }
 
-  #onPresence(): void {
+  #onConsumersChange(): void {
     this.onlineState.update();
     // Even if the producer was online all the time, the consumer that blocked the others may be gone.
-    if (!this.#sends.isEmpty) this.#serveSoon();
+    if (!this.#sends.isEmpty) this.#scheduleWaitingSends();
   }
 
   *#servedConsumers(): Iterable<{ readonly peer: Peer; readonly subscriber: Subscriber; readonly sinceUs: number }> {

@@ -79,7 +79,7 @@ export class StreamRegistry implements Streams {
     const runtime = runtimeOf(stream as unknown as StreamDefinition<never, unknown, never>);
     const checked = checkProducerOptions(options);
     this.#assertOpen();
-    const id = this.#idOf(runtime.name);
+    const id = this.#streamIdOf(runtime.name);
     const known = this.#produced.get(id);
     if (known?.closing !== undefined) throw stillClosing(runtime.name);
     if (known !== undefined) {
@@ -115,7 +115,13 @@ export class StreamRegistry implements Streams {
       throw mosaikError("overloaded", message, { hidden: { rejected: [runtime.name] } });
     }
     const context = { ...this.#context, counters: this.#stats.begin(runtime.name) };
-    const node = new LocalConsumer({ context, stream: this.#idOf(runtime.name), runtime, options: checked, criteria });
+    const node = new LocalConsumer({
+      context,
+      stream: this.#streamIdOf(runtime.name),
+      runtime,
+      options: checked,
+      criteria,
+    });
     this.#consumers.add(node);
     return new ConsumerHandle<Out>(node, context.logger, async () => {
       await node.close();
@@ -125,7 +131,7 @@ export class StreamRegistry implements Streams {
 
   /** The other peers that advertise a stream. */
   producersOf(name: string): readonly PeerId[] {
-    return this.#context.directory.producing(this.#idOf(name)).map(({ id }) => id);
+    return this.#context.directory.producing(this.#streamIdOf(name)).map(({ id }) => id);
   }
 
   /** Totals of all streams, open and closed, for metrics. */
@@ -199,7 +205,7 @@ export class StreamRegistry implements Streams {
   /** Closes all producers and consumers. Queued values are sent for a limited time. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    const closing = [...this.#produced].map(([id, produced]) => this.#closeProduced(id, produced, undefined));
+    const closing = [...this.#produced].map(([id, produced]) => this.#closeProducer(id, produced, undefined));
     await Promise.all([...closing, ...[...this.#consumers].map((node) => node.close())]);
     await this.#scope.close();
   }
@@ -216,11 +222,11 @@ export class StreamRegistry implements Streams {
     return new ProducerHandle<In>(produced.node, this.#context.logger, functions, async (signal) => {
       produced.handles--;
       if (produced.handles > 0 && require.where !== undefined) produced.node.release(require.where);
-      if (produced.handles === 0) await this.#closeProduced(this.#idOf(produced.runtime.name), produced, signal);
+      if (produced.handles === 0) await this.#closeProducer(this.#streamIdOf(produced.runtime.name), produced, signal);
     });
   }
 
-  #closeProduced(id: UniqueId, produced: OpenProducer, signal: AbortSignal | undefined): Promise<void> {
+  #closeProducer(id: UniqueId, produced: OpenProducer, signal: AbortSignal | undefined): Promise<void> {
     produced.closing ??= produced.node.close(signal).then(() => {
       this.#produced.delete(id);
       this.#stats.end(produced.runtime.name);
@@ -228,7 +234,7 @@ export class StreamRegistry implements Streams {
     return produced.closing;
   }
 
-  #idOf(name: string): UniqueId {
+  #streamIdOf(name: string): UniqueId {
     return idOfName(this.#networkId, name);
   }
 

@@ -94,14 +94,14 @@ class MachineCheck {
       done += count;
       onOtherHost("west", () => {
         for (const step of steps) this.#replayOnSecondCopy(step);
-        if (done === half) this.#restart(done);
+        if (done === half) this.#checkSnapshotRestore(done);
       });
     }
     if (runtimeOf(this.#machine).batchAcrossCalls !== true) return;
     for (const sizeMax of BATCH_SIZES_MAX) this.#compareBatches(sizeMax);
     const { count, thrown } = this.#batches;
     if (count > 0 && thrown.length === count)
-      throw this.#error(
+      throw this.#errorWithSeed(
         `\`applyBatch\` threw for every batch that \`apply\` accepts: ${inspect(thrown[0])}`,
         thrown[0],
       );
@@ -129,7 +129,7 @@ class MachineCheck {
       const isAccepted = !isApart && !types.has("rejected");
       if (isAccepted) this.#batches.count++;
       const onThrow = (cause: unknown): void => {
-        if (cause instanceof ResultCountError) throw this.#error(`${cause.message} (${which})`);
+        if (cause instanceof ResultCountError) throw this.#errorWithSeed(`${cause.message} (${which})`);
         if (isAccepted) this.#batches.thrown.push(cause);
       };
       const results = isApart
@@ -137,7 +137,7 @@ class MachineCheck {
         : batching.applyBatch(batch, resultOf, onThrow);
       const both = "`applyBatch` and `apply`";
       if (!isDeepStrictEqual(results, expected))
-        throw this.#error(
+        throw this.#errorWithSeed(
           `${both} returned different results for ${which}: ${differenceOf("results", results, expected)}`,
         );
       if (isDeepStrictEqual(stateOf(batching), stateOf(single))) continue;
@@ -157,9 +157,9 @@ class MachineCheck {
     const outcome = this.#first.apply(logged);
     this.#state = this.#first.snapshot();
     const step = { number, command, logged, result: resultOf(outcome), state: this.#state };
-    if (outcome.type === "failed") throw this.#errorOf(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
+    if (outcome.type === "failed") throw this.#stepError(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
     if (outcome.type === "rejected") {
-      this.#compareStates(before, this.#state, `${this.#nameOf(step)} changed the state before it was rejected`);
+      this.#compareStates(before, this.#state, `${this.#describeStep(step)} changed the state before it was rejected`);
     }
     return step;
   }
@@ -167,10 +167,10 @@ class MachineCheck {
   #replayOnSecondCopy(step: Step): void {
     const outcome = this.#second.apply(step.logged);
     if (outcome.type === "failed")
-      throw this.#errorOf(step, `threw on only one of two replicas: ${inspect(outcome.cause)}`, outcome.cause);
+      throw this.#stepError(step, `threw on only one of two replicas: ${inspect(outcome.cause)}`, outcome.cause);
     const results = [step.result, resultOf(outcome)];
     if (!isDeepStrictEqual(results[0], results[1])) {
-      throw this.#errorOf(
+      throw this.#stepError(
         step,
         `returned different results on two replicas: ${differenceOf("result", results[0], results[1])}`,
       );
@@ -178,11 +178,11 @@ class MachineCheck {
     this.#compareStates(
       step.state,
       this.#second.snapshot(),
-      `${this.#nameOf(step)} had different effects on two replicas`,
+      `${this.#describeStep(step)} had different effects on two replicas`,
     );
   }
 
-  #restart(number: number): void {
+  #checkSnapshotRestore(number: number): void {
     const before = this.#second.snapshot();
     this.#second.restart();
     const what = `a snapshot after command ${number} does not restore the original state`;
@@ -200,18 +200,18 @@ class MachineCheck {
       return intake instanceof PlainStateBuilder ? intake.take() : [...intake];
     });
     const name = this.#first.read(one) instanceof PlainStateBuilder ? "state" : "snapshot";
-    throw this.#error(`${message}: ${differenceOf(name, a, b)}`);
+    throw this.#errorWithSeed(`${message}: ${differenceOf(name, a, b)}`);
   }
 
-  #nameOf({ number, command }: Step): string {
+  #describeStep({ number, command }: Step): string {
     return `command ${number}, ${inspect(command, { depth: 4, breakLength: Number.POSITIVE_INFINITY }).slice(0, 500)},`;
   }
 
-  #errorOf(step: Step, what: string, cause?: unknown): Error {
-    return this.#error(`${this.#nameOf(step)} ${what}`, cause);
+  #stepError(step: Step, what: string, cause?: unknown): Error {
+    return this.#errorWithSeed(`${this.#describeStep(step)} ${what}`, cause);
   }
 
-  #error(message: string, cause?: unknown): Error {
+  #errorWithSeed(message: string, cause?: unknown): Error {
     return new Error(`state machine \`${this.#machine.name}\`, seed ${this.#seed}: ${message}`, { cause });
   }
 }

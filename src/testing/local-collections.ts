@@ -73,12 +73,12 @@ class Local implements LocalCollections {
       get position(): number {
         return local.position;
       },
-      execute: (command: unknown, options?: Wait) => this.#execute(command, options?.signal),
+      execute: (command: unknown, options?: Wait) => this.#applyCommand(command, options?.signal),
       outcomeOf: async () => undefined,
       close: async () => this.#conditions.close(),
     };
     this.#member = new CollectionsMember({
-      env: this.#env(),
+      env: this.#makeManualTimeEnv(),
       member,
       group: group as never,
       version: runtimeOf(collectionsMachine()).version,
@@ -122,7 +122,7 @@ class Local implements LocalCollections {
     return this.#member.close();
   }
 
-  async #execute(command: unknown, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
+  async #applyCommand(command: unknown, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
     signal?.throwIfAborted();
     const outcome = this.#copy.apply(this.#log.append(command));
     const { position } = this;
@@ -134,7 +134,7 @@ class Local implements LocalCollections {
   }
 
   /** Time that only `advance` moves. */
-  #env(): Env {
+  #makeManualTimeEnv(): Env {
     const wallMs = (): number => this.#log.timeMs;
     return {
       clock: clockOf({ wallMs, monotonicUs: () => wallMs() * 1_000 }),

@@ -79,9 +79,9 @@ export class MachineCopy {
 
   /** Runs a command. If it fails, the state is unchanged. */
   apply(command: LoggedCommand): CommandOutcome {
-    const outcome = this.#instance.apply(this.#decode(command), command.context, true);
+    const outcome = this.#instance.apply(this.#decodeCommand(command), command.context, true);
     if (outcome.type !== "failed") this.#tail.push(command);
-    else if (!outcome.isUndone) this.#rebuild();
+    else if (!outcome.isUndone) this.#rebuildState();
     return withOwnResult(outcome);
   }
 
@@ -102,7 +102,7 @@ export class MachineCopy {
     let outcomes: readonly CommandOutcome[] | undefined;
     try {
       outcomes = this.#instance.applyBatch?.(
-        commands.map((command) => this.#decode(command)),
+        commands.map((command) => this.#decodeCommand(command)),
         contexts,
       );
     } catch (cause) {
@@ -111,7 +111,7 @@ export class MachineCopy {
     const after = globalReads();
     const hasWrongTime = after.time > before.time && contexts[0]?.timeMs !== contexts.at(-1)?.timeMs;
     if (outcomes === undefined || after.random > before.random || hasWrongTime) {
-      this.#rebuild();
+      this.#rebuildState();
       return commands.map((command) => read(this.apply(command)));
     }
     this.#tail.push(...commands);
@@ -148,16 +148,16 @@ export class MachineCopy {
       this.#snapshot = snapshot;
       this.#tail = [];
     }
-    this.#rebuild();
+    this.#rebuildState();
   }
 
-  #rebuild(): void {
+  #rebuildState(): void {
     this.#instance = this.#runtime.create(this.#instance);
     if (this.#snapshot !== undefined) this.#instance.restore?.(this.read(this.#snapshot), this.#runtime.version);
-    for (const command of this.#tail) this.#instance.apply(this.#decode(command), command.context);
+    for (const command of this.#tail) this.#instance.apply(this.#decodeCommand(command), command.context);
   }
 
-  #decode({ bytes }: LoggedCommand): DecodedCommand {
+  #decodeCommand({ bytes }: LoggedCommand): DecodedCommand {
     const reader = new ByteReader(bytes);
     reader.valueForm = 2;
     return this.#runtime.readCommand(reader, bytes.length);

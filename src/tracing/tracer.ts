@@ -45,7 +45,7 @@ export class Tracer<M extends TraceMessage> {
   /** Runs the synchronous part of an operation between `start` and `end`. `work` must either throw or eventually end the span. */
   trace<R>(message: M, work: (span: Span<M>) => R): R {
     return this.#start.runStores(message, () => {
-      const span = this.#open(message);
+      const span = this.#openSpan(message);
       try {
         return work(span);
       } catch (error) {
@@ -65,7 +65,7 @@ export class Tracer<M extends TraceMessage> {
   }
 
   /** The outcome is published in a microtask, so subscribers run in the operation's async context, and never in the middle of the library's work. */
-  #open(message: Span<M>["message"]): Span<M> {
+  #openSpan(message: Span<M>["message"]): Span<M> {
     let settle: (failure?: { readonly error: unknown }) => void;
     const outcome = new Promise<{ readonly error: unknown } | undefined>((resolve) => {
       settle = resolve;

@@ -62,12 +62,12 @@ class AddressRace<T> {
   begin(): void {
     const { addresses, signal } = this.#init;
     signal.throwIfAborted();
-    this.#endListening = whenAborted(signal, (reason) => this.#end(() => this.#reject(reason)));
-    for (const address of familiesInTurn(addresses).slice(0, LIMITS.addressesMax)) this.#lookUp(address);
+    this.#endListening = whenAborted(signal, (reason) => this.#endRace(() => this.#reject(reason)));
+    for (const address of familiesInTurn(addresses).slice(0, LIMITS.addressesMax)) this.#resolveHost(address);
     this.#failIfExhausted();
   }
 
-  #lookUp(address: Address): void {
+  #resolveHost(address: Address): void {
     const controller = new AbortController();
     this.#running.add(controller);
     this.#lookups++;
@@ -105,15 +105,15 @@ class AddressRace<T> {
   #tryAddress(address: Address): void {
     const controller = new AbortController();
     this.#running.add(controller);
-    this.#scheduleNext(HEAD_START_MS);
+    this.#scheduleNextAddress(HEAD_START_MS);
     const onAnswer = (): void => {
-      if (!this.#isOver && this.#running.has(controller)) this.#scheduleNext(HANDSHAKE_HEAD_START_MS);
+      if (!this.#isOver && this.#running.has(controller)) this.#scheduleNextAddress(HANDSHAKE_HEAD_START_MS);
     };
     this.#init.attempt(address, controller.signal, onAnswer).then(
       (winner) => {
         if (this.#isOver) return this.#init.discard(winner);
         this.#running.delete(controller);
-        this.#end(() => this.#resolve(winner));
+        this.#endRace(() => this.#resolve(winner));
       },
       (cause: unknown) => {
         this.#running.delete(controller);
@@ -122,7 +122,7 @@ class AddressRace<T> {
     );
   }
 
-  #scheduleNext(delayMs: number): void {
+  #scheduleNextAddress(delayMs: number): void {
     const { env } = this.#init;
     this.#timer?.cancel();
     this.#timer = env.after(delayMs, () => {
@@ -132,7 +132,7 @@ class AddressRace<T> {
   }
 
   #onAttemptFailed(cause: unknown): void {
-    if (this.#init.isFinal(cause)) return this.#end(() => this.#reject(cause));
+    if (this.#init.isFinal(cause)) return this.#endRace(() => this.#reject(cause));
     this.#failures.push(cause);
     this.#tryNextAddress();
   }
@@ -142,10 +142,10 @@ class AddressRace<T> {
     if (this.#isOver || this.#running.size > 0 || this.#waiting.length > 0) return;
     const report = this.#failures.find((cause) => !(cause instanceof DialError));
     const failures = this.#failures.filter((cause) => cause instanceof DialError);
-    this.#end(() => this.#reject(report ?? combineFailures(failures)));
+    this.#endRace(() => this.#reject(report ?? combineFailures(failures)));
   }
 
-  #end(notify: () => void): void {
+  #endRace(notify: () => void): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#timer?.cancel();

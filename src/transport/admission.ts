@@ -63,7 +63,7 @@ export class Admission {
       return undefined;
     }
     this.#byAddress.set(bucket, here);
-    this.#add(here, 1, 1);
+    this.#addUsage(here, 1, 1);
     return this.#createSlot(bucket, here);
   }
 
@@ -71,20 +71,20 @@ export class Admission {
     let isHandshaking = true;
     let isReleased = false;
     const endHandshake = (): void => {
-      if (isHandshaking) this.#add(here, -1, 0);
+      if (isHandshaking) this.#addUsage(here, -1, 0);
       isHandshaking = false;
     };
     const release = (): void => {
       if (isReleased) return;
       isReleased = true;
       endHandshake();
-      this.#add(here, 0, -1);
+      this.#addUsage(here, 0, -1);
       if (here.connections === 0) this.#byAddress.delete(bucket);
     };
     return { endHandshake, release };
   }
 
-  #add(here: Usage, handshakes: number, connections: number): void {
+  #addUsage(here: Usage, handshakes: number, connections: number): void {
     for (const usage of [this.#all, here]) {
       usage.handshakes += handshakes;
       usage.connections += connections;

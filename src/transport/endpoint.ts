@@ -270,7 +270,7 @@ class LinkEndpoint implements CountingEndpoint {
     address: Address,
     options: { readonly signal: AbortSignal; readonly timeoutMs: number },
   ): Promise<readonly Address[]> {
-    return this.#handshakes.run(options.signal, (signal) => this.#resolve(address, signal, options.timeoutMs));
+    return this.#handshakes.run(options.signal, (signal) => this.#resolveAddress(address, signal, options.timeoutMs));
   }
 
   dial(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
@@ -317,12 +317,12 @@ class LinkEndpoint implements CountingEndpoint {
     this.#handshakes.endAll(endpointClosed());
     this.#secrets.close();
     this.#routes.close();
-    await Promise.all([...this.#linksByPeer.keys()].map((peer) => this.#closeAllOf(peer)));
+    await Promise.all([...this.#linksByPeer.keys()].map((peer) => this.#closeLinksOfPeer(peer)));
     this.#silentHosts.close();
     await this.#options.transport.close();
   }
 
-  async #closeAllOf(peer: PeerId): Promise<void> {
+  async #closeLinksOfPeer(peer: PeerId): Promise<void> {
     const { clock } = this.#options.env;
     const deadlineUs = clock.monotonicUs() + LIMITS.closeTimeoutMs * 1000;
     // Carriers close last, because the close frames of the other links travel over them.
@@ -337,7 +337,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   // ── Out ──
 
-  #resolve(address: Address, signal: AbortSignal, timeoutMs: number): Promise<readonly Address[]> {
+  #resolveAddress(address: Address, signal: AbortSignal, timeoutMs: number): Promise<readonly Address[]> {
     const { env, transport } = this.#options;
     const onTimeout = (): DialError => new DialError("unreachable", `DNS lookup of ${address} timed out`);
     return withDeadline({ env, signal, timeoutMs, onTimeout }, (resolve, reject) => {
@@ -356,7 +356,7 @@ class LinkEndpoint implements CountingEndpoint {
       const link = await this.#limiter.run(turnOf(peer, protocol, options), async (onAnswer) => {
         // Another link may have shown that the peer allows it while this dial waited for its turn.
         if (!this.#allowsMultiplexing(id, protocol)) return this.#dialFastest(peer, protocol, { ...options, onAnswer });
-        if (!hasCarrier()) await orAborted(this.#reachCarrier(peer, id, onAnswer), options.signal);
+        if (!hasCarrier()) await orAborted(this.#getOrDialCarrier(peer, id, onAnswer), options.signal);
         return undefined;
       });
       if (link !== undefined) return link;
@@ -383,7 +383,7 @@ class LinkEndpoint implements CountingEndpoint {
    * Returns a carrier to the peer, and dials one if there is none. Many dials share the carrier, so the abort of one
    * dial does not end it.
    */
-  #reachCarrier(peer: PeerAddress, id: PeerId, onAnswer: () => void): Promise<Carrier> {
+  #getOrDialCarrier(peer: PeerAddress, id: PeerId, onAnswer: () => void): Promise<Carrier> {
     return this.#carriers.reach(id, () =>
       this.#handshakes.run(undefined, (signal) => this.#dialFastest(peer, CARRIER_PROTOCOL, { signal, onAnswer })),
     );
@@ -391,7 +391,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   async #dialMultiplexed(peer: PeerAddress, id: PeerId, protocol: Protocol, options: DialOptions): Promise<Link> {
     options.signal.throwIfAborted();
-    const carrier = await orAborted(this.#reachCarrier(peer, id, noop), options.signal);
+    const carrier = await orAborted(this.#getOrDialCarrier(peer, id, noop), options.signal);
     // The carrier may have closed or filled up in the meantime.
     if (!carrier.hasRoom) throw new DialError("unreachable", "the multiplexed connection accepts no more streams");
     const { receivedBytes } = carrier.link;
@@ -407,7 +407,7 @@ class LinkEndpoint implements CountingEndpoint {
   #dialFastest(peer: PeerAddress, protocol: Protocol, options: AttemptOptions): Promise<Link> {
     const { id } = peer;
     const direct: Ways["direct"] = (signal, onProgress, onTry) =>
-      this.#race(peer, signal, (address, either, onAnswer) => {
+      this.#raceAddresses(peer, signal, (address, either, onAnswer) => {
         onTry(address);
         return withProgress(onProgress, [onAnswer, options.onAnswer], (onAnswers) =>
           this.#dialAddress(id, address, protocol, { ...options, signal: either, onAnswer: onAnswers }),
@@ -416,7 +416,7 @@ class LinkEndpoint implements CountingEndpoint {
     if (id === undefined || options.isDirect === true) return direct(options.signal, noop, noop);
     const relayed: Ways["relayed"] = (signal, onProgress, circuit) =>
       withProgress(onProgress, [options.onAnswer], async (onAnswer) => {
-        this.#requireNoRefusal(id);
+        this.#throwIfRecentlyRejected(id);
         return this.#dialWithEachSecret(protocol, { ...options, signal, onAnswer }, async (either) =>
           this.#options.transport.dialCircuit(id, await circuit(), protocol, either),
         );
@@ -425,7 +425,7 @@ class LinkEndpoint implements CountingEndpoint {
     return this.#routes.dial(id, options.signal, { direct, relayed, isEssential });
   }
 
-  #race<T extends Link | Connection>(
+  #raceAddresses<T extends Link | Connection>(
     peer: PeerAddress,
     signal: AbortSignal,
     attempt: AddressRaceInit<T>["attempt"],
@@ -435,7 +435,7 @@ class LinkEndpoint implements CountingEndpoint {
       env: this.#options.env,
       addresses: reached === undefined ? peer.addresses : [reached, ...peer.addresses],
       signal,
-      resolve: (address, either) => this.#resolve(address, either, LIMITS.handshakeTimeoutMs),
+      resolve: (address, either) => this.#resolveAddress(address, either, LIMITS.handshakeTimeoutMs),
       attempt,
       // A peer that was dialled by id rejects us at every address. Without an id, another peer may answer at the next
       // address.
@@ -447,10 +447,10 @@ class LinkEndpoint implements CountingEndpoint {
   /** Closes the connection after the TLS handshake. The address is tried first from now on. */
   async #answersDirectly(id: PeerId, addresses: readonly Address[], protocol: Protocol): Promise<boolean> {
     const probe = (signal: AbortSignal, onAnswer: () => void): Promise<Connection> =>
-      this.#race({ id, addresses }, signal, async (address, either) => {
-        this.#requireForeign(address);
-        const connection = await this.#connect(id, address, protocol, { signal: either, onAnswer });
-        this.#onReached(id, address);
+      this.#raceAddresses({ id, addresses }, signal, async (address, either) => {
+        this.#rejectOwnAddress(address);
+        const connection = await this.#dialTransport(id, address, protocol, { signal: either, onAnswer });
+        this.#recordReachedAddress(id, address);
         return connection;
       });
     try {
@@ -471,25 +471,25 @@ class LinkEndpoint implements CountingEndpoint {
     protocol: Protocol,
     options: AttemptOptions,
   ): Promise<Link> {
-    this.#requireForeign(address);
-    if (id !== undefined) this.#requireNoRefusal(id);
+    this.#rejectOwnAddress(address);
+    if (id !== undefined) this.#throwIfRecentlyRejected(id);
     const link = await this.#dialWithEachSecret(protocol, options, (either) =>
-      this.#connect(id, address, protocol, either),
+      this.#dialTransport(id, address, protocol, either),
     );
-    this.#onReached(link.remoteId, address);
+    this.#recordReachedAddress(link.remoteId, address);
     return link;
   }
 
-  #onReached(id: PeerId, address: Address): void {
+  #recordReachedAddress(id: PeerId, address: Address): void {
     setNewest(this.#reached, id, address);
     this.#routes.onReached(id, address);
   }
 
-  #requireForeign(address: Address): void {
+  #rejectOwnAddress(address: Address): void {
     if (this.localAddresses.includes(address)) throw new DialError("self", `${address} is an address of this node`);
   }
 
-  #requireNoRefusal(id: PeerId): void {
+  #throwIfRecentlyRejected(id: PeerId): void {
     const refusal = this.#secrets.recentRefusalOf(id);
     if (refusal !== undefined) throw new LinkRefused(refusal);
   }
@@ -550,7 +550,7 @@ class LinkEndpoint implements CountingEndpoint {
       throw new DialError("handshake-failed", `the peer at ${connection.remoteAddress} is not admitted`);
   }
 
-  async #connect(
+  async #dialTransport(
     id: PeerId | undefined,
     address: Address,
     protocol: Protocol,
@@ -590,7 +590,7 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   #onConnection(connection: Connection): Promise<void> {
-    return this.#accept(connection).catch((cause: unknown) => {
+    return this.#acceptConnection(connection).catch((cause: unknown) => {
       if (cause instanceof HandshakeError) {
         this.#onRefused(cause.close, connection);
         this.#refusals.onAccepted(connection, cause.close);
@@ -601,7 +601,7 @@ class LinkEndpoint implements CountingEndpoint {
     });
   }
 
-  async #accept(connection: Connection): Promise<void> {
+  async #acceptConnection(connection: Connection): Promise<void> {
     const handler = this.#handlers.get(connection.protocol);
     assert(handler !== undefined, "the transport must accept only registered protocols");
     const link = await this.#handshakes.run(undefined, (signal) =>

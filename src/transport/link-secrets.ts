@@ -75,7 +75,8 @@ export class LinkSecrets {
     this.#ofLinks.set(link, this.#ofStreams.get(stream));
     // The secrets may have changed during the handshake.
     if (this.proofs.secrets.length > 1 || this.#wereReplaced) this.#sendProofs(link);
-    if (this.#wereReplaced && !this.#hasAny(link.remoteId)) this.#scheduleDisconnect(link.remoteId, CUTS.firstMs);
+    if (this.#wereReplaced && !this.#hasProvedAnySecret(link.remoteId))
+      this.#scheduleDisconnect(link.remoteId, CUTS.firstMs);
   }
 
   remove(link: Link): void {
@@ -87,7 +88,7 @@ export class LinkSecrets {
     this.#refusers.clear();
     this.#wereReplaced = true;
     for (const link of this.#ofLinks.keys()) this.#sendProofs(link);
-    const left = this.#peers().filter((peer) => !this.#hasAny(peer));
+    const left = this.#linkedPeers().filter((peer) => !this.#hasProvedAnySecret(peer));
     const everyMs = Math.min(CUTS.everyMs, (CUTS.lastMs - CUTS.firstMs) / left.length);
     for (const [at, peer] of left.entries()) this.#scheduleDisconnect(peer, CUTS.firstMs + Math.floor(at * everyMs));
   }
@@ -96,7 +97,7 @@ export class LinkSecrets {
   get peersWithoutFirst(): readonly PeerId[] {
     const [first, ...others] = this.proofs.secrets;
     if (first === undefined || (others.length === 0 && this.#cuts.size === 0)) return [];
-    return this.#peers().filter((peer) => !this.#hasProved(peer, first));
+    return this.#linkedPeers().filter((peer) => !this.#hasProved(peer, first));
   }
 
   close(): void {
@@ -104,7 +105,7 @@ export class LinkSecrets {
     this.#cuts.clear();
   }
 
-  #peers(): readonly PeerId[] {
+  #linkedPeers(): readonly PeerId[] {
     return [...new Set([...this.#ofLinks.keys()].filter(({ isOpen }) => isOpen).map(({ remoteId }) => remoteId))];
   }
 
@@ -118,7 +119,7 @@ export class LinkSecrets {
     );
   }
 
-  #hasAny(peer: PeerId): boolean {
+  #hasProvedAnySecret(peer: PeerId): boolean {
     return this.proofs.secrets.some((secret) => this.#hasProved(peer, secret));
   }
 
@@ -126,7 +127,7 @@ export class LinkSecrets {
     if (this.#cuts.has(peer)) return;
     const timer = this.#init.env.after(delayMs, () => {
       this.#cuts.delete(peer);
-      if (!this.#hasAny(peer))
+      if (!this.#hasProvedAnySecret(peer))
         this.#init.cut(peer, CLOSE.invalidProof, "the secret used for this link is no longer accepted");
     });
     this.#cuts.set(peer, timer);

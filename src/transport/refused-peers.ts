@@ -39,7 +39,7 @@ export class RefusedPeers {
       this.report(ends, close, `${summary}: ${fix}`, { code: "different-network", summary });
     } else if (close.code === CLOSE.invalidProof) {
       this.report(ends, close, `the node at ${address} ${refused} because ${differenceOf(close)}`);
-    } else this.#onOther(ends, close, refused);
+    } else this.#reportVersionMismatch(ends, close, refused);
   }
 
   /** Called when an incoming link was refused, by either side. */
@@ -49,14 +49,14 @@ export class RefusedPeers {
     const refused = close.by === "us" ? "was rejected" : "rejected this node";
     if (close.code === CLOSE.invalidProof) {
       this.report(ends, close, `a node connecting from ${address} ${refused} because ${differenceOf(close)}`);
-    } else this.#onOther({ remoteId: ends.remoteId, remoteAddress: address }, close, refused);
+    } else this.#reportVersionMismatch({ remoteId: ends.remoteId, remoteAddress: address }, close, refused);
   }
 
   onLinked(peer: PeerId): void {
     if (this.#peers.delete(peer)) this.#problems.end("refused", this.#prefix + peer);
   }
 
-  #onOther(ends: Ends, close: LinkClose, refused: string): void {
+  #reportVersionMismatch(ends: Ends, close: LinkClose, refused: string): void {
     if (close.code !== CLOSE.versionMismatch) return;
     const reason = `the node at ${ends.remoteAddress} ${refused} because the two nodes run incompatible versions of mosaik`;
     this.report(ends, close, `${reason}: upgrade the older one`);

@@ -43,7 +43,7 @@ export class Routes {
   readonly #lastHosts = new Map<PeerId, string>();
   /** The hosts at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a different host. */
   readonly #reachedHosts = new Map<PeerId, readonly string[]>();
-  /** The addresses at which `#locate` last tried each peer. */
+  /** The addresses at which `#tryPeerAddresses` last tried each peer. */
   readonly #located = new Map<PeerId, string>();
   #ownAddresses: readonly Address[] = [];
   #locating: Timer | undefined;
@@ -58,7 +58,7 @@ export class Routes {
   /** Tries the peer's addresses, and then each of its relays. */
   dial(peer: PeerId, signal: AbortSignal, ways: Ways): Promise<Link> {
     const { source } = this;
-    if (source?.hasRelays === true) return this.#race(source, peer, signal, ways);
+    if (source?.hasRelays === true) return this.#raceDirectAndRelays(source, peer, signal, ways);
     return ways.direct(signal, noop, noop);
   }
 
@@ -68,7 +68,7 @@ export class Routes {
     const host = parseAddress(remoteAddress)?.host;
     const isFromElsewhere = host === undefined || this.#reachedHosts.get(remoteId)?.includes(host) === false;
     if (!isInitiator && isFromElsewhere) this.#forgetHosts(remoteId);
-    if (relay !== undefined) this.#probeLater();
+    if (relay !== undefined) this.#scheduleDirectProbe();
     else if (host !== undefined) setNewest(this.#lastHosts, remoteId, host);
     this.#locateSoon();
   }
@@ -100,7 +100,7 @@ export class Routes {
     this.#locating?.cancel();
   }
 
-  async #race(source: CircuitSource, peer: PeerId, signal: AbortSignal, ways: Ways): Promise<Link> {
+  async #raceDirectAndRelays(source: CircuitSource, peer: PeerId, signal: AbortSignal, ways: Ways): Promise<Link> {
     const { env } = this.#o;
     const isKnownToFail = this.#nowUs() - (this.#failedUs.get(peer) ?? -Infinity) < RETRY_DIRECT_MS * 1_000;
     const hosts = new Set<string>();
@@ -125,7 +125,7 @@ export class Routes {
       return (either, onProgress) =>
         ways
           .relayed(either, onProgress, () =>
-            this.#request((limited) => source.request(relay, peer, limited, ways.isEssential), either),
+            this.#requestCircuit((limited) => source.request(relay, peer, limited, ways.isEssential), either),
           )
           .catch((cause: unknown) => {
             if (cause instanceof DialError) failures.push(`relay ${UniqueId.short(relay)}: ${cause.message}`);
@@ -161,7 +161,7 @@ export class Routes {
     return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
   }
 
-  /** The peer was linked by another route, so it may have moved. If it has not, `#locate` finds it again. */
+  /** The peer was linked by another route, so it may have moved. If it has not, `#tryPeerAddresses` finds it again. */
   #forgetHosts(peer: PeerId): void {
     const wasKnown = [this.#lastHosts.delete(peer), this.#reachedHosts.delete(peer)].includes(true);
     if (!wasKnown) return;
@@ -173,35 +173,35 @@ export class Routes {
     if (this.#isClosed || this.source?.hasRelays !== true) return;
     this.#locating ??= this.#o.env.after(LOCATE_AFTER_MS, () => {
       this.#locating = undefined;
-      for (const link of this.#o.watchedLinks()) this.#locate(link);
+      for (const link of this.#o.watchedLinks()) this.#tryPeerAddresses(link);
     });
   }
 
   /** Tries a peer once at its addresses, unless it is known to have been at one. Otherwise no failed dial could ever prove its exit. */
-  #locate({ remoteId: peer, protocol }: Link): void {
+  #tryPeerAddresses({ remoteId: peer, protocol }: Link): void {
     const addresses = this.source?.addressesOf(peer) ?? [];
     if (addresses.length === 0 || this.#located.get(peer) === addresses.join()) return;
     setNewest(this.#located, peer, addresses.join());
     if (!this.#wasSeenAt(peer, new Set(addresses.map(hostOf)))) void this.#o.answersDirectly(peer, addresses, protocol);
   }
 
-  #request(ask: (signal: AbortSignal) => Promise<Circuit>, signal: AbortSignal): Promise<Circuit> {
+  #requestCircuit(ask: (signal: AbortSignal) => Promise<Circuit>, signal: AbortSignal): Promise<Circuit> {
     const reason = (): DialError => new DialError("unreachable", "the relay did not answer");
     const limit = { timeoutMs: LIMITS.handshakeTimeoutMs, signal, reason };
     return withTimeout(this.#o.env, limit, ask);
   }
 
-  #probeLater(): void {
+  #scheduleDirectProbe(): void {
     if (this.#isClosed) return;
     this.#timer ??= this.#o.env.after(RETRY_DIRECT_MS, () => {
       this.#timer = undefined;
       const links = this.#o.movableLinks();
-      if (links.length > 0) this.#probeLater();
-      for (const link of links) if (!this.#probing.has(link.remoteId)) void this.#probe(link);
+      if (links.length > 0) this.#scheduleDirectProbe();
+      for (const link of links) if (!this.#probing.has(link.remoteId)) void this.#probeDirectRoute(link);
     });
   }
 
-  async #probe({ remoteId: peer, protocol }: Link): Promise<void> {
+  async #probeDirectRoute({ remoteId: peer, protocol }: Link): Promise<void> {
     this.#probing.add(peer);
     const isDirect = await this.#o.answersDirectly(peer, this.source?.addressesOf(peer) ?? [], protocol);
     this.#probing.delete(peer);

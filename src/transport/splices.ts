@@ -65,7 +65,7 @@ export class Splices<L extends Leg> {
     const closed = new Promise<void>((resolve) => {
       resolveClosed = resolve;
     });
-    const destroy = (): void => this.#destroy(splice);
+    const destroy = (): void => this.#destroySplice(splice);
     const timer = this.#env.after(LIMITS.relayTokenMs, destroy);
     const keys = tokens.map(keyOf);
     const splice: OpenSplice<L> = { keys, legs: new Set(), timer, resolveClosed, taker: undefined, isJoined: false };
@@ -77,12 +77,12 @@ export class Splices<L extends Leg> {
 
   /** Accepts a socket that has sent a token. Returns false if the token is not valid, and the caller closes the socket. */
   arrive(token: Uint8Array, leg: L): boolean {
-    const splice = this.#use(token);
+    const splice = this.#redeemToken(token);
     if (splice === undefined) return false;
     splice.legs.add(leg);
     leg.onceClosed(() => {
       splice.legs.delete(leg);
-      if (!splice.isJoined || splice.legs.size === 0) this.#destroy(splice);
+      if (!splice.isJoined || splice.legs.size === 0) this.#destroySplice(splice);
     });
     this.#joinIfComplete(splice);
     return true;
@@ -93,27 +93,27 @@ export class Splices<L extends Leg> {
    * @returns a function that destroys the splice
    */
   take(token: Uint8Array, taker: Taker<L>): () => void {
-    const splice = this.#use(token);
+    const splice = this.#redeemToken(token);
     if (splice === undefined || splice.taker !== undefined) {
       taker.onMissed();
       return () => {};
     }
     splice.taker = taker;
     this.#joinIfComplete(splice);
-    return () => this.#destroy(splice);
+    return () => this.#destroySplice(splice);
   }
 
   /** Destroys all splices, and those that are opened later. */
   close(): void {
     this.#isClosed = true;
-    for (const splice of [...this.#open]) this.#destroy(splice);
+    for (const splice of [...this.#open]) this.#destroySplice(splice);
   }
 
   #newToken(): Uint8Array {
     return Uint8Array.of(TOKEN_MARK, ...this.#env.random.bytes(TOKEN_BYTES - 1));
   }
 
-  #use(token: Uint8Array): OpenSplice<L> | undefined {
+  #redeemToken(token: Uint8Array): OpenSplice<L> | undefined {
     const key = keyOf(token);
     const splice = this.#byUnusedToken.get(key);
     this.#byUnusedToken.delete(key);
@@ -133,12 +133,12 @@ export class Splices<L extends Leg> {
   #closeWhenIdle(splice: OpenSplice<L>, bytesRead: () => number): void {
     const before = bytesRead();
     splice.timer = this.#env.after(LIMITS.circuitIdleMs, () => {
-      if (bytesRead() === before) this.#destroy(splice);
+      if (bytesRead() === before) this.#destroySplice(splice);
       else this.#closeWhenIdle(splice, bytesRead);
     });
   }
 
-  #destroy(splice: OpenSplice<L>): void {
+  #destroySplice(splice: OpenSplice<L>): void {
     if (!this.#open.delete(splice)) return;
     splice.timer.cancel();
     for (const key of splice.keys) this.#byUnusedToken.delete(key);

@@ -41,17 +41,17 @@ export class UnreachablePeers {
     if (this.#failing.size > PEERS_MAX) this.#failing.delete(this.#failing.keys().next().value as PeerId);
     if (cause instanceof RelayFull) {
       const fix = "open fewer streams and services through the relay, or add a relay";
-      return this.#report(id, `cannot connect to peer ${UniqueId.short(id)} (${cause.message}); ${fix}`);
+      return this.#reportUnreachable(id, `cannot connect to peer ${UniqueId.short(id)} (${cause.message}); ${fix}`);
     }
     if (!isAlive || nowUs - sinceUs < ALIVE_US) return;
     const where = addresses.length === 0 ? "advertises no address" : `does not answer at ${addresses.join(" or ")}`;
     const fix =
       "if it is running, set its `advertise` option to an address that this node can reach, or open the port; " +
       "behind NAT, set `relay: true` on a node that both can reach";
-    this.#report(id, `peer ${UniqueId.short(id)} is in the network but ${where}; ${fix}`);
+    this.#reportUnreachable(id, `peer ${UniqueId.short(id)} is in the network but ${where}; ${fix}`);
   }
 
-  #report(id: PeerId, text: string): void {
+  #reportUnreachable(id: PeerId, text: string): void {
     this.#problems.begin("unreachable", id, text, { lastsMs: GAP_US / 1_000 });
   }
 

@@ -32,7 +32,7 @@ export class UnresponsiveHosts {
   /** Implements `LinkOptions.mayBeBlocked`. */
   mayBeBlocked(link: Link, silentMs: number): boolean {
     const address = this.#addressOf(link);
-    const state = address === undefined ? undefined : this.#probe(address).state;
+    const state = address === undefined ? undefined : this.#getOrStartProbe(address).state;
     if (state === "open" || state === "closed") return state === "open";
     // No answer proves nothing about a peer that we did not dial directly, because it may be behind a NAT or firewall.
     if (state === undefined || !link.isInitiator) return silentMs < LIMITS.unprobedSilenceMs;
@@ -40,7 +40,7 @@ export class UnresponsiveHosts {
   }
 
   close(): void {
-    for (const address of [...this.#probes.keys()]) this.#end(address);
+    for (const address of [...this.#probes.keys()]) this.#closeProbe(address);
   }
 
   /** Where the peer listens on the host at the other end of the link. Undefined for a circuit, and behind a NAT. */
@@ -53,15 +53,15 @@ export class UnresponsiveHosts {
     return this.#listenAddresses.get(link);
   }
 
-  #probe(address: Address): HostProbe {
+  #getOrStartProbe(address: Address): HostProbe {
     const known = this.#probes.get(address);
     known?.unused.cancel();
     const probe = known?.probe ?? this.#transport.probe(address);
-    this.#probes.set(address, { probe, unused: this.#env.after(UNUSED_MS, () => this.#end(address)) });
+    this.#probes.set(address, { probe, unused: this.#env.after(UNUSED_MS, () => this.#closeProbe(address)) });
     return probe;
   }
 
-  #end(address: Address): void {
+  #closeProbe(address: Address): void {
     const known = this.#probes.get(address);
     this.#probes.delete(address);
     known?.unused.cancel();

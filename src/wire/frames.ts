@@ -222,7 +222,8 @@ export class FrameDecoder {
    */
   next(): Frame | undefined {
     while (this.#chunk !== undefined) {
-      const frame = this.#partialBytes > 0 ? this.#continuePartial(this.#chunk) : this.#readWhole(this.#chunk);
+      const frame =
+        this.#partialBytes > 0 ? this.#continuePartialFrame(this.#chunk) : this.#readWholeFrame(this.#chunk);
       if (frame !== undefined) return frame;
     }
     return undefined;
@@ -237,7 +238,7 @@ export class FrameDecoder {
   }
 
   /** Returns a frame that is contained in one chunk, without copying it. This is the usual case. */
-  #readWhole(chunk: Uint8Array): Frame | undefined {
+  #readWholeFrame(chunk: Uint8Array): Frame | undefined {
     const start = this.#offset;
     const left = chunk.length - start;
     const size = left < FRAME_HEADER_BYTES ? UNKNOWN : this.#frameBytes(chunk, start);
@@ -248,19 +249,19 @@ export class FrameDecoder {
     }
     if (this.#isLent) {
       this.copyLentChunk();
-      return this.#readWhole(this.#chunk as Uint8Array);
+      return this.#readWholeFrame(this.#chunk as Uint8Array);
     }
-    this.#advance(chunk, size);
+    this.#advanceInChunk(chunk, size);
     return viewFrame(chunk, start, size);
   }
 
-  #continuePartial(chunk: Uint8Array): Frame | undefined {
+  #continuePartialFrame(chunk: Uint8Array): Frame | undefined {
     if (this.#partialBytes < FRAME_HEADER_BYTES) {
-      this.#append(chunk, FRAME_HEADER_BYTES);
+      this.#appendToPartialFrame(chunk, FRAME_HEADER_BYTES);
       if (this.#partialBytes < FRAME_HEADER_BYTES) return undefined;
     }
     const size = this.#frameBytes(this.#partial as Uint8Array, 0);
-    if (this.#chunk !== undefined) this.#append(this.#chunk, size);
+    if (this.#chunk !== undefined) this.#appendToPartialFrame(this.#chunk, size);
     if (this.#partialBytes < size) return undefined;
 
     const whole = this.#partial as Uint8Array;
@@ -287,10 +288,10 @@ export class FrameDecoder {
   }
 
   /** Moves bytes from the chunk to the incomplete frame, until that has `size` bytes or the chunk is used up. */
-  #append(chunk: Uint8Array, size: number): void {
+  #appendToPartialFrame(chunk: Uint8Array, size: number): void {
     const taken = Math.min(size - this.#partialBytes, chunk.length - this.#offset);
     this.#bufferPartial(chunk, this.#offset, taken, size);
-    this.#advance(chunk, taken);
+    this.#advanceInChunk(chunk, taken);
   }
 
   /**
@@ -309,7 +310,7 @@ export class FrameDecoder {
     this.#partialBytes = needed;
   }
 
-  #advance(chunk: Uint8Array, bytes: number): void {
+  #advanceInChunk(chunk: Uint8Array, bytes: number): void {
     this.#offset += bytes;
     if (this.#offset >= chunk.length) this.#nextChunk();
   }

@@ -161,7 +161,7 @@ class Handshake implements ChannelSink {
       this.#channel.close(CLOSE.handshakeTimeout, "timed out waiting for a hello"),
     );
     this.#endListening = whenAborted(options.signal, (reason) => {
-      this.#settle();
+      this.#stopTimerAndListener();
       this.#reject(reason);
       this.#channel.destroy({ code: CLOSE.cancelled, reason: "the dial was aborted", by: "us" });
     });
@@ -187,7 +187,7 @@ class Handshake implements ChannelSink {
   }
 
   complete(hello: ReceivedHello, version: number, isInitiator: boolean): void {
-    this.#settle();
+    this.#stopTimerAndListener();
     const { onLater } = this.#options.proofs;
     const hasLaterProofs = onLater !== undefined && (hello.features & LATER_PROOFS) !== 0;
     const { stream } = this.#channel;
@@ -217,7 +217,7 @@ class Handshake implements ChannelSink {
   onDrain(): void {}
 
   onClose(close: LinkClose): void {
-    this.#settle();
+    this.#stopTimerAndListener();
     this.#reject(new HandshakeError(close));
   }
 
@@ -244,7 +244,7 @@ class Handshake implements ChannelSink {
     return { version };
   }
 
-  #settle(): void {
+  #stopTimerAndListener(): void {
     this.#timer.cancel();
     this.#endListening();
   }

@@ -75,13 +75,15 @@ export class KeepAlive {
     this.#lastSentBytes = this.#handlers.sentBytes();
     this.#lastLeftBytes = this.#handlers.leftBytes();
     this.#wasHeldUp = this.#handlers.hasBacklog();
-    this.#timer = this.#env.after(alignedDelayMs(this.#env.clock, LIMITS.keepAliveIntervalMs), () => this.#tick());
+    this.#timer = this.#env.after(alignedDelayMs(this.#env.clock, LIMITS.keepAliveIntervalMs), () =>
+      this.#checkLiveness(),
+    );
   }
 
-  #tick(): void {
+  #checkLiveness(): void {
     const isPaused = this.#handlers.isPaused();
     const heardBytes = this.receivedBytes - this.#lastReceivedBytes;
-    this.#silentIntervals = isPaused || heardBytes > 0 || this.#hasTaken ? 0 : this.#silentIntervals + 1;
+    this.#silentIntervals = isPaused || heardBytes > 0 || this.#hasPeerReadBacklog ? 0 : this.#silentIntervals + 1;
     if (this.#silentIntervals >= SILENT_INTERVALS_MAX) {
       this.#handlers.onTimeout(this.#silentIntervals * LIMITS.keepAliveIntervalMs);
       if (this.#timer === undefined) return;
@@ -96,7 +98,7 @@ export class KeepAlive {
    * True if bytes were sent during an interval that started with a backlog. The socket buffer was full, and only a peer
    * that reads can drain it.
    */
-  get #hasTaken(): boolean {
+  get #hasPeerReadBacklog(): boolean {
     return this.#wasHeldUp && this.#handlers.leftBytes() > this.#lastLeftBytes;
   }
 }

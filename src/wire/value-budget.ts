@@ -135,7 +135,7 @@ export class ValueBudget<Bytes extends Forms> {
   countItems(items: number, depth: number, bytes: number): void {
     this.#items += items;
     this.#memory += bytes;
-    if (depth >= FORM_1.depthMax) this.#enterDeep(depth);
+    if (depth >= FORM_1.depthMax) this.#checkDepth(depth);
     if (this.#items <= FORM_1.itemsMax) return;
     this.requireForm2(`has more than ${FORM_1.itemsMax} items`, true);
     this.#checkMemory();
@@ -159,7 +159,7 @@ export class ValueBudget<Bytes extends Forms> {
     throw new RefusedValue("has numeric Map keys or Set items that cause too many hash collisions", true);
   }
 
-  #enterDeep(depth: number): void {
+  #checkDepth(depth: number): void {
     if (depth >= LIMITS.valueDepthMax)
       throw new RefusedValue(`is circular or nested more than ${LIMITS.valueDepthMax} levels deep`);
     this.requireForm2(`is nested more than ${FORM_1.depthMax} levels deep`);

@@ -30,7 +30,7 @@ export class NamespaceAdapter implements LocalAdapter {
   readonly #namespace: Namespace;
   readonly #local: LocalAdapter;
   readonly #cluster: Cluster;
-  readonly #receiver: Receiver = (message, server) => this.#receive(message, server);
+  readonly #receiver: Receiver = (message, server) => this.#handleServerMessage(message, server);
   #isCountingAcks = false;
 
   constructor(namespace: Namespace, local: LocalAdapter, cluster: Cluster) {
@@ -57,10 +57,10 @@ export class NamespaceAdapter implements LocalAdapter {
       const data = { packet: this.#plainPacket(packet), opts: toSent(selection) };
       if (isRecorded) recovery.record(this.#namespace.name, data.packet, data.opts);
       // The heartbeat carries the number of a local broadcast, which other servers need to replay it.
-      if (isLocal(selection)) this.#send(TYPE.heartbeat);
-      else this.#send(TYPE.broadcast, data);
+      if (isLocal(selection)) this.#sendToServers(TYPE.heartbeat);
+      else this.#sendToServers(TYPE.broadcast, data);
     }
-    this.#deliver(packet, selection);
+    this.#broadcastLocally(packet, selection);
   }
 
   /**
@@ -86,17 +86,17 @@ export class NamespaceAdapter implements LocalAdapter {
   }
 
   addSockets(selection: Selection, rooms: readonly string[]): void {
-    if (!isLocal(selection)) this.#send(TYPE.join, { opts: toSent(selection), rooms });
+    if (!isLocal(selection)) this.#sendToServers(TYPE.join, { opts: toSent(selection), rooms });
     this.#local.addSockets(selection, rooms);
   }
 
   delSockets(selection: Selection, rooms: readonly string[]): void {
-    if (!isLocal(selection)) this.#send(TYPE.leave, { opts: toSent(selection), rooms });
+    if (!isLocal(selection)) this.#sendToServers(TYPE.leave, { opts: toSent(selection), rooms });
     this.#local.delSockets(selection, rooms);
   }
 
   disconnectSockets(selection: Selection, close: boolean): void {
-    if (!isLocal(selection)) this.#send(TYPE.disconnect, { opts: toSent(selection), close });
+    if (!isLocal(selection)) this.#sendToServers(TYPE.disconnect, { opts: toSent(selection), close });
     this.#local.disconnectSockets(selection, close);
   }
 
@@ -118,7 +118,7 @@ export class NamespaceAdapter implements LocalAdapter {
 
   serverSideEmit(event: unknown[]): void {
     const callback = event.at(-1);
-    if (typeof callback !== "function") return this.#send(TYPE.emit, { packet: this.#toPlainValue(event) });
+    if (typeof callback !== "function") return this.#sendToServers(TYPE.emit, { packet: this.#toPlainValue(event) });
     const answers: unknown[] = [];
     const data = { packet: this.#toPlainValue(event.slice(0, -1)) };
     this.#cluster.ask(TYPE.emit, data, {
@@ -141,7 +141,7 @@ export class NamespaceAdapter implements LocalAdapter {
     return recovery.restore(name, pid, offset);
   }
 
-  #send(type: number, data?: Partial<Data>, to?: string): void {
+  #sendToServers(type: number, data?: Partial<Data>, to?: string): void {
     this.#cluster.send(this.#namespace.name, type, data, to);
   }
 
@@ -153,20 +153,20 @@ export class NamespaceAdapter implements LocalAdapter {
     return plainOf(packet, this.#cluster.warn, true) as Packet;
   }
 
-  #deliver(packet: Packet, selection: Selection): void {
+  #broadcastLocally(packet: Packet, selection: Selection): void {
     const offset = isRecoverable(packet, selection.flags) ? this.#cluster.recovery?.offset : undefined;
     // A copy, because a parent namespace passes the same packet to each of its children.
     const data = offset === undefined ? packet.data : [...packet.data, offset];
     this.#local.broadcast({ ...packet, data }, selection);
   }
 
-  #receive({ type, data: fields }: ClusterMessage, server: string): void {
+  #handleServerMessage({ type, data: fields }: ClusterMessage, server: string): void {
     const data = fields as Data;
     const reply = (kind: number, content: Partial<Data>): void =>
-      this.#send(kind, { ...content, requestId: data.requestId }, server);
+      this.#sendToServers(kind, { ...content, requestId: data.requestId }, server);
     switch (type) {
       case TYPE.broadcast:
-        if (data.requestId === undefined) return this.#deliver(data.packet as Packet, fromSent(data.opts));
+        if (data.requestId === undefined) return this.#broadcastLocally(data.packet as Packet, fromSent(data.opts));
         return this.#local.broadcastWithAck(
           data.packet as Packet,
           fromSent(data.opts),

@@ -76,7 +76,7 @@ export class Cluster {
       if (this.#roster.isOld(to)) warn("a server on mosaik 0.2.0 cannot receive a message above 4 MiB; upgrade it");
     });
     this.#node.delayReady(new Promise((resolve) => (this.#onStarted = resolve)));
-    const stop = (): void => this.#stop();
+    const stop = (): void => this.#stopImmediately();
     this.#transport
       .receive(
         (envelope, from) => this.#handleMessage(envelope, from),
@@ -105,21 +105,21 @@ export class Cluster {
 
   /** Resolves once pending requests have ended, the last message has been sent, and the sessions of disconnected clients are stored. */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.#drainAndClose();
     return this.#closing;
   }
 
   serverCount(namespace: string): Promise<number> {
     return new Promise((resolve) => {
       const count = (): void => resolve(1 + this.#roster.serversOf(namespace).length);
-      if (this.#mustHold(true)) this.#holdMessage(0, count);
+      if (this.#mustHoldMessages(true)) this.#holdMessage(0, count);
       else count();
     });
   }
 
   /** @param to - the only server that gets it. Default: all @throws `too-large` */
   send(namespace: string, type: number, data?: Partial<Data>, to?: string): void {
-    this.#post(this.#makeEnvelope(namespace, type, data, to), undefined);
+    this.#sendOrHold(this.#makeEnvelope(namespace, type, data, to), undefined);
   }
 
   /** Sends a request to all servers. @throws `too-large`, `overloaded` */
@@ -127,7 +127,7 @@ export class Cluster {
     const { namespace } = request;
     const requestId = this.#requests.add(request);
     try {
-      this.#post(this.#makeEnvelope(namespace, type, { ...data, requestId }), () =>
+      this.#sendOrHold(this.#makeEnvelope(namespace, type, { ...data, requestId }), () =>
         this.#requests.onSent(requestId, this.#isStopped ? [] : this.#roster.serversOf(namespace)),
       );
     } catch (error) {
@@ -151,13 +151,13 @@ export class Cluster {
     return { server: this.id, to, recorded: this.recovery?.recorded ?? 0, message };
   }
 
-  #post(envelope: SocketEnvelope, onSent: (() => void) | undefined): void {
+  #sendOrHold(envelope: SocketEnvelope, onSent: (() => void) | undefined): void {
     const { to, recorded = 0 } = envelope;
     const sent = (): void => {
       this.#recordedSent = recorded;
       onSent?.();
     };
-    if (this.#mustHold(onSent !== undefined)) {
+    if (this.#mustHoldMessages(onSent !== undefined)) {
       const packed = packEnvelope(envelope);
       return this.#holdMessage(packed.length, () => {
         this.#transport.sendPacked(packed, to);
@@ -173,7 +173,7 @@ export class Cluster {
     this.#transport.send({ ...this.#makeEnvelope(namespace, type, undefined, to), recorded: this.#recordedSent });
   }
 
-  #mustHold(needsAllServers: boolean): boolean {
+  #mustHoldMessages(needsAllServers: boolean): boolean {
     if (this.#isStopped) return false;
     if (this.#held.length > 0 || this.#onStarted !== undefined) return true;
     const nowMs = this.#node.env.clock.monotonicMs();
@@ -188,10 +188,10 @@ export class Cluster {
     if (this.#held.length === 1) this.#scheduleCheck(0);
     if (this.#held.length < LIMITS.socketQueuedMax && this.#heldBytes < LIMITS.socketMessageBytesMax) return;
     this.warn("too many messages are waiting for servers to connect, so they go only to the connected ones");
-    this.#release();
+    this.#sendHeldMessages();
   }
 
-  #release(): void {
+  #sendHeldMessages(): void {
     const held = this.#held;
     this.#held = [];
     this.#heldBytes = 0;
@@ -245,7 +245,7 @@ export class Cluster {
     const mayFindPeers =
       this.#node.hasBootstrap && this.#onStarted !== undefined && this.#activeMs < BOOTSTRAP_WITHIN_MS;
     const isSettled = this.#roster.isSettled && !(mayFindPeers && this.#network.discovery.peers().length === 0);
-    if (isSettled) this.#release();
+    if (isSettled) this.#sendHeldMessages();
     if (this.#draining && (!this.#requests.awaitsServers || nowMs >= this.#draining.untilMs)) this.#draining.done();
     this.#scheduleCheck(isSettled && this.#requests.isEmpty ? CHECK_IDLE_MS : CHECK_BUSY_MS);
   }
@@ -270,25 +270,25 @@ export class Cluster {
     }
   }
 
-  async #close(): Promise<void> {
+  async #drainAndClose(): Promise<void> {
     // socket.io has just run the `disconnect` listeners, which often ask the other servers who is still online.
     if (this.#requests.awaitsServers) {
       const untilMs = this.#node.env.clock.monotonicMs() + TIMEOUT_MS;
       await new Promise<void>((done) => (this.#draining = { untilMs, done }));
     }
-    this.#release();
+    this.#sendHeldMessages();
     for (const namespace of this.#receivers.keys()) this.#sendHeartbeat(namespace, TYPE.namespaceClosed);
     // No namespace has an empty name, so 0.2.0 skips this message.
     this.#sendHeartbeat("", TYPE.serverClosed);
     this.#receivers.clear();
-    this.#stop();
+    this.#stopImmediately();
     await Promise.all([this.#transport.close(), this.recovery?.flush()]);
   }
 
-  #stop(): void {
+  #stopImmediately(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#release();
+    this.#sendHeldMessages();
     this.#requests.close();
     this.#draining?.done();
   }

@@ -72,7 +72,7 @@ export class SessionRecovery {
   /** The offset of a client that has received everything that this server has delivered. */
   get offset(): string {
     const nowMs = this.#nowMs;
-    this.#forgetStopped(nowMs);
+    this.#forgetStoppedServers(nowMs);
     return offsetOf(nowMs, this.#latestSequenceNumbers());
   }
 
@@ -88,7 +88,7 @@ export class SessionRecovery {
 
   onMessage(server: string, recorded: number | undefined, { type, nsp, data }: ClusterMessage): void {
     const atMs = this.#nowMs;
-    if (!this.#latest.has(server)) this.#forgetStopped(atMs);
+    if (!this.#latest.has(server)) this.#forgetStoppedServers(atMs);
     const number = Math.max(recorded ?? 0, this.#latest.get(server)?.number ?? 0);
     if (recorded !== undefined) this.#latest.set(server, { number, seenMs: atMs });
     if (type !== TYPE.broadcast || data?.opts === undefined || data.requestId !== undefined) return;
@@ -112,7 +112,7 @@ export class SessionRecovery {
     if (!/^[\w-]{1,64}$/.test(pid) || offset.length > 65_536 || !OFFSET.test(offset)) return null;
     try {
       const session = await this.#takeSession(nsp, pid);
-      const missedPackets = session && this.#missedBy(session, offset);
+      const missedPackets = session && this.#missedPacketsOf(session, offset);
       return session && missedPackets ? { ...session, missedPackets } : null;
     } catch (cause) {
       this.#c.warn("could not recover a client's session, so it starts a new one", { cause });
@@ -133,7 +133,7 @@ export class SessionRecovery {
   }
 
   /** Keeps offsets short: a server that has stopped is left out once its broadcasts have expired. */
-  #forgetStopped(nowMs: number): void {
+  #forgetStoppedServers(nowMs: number): void {
     for (const [server, { seenMs }] of this.#latest) {
       const isExpired = nowMs > seenMs + this.#durationMs + DETECTION_MS;
       if (isExpired && server !== this.#c.server && !this.#c.isConnected(server)) this.#latest.delete(server);
@@ -171,7 +171,7 @@ export class SessionRecovery {
   }
 
   /** Returns the packets to replay, each with its offset, or undefined if one is unavailable. */
-  #missedBy(session: StoredSession, offset: string): unknown[][] | undefined {
+  #missedPacketsOf(session: StoredSession, offset: string): unknown[][] | undefined {
     const [time, ...fields] = offset.split(",");
     const sinceMs = Number(time);
     if (this.#unrecordedMs >= sinceMs) return undefined;

@@ -106,37 +106,43 @@ export class Requests {
     for (const [id, pending] of [...this.#pending]) {
       if (namespace !== undefined && namespace !== pending.request.namespace) continue;
       if (pending.missing?.delete(server) !== true) continue;
-      if (isLost) this.#fail(id, new Error("lost the connection to a socket.io server before it responded"));
+      if (isLost) this.#failRequest(id, new Error("lost the connection to a socket.io server before it responded"));
       else this.#finishIfComplete(id, pending);
     }
   }
 
   close(): void {
     for (const id of [...this.#pending.keys()]) {
-      this.#fail(id, mosaikError("closed", "the socket.io server or its network closed before all servers responded"));
+      this.#failRequest(
+        id,
+        mosaikError("closed", "the socket.io server or its network closed before all servers responded"),
+      );
     }
   }
 
   #startTimeout(id: string, { timeoutMs = TIMEOUT_MS }: ServerRequest): Timer {
     return this.#env.after(timeoutMs, () => {
       // Applications match this text, which is that of socket.io's own cluster adapter.
-      this.#fail(id, new Error(`timeout reached: missing ${this.#pending.get(id)?.missing?.size ?? "all"} responses`));
+      this.#failRequest(
+        id,
+        new Error(`timeout reached: missing ${this.#pending.get(id)?.missing?.size ?? "all"} responses`),
+      );
     });
   }
 
   #finishIfComplete(id: string, pending: Pending): void {
     if (pending.missing?.size !== 0) return;
     if (pending.acksDue <= 0) this.cancel(id);
-    this.#finish(pending, null);
+    this.#finishRequest(pending, null);
   }
 
-  #fail(id: string, error: Error): void {
+  #failRequest(id: string, error: Error): void {
     const pending = this.#pending.get(id);
     this.cancel(id);
-    if (pending !== undefined) this.#finish(pending, error);
+    if (pending !== undefined) this.#finishRequest(pending, error);
   }
 
-  #finish(pending: Pending, error: Error | null): void {
+  #finishRequest(pending: Pending, error: Error | null): void {
     if (pending.isDone) return;
     pending.isDone = true;
     this.#call(() => pending.request.onDone(error));

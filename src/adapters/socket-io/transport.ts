@@ -47,7 +47,7 @@ export class SocketTransport {
   /** @throws `too-large` */
   send(envelope: SocketEnvelope): void {
     try {
-      this.#offer(envelope);
+      this.#sendEnvelope(envelope);
     } catch (error) {
       if (!MosaikError.is(error, "too-large") && !MosaikError.is(error, "not-encodable")) throw error;
       this.#sendParts(packEnvelope(envelope), envelope.to);
@@ -66,7 +66,7 @@ export class SocketTransport {
   ): Promise<void> {
     for await (const arrived of this.consumer.messages()) {
       try {
-        const envelope = this.#assemble(arrived);
+        const envelope = this.#reassembleParts(arrived);
         if (envelope === undefined) onPart(arrived.value.server);
         else take(envelope, arrived.from);
       } catch (cause) {
@@ -86,7 +86,7 @@ export class SocketTransport {
     await Promise.all([this.producer.close(), this.consumer.close()]);
   }
 
-  #offer(envelope: SocketEnvelope): void {
+  #sendEnvelope(envelope: SocketEnvelope): void {
     const report = (cause: unknown): void => this.#warn("a message did not reach the other servers", { cause });
     try {
       if (this.producer.trySend(envelope) !== "queued") this.producer.send(envelope).catch(report);
@@ -102,12 +102,12 @@ export class SocketTransport {
     const count = Math.ceil(packed.length / PART_BYTES);
     for (let index = 0; index < count; index++) {
       const bytes = packed.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);
-      this.#offer({ server: this.#server, to, part: { index, count, bytes } });
+      this.#sendEnvelope({ server: this.#server, to, part: { index, count, bytes } });
     }
   }
 
   /** Returns undefined until a message is complete. */
-  #assemble({ value, from, missed }: Message<SocketEnvelope>): SocketEnvelope | undefined {
+  #reassembleParts({ value, from, missed }: Message<SocketEnvelope>): SocketEnvelope | undefined {
     if (missed > 0) {
       this.#unfinished.delete(from);
       this.#warn("this server missed messages, because it was disconnected or too slow", { peer: from, missed });

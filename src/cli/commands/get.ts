@@ -172,11 +172,11 @@ class Printer {
         this.#hasKey && kind !== undefined ? `key not found in \`${name}\`` : `\`${name}\` is empty or does not exist`;
       throw new CliFailure(EXIT.no, "not-there", what);
     }
-    const documents = items.map((item) => this.#documentOf(item));
+    const documents = items.map((item) => this.#jsonOfItem(item));
     if (this.#output.isJson) {
       const [only] = documents;
       this.#output.print(this.#hasKey ? { kind, ...only } : { kind, position, size, items: documents }, "");
-    } else for (const item of items) this.#output.line(this.#lineOf(item));
+    } else for (const item of items) this.#output.line(this.#textOfItem(item));
     if (items.length === size) return true;
     const rest = this.#hasKey
       ? "the value is too large"
@@ -191,7 +191,7 @@ class Printer {
   changes(before: ReadCollection | undefined, now: ReadCollection): void {
     this.#applyHeader(now);
     const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
-    if (isReset) this.#reset();
+    if (isReset) this.#announceReset();
     const printedTo = this.#printedTo;
     this.#printedTo = Math.max(printedTo, now.position);
     const known = new Map(before?.items.map((item) => [idOf(item), item]));
@@ -202,8 +202,8 @@ class Printer {
         : !isReset && known.get(idOf(item))?.position === item.position;
       known.delete(idOf(item));
       if (isKnown) continue;
-      if (this.#output.isJson) this.#output.print({ type: "set", ...this.#documentOf(item) }, "");
-      else this.#output.line(this.#lineOf(item));
+      if (this.#output.isJson) this.#output.print({ type: "set", ...this.#jsonOfItem(item) }, "");
+      else this.#output.line(this.#textOfItem(item));
     }
     if (before?.kind === "list") return;
     for (const { key } of known.values()) {
@@ -212,7 +212,7 @@ class Printer {
     }
   }
 
-  #reset(): void {
+  #announceReset(): void {
     this.#printedTo = 0;
     if (this.#output.isJson) this.#output.print({ type: "reset" }, "");
     else this.#output.note("the group was restored or re-created, so all entries are printed again");
@@ -226,11 +226,11 @@ class Printer {
     if (this.#hasKey && isWithout) throw wrongUsage(`a ${kind} has no keys: omit KEY`);
   }
 
-  #documentOf({ key, position, value, priority, holders, waiting, job }: ReadItem): object {
+  #jsonOfItem({ key, position, value, priority, holders, waiting, job }: ReadItem): object {
     return {
       ...keyFields(key),
       state: job?.state,
-      value: this.#valueOf(value),
+      value: this.#decodeValue(value),
       priority,
       holders: holders?.map(this.#nameOf),
       waiting,
@@ -238,11 +238,11 @@ class Printer {
     };
   }
 
-  #lineOf({ key, value, priority, holders, waiting, job }: ReadItem): string {
+  #textOfItem({ key, value, priority, holders, waiting, job }: ReadItem): string {
     const texts = this.#hasKey || key === undefined ? [] : [this.#keyText(key)];
     if (job !== undefined) texts.push(oneLine(job.state));
     if (priority !== undefined) texts.push(String(priority));
-    if (value !== undefined) texts.push(jsonText(this.#valueOf(value)));
+    if (value !== undefined) texts.push(jsonText(this.#decodeValue(value)));
     if (holders !== undefined) texts.push(jsonText({ holders: holders.map(this.#nameOf), waiting }));
     return texts.length === 0 ? "true" : texts.join(" ");
   }
@@ -255,7 +255,7 @@ class Printer {
     return /^("|-?\d[\d.e+-]*n?$)/.test(key) ? jsonText(key) : oneLine(key);
   }
 
-  #valueOf(bytes: Uint8Array | undefined): unknown {
+  #decodeValue(bytes: Uint8Array | undefined): unknown {
     if (bytes === undefined) return undefined;
     const decoded = this.#hasCodec ? undefined : this.#storedValue(bytes);
     if (decoded === undefined) return Buffer.from(bytes).toString("base64");

@@ -84,7 +84,7 @@ export class PageServer {
   async follow(check: () => Promise<DashboardData>, everyMs: number, signal: AbortSignal): Promise<void> {
     try {
       for (;;) {
-        await orAborted(this.#whenRead(), signal);
+        await orAborted(this.#untilBrowserConnects(), signal);
         this.#sendStatus(await orAborted(check(), signal));
         await sleep(everyMs, undefined, { signal });
       }
@@ -93,7 +93,7 @@ export class PageServer {
     }
   }
 
-  async #whenRead(): Promise<void> {
+  async #untilBrowserConnects(): Promise<void> {
     if (this.#readers.size > 0) return;
     await new Promise<void>((resolve) => {
       this.#onReader = resolve;
@@ -120,7 +120,7 @@ export class PageServer {
       response.end(`${refusal.reason}\n`);
     } else if (request.url === "/") {
       response.writeHead(200, { ...this.#headers, "content-type": "text/html; charset=utf-8" }).end(this.#page);
-    } else this.#addReader(response);
+    } else this.#openUpdateStream(response);
   }
 
   #refusalOf({ method, url, headers }: IncomingMessage): Refusal | undefined {
@@ -142,7 +142,7 @@ export class PageServer {
       : { code: 503, reason: "The dashboard is open in too many windows." };
   }
 
-  #addReader(response: ServerResponse): void {
+  #openUpdateStream(response: ServerResponse): void {
     response.writeHead(200, { ...this.#headers, "content-type": "application/x-ndjson" });
     response.flushHeaders();
     this.#readers.add(response);

@@ -82,11 +82,11 @@ export class CacheHeadroom {
       if (budgetBytes === 0) throw refusal;
       return { operations: puts.map(({ key }) => deleteKey(KIND.map, name, key)), refusal, release() {} };
     }
-    this.#count(name, growth, 1);
-    return { operations: puts, release: () => this.#count(name, growth, -1) };
+    this.#countReservedBytes(name, growth, 1);
+    return { operations: puts, release: () => this.#countReservedBytes(name, growth, -1) };
   }
 
-  #count(name: string, growth: Growth, sign: 1 | -1): void {
+  #countReservedBytes(name: string, growth: Growth, sign: 1 | -1): void {
     this.#groupBytes += sign * Math.max(0, growth.groupBytes);
     const cacheBytes = (this.#cacheBytes.get(name) ?? 0) + sign * Math.max(0, growth.cacheBytes);
     if (cacheBytes === 0) this.#cacheBytes.delete(name);

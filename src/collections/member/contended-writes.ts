@@ -132,7 +132,7 @@ export class ContendedWrites {
         stop();
         lane.waiters.splice(lane.waiters.indexOf(waiter), 1);
         this.#leaveQueue(call.first);
-        this.#schedule();
+        this.#scheduleAttempt();
         reject(error);
       };
       const go = (): void => {
@@ -157,7 +157,7 @@ export class ContendedWrites {
 
   #startWatching(): void {
     this.#keepAlive ??= this.#o.env.after(KEEP_ALIVE_MS, () => this.#sendKeepAlive());
-    this.#schedule();
+    this.#scheduleAttempt();
     if (this.#isWatching) return;
     this.#isWatching = true;
     const onChange = (): true | undefined => {
@@ -167,7 +167,7 @@ export class ContendedWrites {
       }
       // Throws once the member is closed or halted.
       this.#o.state();
-      this.#schedule();
+      this.#scheduleAttempt();
       return undefined;
     };
     this.#o.until(onChange, {}).catch((error: unknown) => {
@@ -177,7 +177,7 @@ export class ContendedWrites {
   }
 
   /** Attempts run the application's functions, so they must not start while the member notifies its listeners. */
-  #schedule(): void {
+  #scheduleAttempt(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     void Promise.resolve().then(() => {
@@ -185,8 +185,8 @@ export class ContendedWrites {
       const state = this.#stateIfReadable();
       for (const [id, lane] of this.#lanes) {
         if (state !== undefined) {
-          this.#advance(lane, state);
-          this.#releaseHeld(lane, state);
+          this.#runNextWaiter(lane, state);
+          this.#sendHeldWrites(lane, state);
         }
         if (lane.waiters.length === 0) this.#lanes.delete(id);
       }
@@ -206,7 +206,7 @@ export class ContendedWrites {
   }
 
   /** Sends the held writes once no earlier plain write waits. They do not wait for updates here, because new ones would keep overtaking them. */
-  #releaseHeld(lane: Lane, { line, position }: CollectionsState): void {
+  #sendHeldWrites(lane: Lane, { line, position }: CollectionsState): void {
     const { collection, key, waiters } = lane;
     if (waiters.at(-1)?.isHeld !== true) {
       lane.hold = undefined;
@@ -222,7 +222,7 @@ export class ContendedWrites {
     sendHeld(lane);
   }
 
-  #advance({ collection, key, waiters }: Lane, { line }: CollectionsState): void {
+  #runNextWaiter({ collection, key, waiters }: Lane, { line }: CollectionsState): void {
     const { client } = this.#o;
     while (waiters[0]?.isHeld === false && !line.has(client, waiters[0].first)) waiters.shift()?.go();
     const [head] = waiters;
@@ -240,7 +240,7 @@ export class ContendedWrites {
 
   /** Frees the call's place, because others would otherwise wait until it expires. */
   #leaveQueue(first: number): void {
-    if (this.#o.live()?.line.has(this.#o.client, first) === true) this.#send([stayInLine(first, 0)]);
+    if (this.#o.live()?.line.has(this.#o.client, first) === true) this.#sendBestEffort([stayInLine(first, 0)]);
   }
 
   #sendKeepAlive(): void {
@@ -254,12 +254,12 @@ export class ContendedWrites {
         if (!isHeld && waitMs > 0) operations.push(stayInLine(first, waitMs));
       }
     }
-    if (operations.length > 0) this.#send(operations);
-    this.#schedule();
+    if (operations.length > 0) this.#sendBestEffort(operations);
+    this.#scheduleAttempt();
   }
 
   /** If it fails, the next keep-alive or the place's expiry makes up for it. */
-  #send(operations: readonly Operation[]): void {
+  #sendBestEffort(operations: readonly Operation[]): void {
     this.#o.send(operations, KEEP_ALIVE_MS).catch(() => {});
   }
 }

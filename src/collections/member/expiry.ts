@@ -64,7 +64,7 @@ export class Expiry {
     const nowMs = this.#o.timeMs();
     const delayMs = Math.min(Math.max(1, nextMs - nowMs), CHECK_EVERY_MS);
     this.#timerMs = nowMs + delayMs;
-    this.#timer = this.#o.env.after(delayMs, () => this.#run());
+    this.#timer = this.#o.env.after(delayMs, () => this.#removeDueEntries());
   }
 
   stop(): void {
@@ -72,7 +72,7 @@ export class Expiry {
     this.#isSending = true;
   }
 
-  #run(): void {
+  #removeDueEntries(): void {
     this.#timer = undefined;
     const state = this.#o.led();
     if (state === undefined) return;

@@ -62,7 +62,7 @@ export class Heartbeat {
 
   /** The minimum time for which the group keeps a lease of this duration. */
   leftMs(leaseMs: number): number {
-    return Math.max(0, leaseMs * SAFE_PART - this.#silentMs);
+    return Math.max(0, leaseMs * SAFE_PART - this.#msSinceConfirmed);
   }
 
   /** The group has confirmed a command that was sent then. */
@@ -74,7 +74,7 @@ export class Heartbeat {
 
   /** Renews early, so that nearly the whole lease is left for work that blocks the event loop. Never rejects. */
   async refresh(): Promise<void> {
-    if (!this.#isStopped && this.#silentMs > this.renewed.ms * FRESH_PART) await this.#renew();
+    if (!this.#isStopped && this.#msSinceConfirmed > this.renewed.ms * FRESH_PART) await this.#renewLeases();
   }
 
   stop(): void {
@@ -82,12 +82,12 @@ export class Heartbeat {
     this.#timer?.cancel();
   }
 
-  get #silentMs(): number {
+  get #msSinceConfirmed(): number {
     const { us, wallMs } = readClocks(this.#o.env);
     return Math.max((us - this.#heard.us) / 1_000, wallMs - this.#heard.wallMs);
   }
 
-  get #renewalUs(): number {
+  get #nextRenewalUs(): number {
     // A renewal does not wait for the previous one, which may be queued behind this process's own writes.
     const everyMs = this.renewed.ms / RENEWALS_PER_LEASE;
     const delayMs = this.#hasFailed && this.#renewing === 0 ? Math.min(everyMs, AGAIN_AFTER_MS) : everyMs;
@@ -101,7 +101,7 @@ export class Heartbeat {
   }
 
   #scheduleTimer(): void {
-    const dueUs = Math.min(this.#renewalUs, this.#heard.us + this.held.ms * SAFE_PART * 1_000);
+    const dueUs = Math.min(this.#nextRenewalUs, this.#heard.us + this.held.ms * SAFE_PART * 1_000);
     if (dueUs === Number.POSITIVE_INFINITY || this.#isStopped) return;
     if (this.#timer !== undefined && this.#timerUs <= dueUs) return;
     this.#timer?.cancel();
@@ -113,11 +113,11 @@ export class Heartbeat {
   #onTimer(): void {
     this.#timer = undefined;
     if (this.isOver(this.held.ms)) this.#o.onSilent();
-    if (this.#renewalUs <= this.#o.env.clock.monotonicUs()) void this.#renew();
+    if (this.#nextRenewalUs <= this.#o.env.clock.monotonicUs()) void this.#renewLeases();
     this.#scheduleTimer();
   }
 
-  async #renew(): Promise<void> {
+  async #renewLeases(): Promise<void> {
     this.#renewing++;
     this.#renewedUs = this.#o.env.clock.monotonicUs();
     this.#hasFailed = !(await this.#o.renew(this.renewed.ms));

@@ -53,7 +53,7 @@ export class LateAnswers {
       const bytes = late.isTake ? bytesOf(late) : 0;
       this.#takenBytes += bytes;
       if (bytes > 0) this.#taken.set(receipt, late);
-      else this.#keep(receipt, late);
+      else this.#rememberAnswer(receipt, late);
     }
   }
 
@@ -62,7 +62,7 @@ export class LateAnswers {
     late.isTake = false;
     if (!this.#taken.delete(receipt)) return;
     this.#takenBytes -= bytesOf(late);
-    this.#keep(receipt, late);
+    this.#rememberAnswer(receipt, late);
   }
 
   /** Applies backpressure to calls that take items. @throws `overloaded` */
@@ -72,7 +72,7 @@ export class LateAnswers {
     throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
   }
 
-  #keep(receipt: Receipt, late: LateCall): void {
+  #rememberAnswer(receipt: Receipt, late: LateCall): void {
     this.#latest.set(receipt, late);
     if (this.#latest.size > LIMITS.lateAnswersMax) this.#latest.delete(this.#latest.keys().next().value as Receipt);
   }

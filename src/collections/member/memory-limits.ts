@@ -51,7 +51,7 @@ export class MemoryLimits {
 
   constructor(options: MemoryLimitsOptions) {
     this.#o = options;
-    this.#stopListening = options.member.conditions.listen(() => this.#refresh());
+    this.#stopListening = options.member.conditions.listen(() => this.#syncLimits());
   }
 
   /** The memory that the collections use on this replica. */
@@ -82,12 +82,12 @@ export class MemoryLimits {
     if (this.#isStopped) return;
     this.#timer ??= this.#o.env.after(AGAIN_AFTER_MS, () => {
       this.#timer = undefined;
-      this.#refresh();
+      this.#syncLimits();
     });
   }
 
   /** Called after each change, and repeatedly while something is due later. */
-  #refresh(): void {
+  #syncLimits(): void {
     const { member, room } = this.#o;
     const state = this.state;
     if (state === undefined || !member.isOnline || this.#isEnding) return;
@@ -105,7 +105,7 @@ export class MemoryLimits {
     if (!isNew && !hasRoom(room, bytesMax, bytes)) {
       this.#isEnding = true;
       env.after(0, () => end(noRoom(room, bytes)));
-    } else if (isVoter) this.#send([setBound(room.peer, room.bytesMax)]);
+    } else if (isVoter) this.#sendLimitChanges([setBound(room.peer, room.bytesMax)]);
   }
 
   /** Removes the bounds of peers that lost their votes. */
@@ -119,7 +119,7 @@ export class MemoryLimits {
     const former = [...bounds.keys()].filter((peer) => !voters.includes(peer));
     for (const peer of former) if (!this.#formerUs.has(peer)) this.#formerUs.set(peer, nowUs);
     const gone = former.filter((peer) => nowUs - (this.#formerUs.get(peer) ?? nowUs) >= FORGET_AFTER_MS * 1_000);
-    if (gone.length > 0) this.#send(gone.map((peer) => setBound(peer, undefined)));
+    if (gone.length > 0) this.#sendLimitChanges(gone.map((peer) => setBound(peer, undefined)));
     if (former.length > 0) this.#scheduleRefresh();
   }
 
@@ -144,7 +144,7 @@ export class MemoryLimits {
     problems.begin("group-full", "", `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node`);
   }
 
-  #send(operations: readonly Operation[]): void {
+  #sendLimitChanges(operations: readonly Operation[]): void {
     if (this.#isSending) return;
     if (this.#nowUs < this.#sendAgainUs) return this.#scheduleRefresh();
     this.#isSending = true;

@@ -33,7 +33,10 @@ export class Watches {
   }
 
   open<T>(name: string, buffer: ChangeBuffer<T>, { signal }: Wait): BufferedSubscription<T> {
-    const subscription = new BufferedSubscription(buffer, { signal, onEnd: (ended) => this.#forget(name, ended) });
+    const subscription = new BufferedSubscription(buffer, {
+      signal,
+      onEnd: (ended) => this.#removeSubscription(name, ended),
+    });
     if (subscription.isEnded) return subscription;
     const known = this.#watches.get(name) ?? new Map();
     this.#watches.set(name, known.set(subscription, buffer));
@@ -70,7 +73,7 @@ export class Watches {
       for (const subscription of [...watches.keys()]) subscription.end();
   }
 
-  #forget(name: string, subscription: object): void {
+  #removeSubscription(name: string, subscription: object): void {
     const watches = this.#watches.get(name);
     watches?.delete(subscription as BufferedSubscription<unknown>);
     if (watches?.size === 0) this.#watches.delete(name);

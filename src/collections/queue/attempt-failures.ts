@@ -49,7 +49,7 @@ export class AttemptFailures {
 
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
   noRoomDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
-    this.#forgetEnded(queue);
+    this.#forgetEndedJobs(queue);
     const waitedMs = this.#startWait(job);
     if (waitedMs >= NO_ROOM_GRACE_MS) return undefined;
     return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
@@ -67,7 +67,7 @@ export class AttemptFailures {
   }
 
   /** Stops at the first job that is still open, and moves it to the back, so that no call scans them all. */
-  #forgetEnded(queue: QueueCollection | undefined): void {
+  #forgetEndedJobs(queue: QueueCollection | undefined): void {
     for (const [name, postponed] of this.#noRoom) {
       const job = queue?.entries.get(postponed.id);
       this.#noRoom.delete(name);

@@ -96,7 +96,7 @@ export class Attempt {
     try {
       value = parts.values.decode(this.record.value);
     } catch (error) {
-      return this.#release(this.#failedOutcome(error, true, "the job's value cannot be decoded: "));
+      return this.#releaseSlot(this.#failedOutcome(error, true, "the job's value cannot be decoded: "));
     }
     if (settings.attemptTimeoutMs !== undefined)
       this.#timer = access.env.after(settings.attemptTimeoutMs, () => this.#timeOut());
@@ -105,11 +105,11 @@ export class Attempt {
       // A `finish` that the handler did not await still decides the outcome.
       if (this.#writes !== undefined) await Promise.all(this.#writes);
       this.#abortIfDenied();
-      this.#release(this.isOpen ? this.#doneOutcome(result) : undefined);
+      this.#releaseSlot(this.isOpen ? this.#doneOutcome(result) : undefined);
     } catch (error) {
       if (this.#writes !== undefined) await Promise.allSettled(this.#writes);
       this.#abortIfDenied();
-      this.#release(this.isOpen ? this.#thrownOutcome(error) : undefined);
+      this.#releaseSlot(this.isOpen ? this.#thrownOutcome(error) : undefined);
     }
   }
 
@@ -120,11 +120,11 @@ export class Attempt {
     const queue = this.#queueState();
     if (queue?.entries.get(id)?.isRunningAs(token) === true) return;
     const hasSlot = queue?.slot(worker, token, index) !== undefined;
-    this.abort(hasSlot ? jobFailed(this.#owner.parts.name, id, CANCELLED) : this.#leaseLost(), undefined);
+    this.abort(hasSlot ? jobFailed(this.#owner.parts.name, id, CANCELLED) : this.#leaseLostError(), undefined);
   }
 
   lose(): void {
-    this.abort(this.#leaseLost(), lossOf(this.record));
+    this.abort(this.#leaseLostError(), lossOf(this.record));
   }
 
   /** @param outcome - what the group is to record, unless the job has ended already */
@@ -133,8 +133,8 @@ export class Attempt {
     this.isAborted = true;
     const { access, settings } = this.#owner;
     this.#timer?.cancel();
-    this.#timer = access.env.after(settings.leaseMs, () => this.#release(undefined));
-    this.#stop(outcome);
+    this.#timer = access.env.after(settings.leaseMs, () => this.#releaseSlot(undefined));
+    this.#markStopped(outcome);
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
   }
@@ -148,7 +148,9 @@ export class Attempt {
   save(progress: unknown, write: (on: On) => unknown = () => {}): Promise<void> {
     return this.#trackWrite(async () => {
       const text = storedResult("progress", progress);
-      await this.#transact("save", write, () => saveJob(this.#owner.parts.name, this.slot.id, this.slot.token, text));
+      await this.#runJobTransaction("save", write, () =>
+        saveJob(this.#owner.parts.name, this.slot.id, this.slot.token, text),
+      );
       this.progress = text;
     });
   }
@@ -157,12 +159,12 @@ export class Attempt {
     const { parts } = this.#owner;
     const { id, token } = this.slot;
     return this.#trackWrite(async () => {
-      const result = await this.#transact("finish", write, (value) =>
+      const result = await this.#runJobTransaction("finish", write, (value) =>
         finishJob(parts.name, id, token, storedResult("result", value)),
       );
       this.#isFinished = true;
       this.#owner.access.queues.countAttempt(parts.name, "done");
-      this.#stop(undefined);
+      this.#markStopped(undefined);
       return result;
     });
   }
@@ -175,7 +177,7 @@ export class Attempt {
     return allowUnhandled(writing, this.signal);
   }
 
-  async #transact(
+  async #runJobTransaction(
     method: "save" | "finish",
     write: (on: On) => unknown,
     operationOf: (result: unknown) => WriteAttempt,
@@ -196,7 +198,7 @@ export class Attempt {
       const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
       const ifHeld = (result: unknown): WriteAttempt => {
         // `write` may have read `isHeld` too.
-        if (this.#wasDenied) throw this.#leaseLost();
+        if (this.#wasDenied) throw this.#leaseLostError();
         return operationOf(result);
       };
       const { result } = await transact(access, write as (on: On) => undefined, options, {
@@ -207,7 +209,7 @@ export class Attempt {
       return result;
     } catch (error) {
       this.#finishing -= isFinish;
-      const job = this.#ownJob();
+      const job = this.#jobIfStillHeld();
       if (isFinish && job?.state === "done" && MosaikError.is(error, "outcome-unknown", "result-unavailable"))
         return resultOf(job.result);
       if (MosaikError.is(error, "group-full")) this.#noRoom = error;
@@ -229,18 +231,18 @@ export class Attempt {
     return state && queueIn(state, this.#owner.parts.name);
   }
 
-  #ownJob(): JobRecord | undefined {
+  #jobIfStillHeld(): JobRecord | undefined {
     const job = this.#queueState()?.entries.get(this.slot.id);
     return job?.attempt?.token === this.slot.token ? job : undefined;
   }
 
-  #stop(outcome: AttemptOutcome | undefined): void {
+  #markStopped(outcome: AttemptOutcome | undefined): void {
     if (!this.isOpen) return;
     this.#owner.onStopped(this, outcome);
     this.isOpen = false;
   }
 
-  #release(outcome: AttemptOutcome | undefined): void {
+  #releaseSlot(outcome: AttemptOutcome | undefined): void {
     if (this.#isReleased) return;
     this.forget();
     this.#owner.onReleased(this, outcome);
@@ -301,7 +303,7 @@ export class Attempt {
     return backoffMs(this.record.attempts, JOB_BACKOFF, access.env.random);
   }
 
-  #leaseLost(): MosaikError {
+  #leaseLostError(): MosaikError {
     const { parts, settings } = this.#owner;
     const text = `a worker of \`${parts.name}\` has lost its job: the group has restarted, or this process could not confirm a renewal in time (\`leaseMs\` is ${settings.leaseMs})`;
     return mosaikError("lease-lost", text, { details: { token: this.token } });

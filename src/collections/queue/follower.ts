@@ -52,7 +52,7 @@ export class QueueFollower extends QueueTask {
     const room = followerRoom(state, queue, this.#parts.bytesMax);
     const next = list.sequence.at(cursor.taken);
     const isBlocked =
-      next !== undefined && next === this.#blocked?.item && this.#bytesOf(next, this.#blocked.pick, 0) > room;
+      next !== undefined && next === this.#blocked?.item && this.#jobBytesOf(next, this.#blocked.pick, 0) > room;
     if (next === undefined || isBlocked) return void this.hasWaitedFor(undefined);
     if (queue.mark(true, name)?.owner !== this.host.owner && !this.hasWaitedFor(cursor.version)) return undefined;
     const picks = this.#selectNextItems(list, cursor.taken, room);
@@ -78,8 +78,8 @@ export class QueueFollower extends QueueTask {
     while (picks.length < LIMITS.jobsPerCommandMax && commandBytes < BATCH_BYTES_MAX) {
       const item = list.sequence.at(from + picks.length);
       if (item === undefined) break;
-      const pick = item === this.#blocked?.item ? this.#blocked.pick : this.#selectItem(item);
-      jobBytes += this.#bytesOf(item, pick, picks.length);
+      const pick = item === this.#blocked?.item ? this.#blocked.pick : this.#applyWhereAndKey(item);
+      jobBytes += this.#jobBytesOf(item, pick, picks.length);
       if (pick !== undefined && jobBytes > room) {
         this.#blocked = { item, pick };
         break;
@@ -92,11 +92,11 @@ export class QueueFollower extends QueueTask {
     return picks;
   }
 
-  #bytesOf(item: ListItem, pick: ItemPick, number: number): number {
+  #jobBytesOf(item: ListItem, pick: ItemPick, number: number): number {
     return pick === undefined ? 0 : newJobBytes(followedJob(this.#prefix, number, item, pick.lane));
   }
 
-  #selectItem({ value: text }: ListItem): ItemPick {
+  #applyWhereAndKey({ value: text }: ListItem): ItemPick {
     const { where, key } = this.#settings;
     if (where === undefined && key === undefined) return PLAIN;
     try {

@@ -62,7 +62,7 @@ export class HandlerPacer {
     if (this.#sinceUs === undefined) return;
     const hasStarted = this.#share > 0;
     this.#share = 0;
-    if (this.#o.clock.monotonicUs() - this.#sinceUs >= SLICE_US) void this.#catchUp();
+    if (this.#o.clock.monotonicUs() - this.#sinceUs >= SLICE_US) void this.#pauseHandlerStarts();
     else if (hasStarted) this.#wakeWaiting();
   }
 
@@ -70,11 +70,11 @@ export class HandlerPacer {
   endPass(): void {
     if (this.#share > 0 || this.#sinceUs === undefined) return;
     // The slice ran out during this pass, and no further pass would wake those that were not admitted.
-    if (this.#waiting.size > 0) void this.#catchUp();
+    if (this.#waiting.size > 0) void this.#pauseHandlerStarts();
     else this.#endSlice();
   }
 
-  async #catchUp(): Promise<void> {
+  async #pauseHandlerStarts(): Promise<void> {
     const slow = [...this.#starters];
     for (const starter of slow) starter.quickStarts = 0;
     this.#endSlice();

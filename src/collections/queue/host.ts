@@ -104,7 +104,7 @@ export class QueueHost {
 
   constructor(options: QueueHostOptions) {
     this.o = options;
-    this.pacer = new HandlerPacer({ clock: options.env.clock, catchUp: () => this.#catchUp() });
+    this.pacer = new HandlerPacer({ clock: options.env.clock, catchUp: () => this.#flushReportsAndLeases() });
   }
 
   get isSuspended(): boolean {
@@ -122,7 +122,7 @@ export class QueueHost {
     if (!this.#hasLoggedVersion && (this.o.state()?.position ?? 0) > 0) {
       this.#hasLoggedVersion = true;
       this.o.logger.warn(
-        { queues: [...new Set(this.#allTasks().map(({ queue }) => queue))] },
+        { queues: [...new Set(this.#hostedTaskList().map(({ queue }) => queue))] },
         `job queues are waiting: ${NEEDS_VERSION_2}`,
       );
     }
@@ -180,12 +180,12 @@ export class QueueHost {
   /** Runs a task at the end of this turn, so that it sends one command for all that has happened. */
   wake(task: HostedTask): void {
     if (this.#tasks.has(task)) this.#woken.add(task);
-    this.#scheduleRun();
+    this.#scheduleTaskRun();
   }
 
   /** Undefined if a callback of `locks.run` may start now. Otherwise it resolves when the caller is to ask again. */
   paceLockRun(): Promise<void> | undefined {
-    this.#scheduleRun();
+    this.#scheduleTaskRun();
     return this.pacer.admit(this.#lockRuns) ? undefined : new Promise((resolve) => this.#waitingRuns.push(resolve));
   }
 
@@ -193,7 +193,7 @@ export class QueueHost {
   refresh(): void {
     if (this.#tasks.size === 0) return;
     for (const task of this.#listeners.get(ANY_CHANGE) ?? []) this.#woken.add(task);
-    this.#scheduleRun();
+    this.#scheduleTaskRun();
   }
 
   onChanges(changes: readonly ItemChange[]): void {
@@ -211,41 +211,41 @@ export class QueueHost {
 
   onReplaced(): void {
     this.#wasServing = false;
-    for (const task of this.#allTasks()) task.onReplaced();
+    for (const task of this.#hostedTaskList()) task.onReplaced();
   }
 
   onHistoryEnded(): void {
     this.#wasServing = false;
-    for (const task of this.#allTasks()) task.onHistoryEnded();
+    for (const task of this.#hostedTaskList()) task.onHistoryEnded();
   }
 
   /** Closes all handles. Jobs get five seconds to finish, and may still use the group. */
   drain(): Promise<void> {
-    this.#draining ??= this.#drain();
+    this.#draining ??= this.#drainTasks();
     return this.#draining;
   }
 
   /** Runs `work` once the workers have finished their jobs, or have handed them back after five seconds. They take none until it has ended. */
   async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
-    this.#suspend(1);
+    this.#countSuspension(1);
     try {
       if (this.hasTasks) await this.#untilIdle(signal);
       await work();
     } finally {
-      this.#suspend(-1);
+      this.#countSuspension(-1);
     }
   }
 
   async #untilIdle(signal: AbortSignal | undefined): Promise<void> {
-    const isIdle = (): true | undefined => this.#allTasks().every((task) => task.isIdle) || undefined;
+    const isIdle = (): true | undefined => this.#hostedTaskList().every((task) => task.isIdle) || undefined;
     const wait = (timeoutMs: number): Promise<unknown> =>
       tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
     await wait(DRAIN_MS);
-    for (const task of this.#allTasks()) task.handBack();
+    for (const task of this.#hostedTaskList()) task.handBack();
     await wait(HAND_BACK_MS);
   }
 
-  #suspend(change: 1 | -1): void {
+  #countSuspension(change: 1 | -1): void {
     this.#suspensions += change;
     for (const task of this.#tasks) this.wake(task);
   }
@@ -253,24 +253,25 @@ export class QueueHost {
   close(failure?: MosaikError): void {
     this.#passes.close();
     this.#isClosed = true;
-    for (const task of this.#allTasks()) task.end(failure);
+    for (const task of this.#hostedTaskList()) task.end(failure);
   }
 
-  async #drain(): Promise<void> {
+  async #drainTasks(): Promise<void> {
     if (this.o.failure() !== undefined) return;
     await tryWithin(this.o.env, { timeoutMs: DRAIN_MS }, (signal) =>
-      Promise.all(this.#allTasks().map((task) => task.drain(signal))),
+      Promise.all(this.#hostedTaskList().map((task) => task.drain(signal))),
     );
   }
 
-  #allTasks(): readonly HostedTask[] {
+  #hostedTaskList(): readonly HostedTask[] {
     return [...this.#tasks];
   }
 
-  async #catchUp(): Promise<void> {
+  async #flushReportsAndLeases(): Promise<void> {
     const { env } = this.o;
-    const heartbeats = [this.o.heartbeat(), ...this.#allTasks().flatMap(({ heartbeat }) => heartbeat ?? [])];
-    const isReported = (): true | undefined => !this.#allTasks().some(({ hasReports }) => hasReports) || undefined;
+    const heartbeats = [this.o.heartbeat(), ...this.#hostedTaskList().flatMap(({ heartbeat }) => heartbeat ?? [])];
+    const isReported = (): true | undefined =>
+      !this.#hostedTaskList().some(({ hasReports }) => hasReports) || undefined;
     await tryWithin(env, { timeoutMs: CATCH_UP_MS }, (signal) =>
       Promise.allSettled([
         new Promise<void>((resolve) => env.after(0, resolve)),
@@ -280,7 +281,7 @@ export class QueueHost {
     );
   }
 
-  #scheduleRun(): void {
+  #scheduleTaskRun(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
     atEndOfTurn(() => {

@@ -52,12 +52,12 @@ export class QueueRuns extends QueueTask {
           ({ position }) => {
             call.position = position;
             listen();
-            this.#check(call);
+            this.#checkForOutcome(call);
           },
           (error: unknown) => {
             if (!MosaikError.is(error, "outcome-unknown")) return reject(error);
             listen();
-            return this.#recover(call, error);
+            return this.#resolveUnknownAdd(call, error);
           },
         );
       });
@@ -73,11 +73,11 @@ export class QueueRuns extends QueueTask {
 
   override onChange({ after }: ItemChange): void {
     const record = after as QueueRecord | undefined;
-    if (record?.type === "waiter") this.#settle(record);
+    if (record?.type === "waiter") this.#settleCall(record);
   }
 
   override onReplaced(): void {
-    for (const call of this.#calls.values()) this.#check(call);
+    for (const call of this.#calls.values()) this.#checkForOutcome(call);
   }
 
   override onHistoryEnded(): void {
@@ -114,7 +114,7 @@ export class QueueRuns extends QueueTask {
   }
 
   /** The job may have been added without an answer. Once a later command has one, the state shows whether it was. */
-  async #recover(call: WaitingCall, unknown: MosaikError): Promise<void> {
+  async #resolveUnknownAdd(call: WaitingCall, unknown: MosaikError): Promise<void> {
     try {
       await this.send([endWait(this.queue, call.id, "")], Number.POSITIVE_INFINITY);
     } catch {
@@ -124,19 +124,19 @@ export class QueueRuns extends QueueTask {
     if (state === undefined || queueIn(state, this.queue)?.waiter(call.id, call.caller) === undefined)
       return call.reject(unknown);
     call.position = state.position;
-    this.#check(call);
+    this.#checkForOutcome(call);
   }
 
-  #check({ id, caller, position, reject }: WaitingCall): void {
+  #checkForOutcome({ id, caller, position, reject }: WaitingCall): void {
     const state = this.host.o.state();
     const waiter = state && queueIn(state, this.queue)?.waiter(id, caller);
-    if (waiter !== undefined) return this.#settle(waiter);
+    if (waiter !== undefined) return this.#settleCall(waiter);
     if (position === undefined || state === undefined || state.position < position) return;
     const text = `the outcome of job \`${id}\` of \`${this.queue}\` is unknown: the group has lost its state, or this node was disconnected for ten minutes after the job ended`;
     reject(mosaikError("result-unavailable", text, { outcome: "unknown", details: { position } }));
   }
 
-  #settle({ id, caller, dueMs, result, failure }: WaiterRecord): void {
+  #settleCall({ id, caller, dueMs, result, failure }: WaiterRecord): void {
     const call = dueMs === 0 ? undefined : this.#calls.get(caller);
     try {
       if (failure === undefined) call?.resolve(resultOf(result));

@@ -80,7 +80,7 @@ export abstract class QueueTask implements HostedTask {
       const sending = this.step(state);
       if (sending !== undefined) void this.#awaitSend(sending);
     } catch (error) {
-      this.#fail(error);
+      this.#stopWithError(error);
     }
   }
 
@@ -140,7 +140,7 @@ export abstract class QueueTask implements HostedTask {
       this.#failures = 0;
       this.#loggedCode = undefined;
     } catch (error) {
-      if (!isTemporary(error)) return this.#fail(error);
+      if (!isTemporary(error)) return this.#stopWithError(error);
       this.#retryAtMs = this.nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.o.env.random);
       if (MosaikError.is(error, "group-full", "not-allowed", "overloaded") && error.code !== this.#loggedCode) {
         this.#loggedCode = error.code;
@@ -152,7 +152,7 @@ export abstract class QueueTask implements HostedTask {
     }
   }
 
-  #fail(cause: unknown): void {
+  #stopWithError(cause: unknown): void {
     if (this.#isEnded) return;
     const text = `a ${this.role} of \`${this.queue}\` has stopped`;
     const failure = this.host.o.failure() ?? (MosaikError.is(cause) ? cause : mosaikError("closed", text, { cause }));

@@ -123,7 +123,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   get counts(): Readonly<Record<JobState, number>> {
-    const indexes = this.#read()?.indexes;
+    const indexes = this.#readQueue()?.indexes;
     return Object.fromEntries(JOB_STATES.map((state) => [state, indexes?.[state].size ?? 0])) as Record<
       JobState,
       number
@@ -131,16 +131,16 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   get workers(): Queue<V>["workers"] {
-    const workers = this.#read()?.indexes.workers.leading(() => true) ?? [];
+    const workers = this.#readQueue()?.indexes.workers.leading(() => true) ?? [];
     return workers.map(({ enlistment: { peer, concurrency }, running }) => ({ peer, concurrency, running }));
   }
 
   get isPaused(): boolean {
-    return this.#read()?.isPaused ?? false;
+    return this.#readQueue()?.isPaused ?? false;
   }
 
   get(id: string): JobInfo<V, Result, Progress> | undefined {
-    const job = this.#read(textOf("id", id))?.entries.get(id);
+    const job = this.#readQueue(textOf("id", id))?.entries.get(id);
     return job && this.#infoOf(job);
   }
 
@@ -149,8 +149,8 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     const offset = countOf("offset", options.offset ?? 0, 0);
     stateOf(state);
     // Also throws if this member cannot serve reads yet.
-    this.#read();
-    return { [Symbol.iterator]: () => this.#jobs(state, offset) };
+    this.#readQueue();
+    return { [Symbol.iterator]: () => this.#iterateJobs(state, offset) };
   }
 
   watch(options: WatchOptions<string> = NO_OPTIONS): Subscription<JobChange<V, Result, Progress>> {
@@ -164,7 +164,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       position,
     });
     const changes = new JobChanges((key) => where(key as string), eventOf);
-    const now = this.#read();
+    const now = this.#readQueue();
     if (initial) changes.begin(now);
     return this.#access.watch(this.name, changes, { signal });
   }
@@ -177,7 +177,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     const request = (): Request<JobName & { readonly isNew: boolean }> => {
       if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
       checkStrictly(options, FIELDS.add);
-      const operation = this.#addOperation(this.#newJob(value, options), "");
+      const operation = this.#makeAddOperation(this.#newJob(value, options), "");
       const { collection: queue, job } = operation;
       return {
         operations: [operation],
@@ -193,7 +193,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       checkStrictly(options, ["signal"]);
       return (item: { readonly value: In } & JobOptions): AddJob => {
         checkFields(item, "each of `jobs`", FIELDS.item, ELSEWHERE);
-        return this.#addOperation(this.#newJob(item.value, item), "");
+        return this.#makeAddOperation(this.#newJob(item.value, item), "");
       };
     };
     const method = { name: "addMany", takes: ["signal"] };
@@ -210,7 +210,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       const { signal } = options;
       return QueueRuns.of(access.queues, this.name).wait(added.job.id, signal, (caller) =>
         access.write(
-          () => ({ operations: [this.#addOperation(added, caller)], values: [value], resultOf: asBoolean }),
+          () => ({ operations: [this.#makeAddOperation(added, caller)], values: [value], resultOf: asBoolean }),
           {
             signal,
           },
@@ -221,28 +221,28 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   cancel(id: string, options: Deadline = NO_OPTIONS): Written {
-    return this.#write(options, () => cancelInQueue(this.name, textOf("id", id), this.#parts));
+    return this.#writeOperation(options, () => cancelInQueue(this.name, textOf("id", id), this.#parts));
   }
 
   retry(id: string, options: Deadline = NO_OPTIONS): Written {
-    return this.#write(options, () => retryInQueue(this.name, textOf("id", id)));
+    return this.#writeOperation(options, () => retryInQueue(this.name, textOf("id", id)));
   }
 
   delete(id: string, options: Deadline = NO_OPTIONS): Written {
-    return this.#write(options, () => deleteInQueue(this.name, textOf("id", id)));
+    return this.#writeOperation(options, () => deleteInQueue(this.name, textOf("id", id)));
   }
 
   pause(options: Deadline = NO_OPTIONS): Written {
-    return this.#write(options, () => pauseQueue(this.name, true));
+    return this.#writeOperation(options, () => pauseQueue(this.name, true));
   }
 
   resume(options: Deadline = NO_OPTIONS): Written {
-    return this.#write(options, () => pauseQueue(this.name, false));
+    return this.#writeOperation(options, () => pauseQueue(this.name, false));
   }
 
   clear(options: Wait & Options<{ state: JobState }> = NO_OPTIONS): Promise<number> {
     this.#access.assertAlone("clear");
-    return this.#access.allowUnhandled(this.#clear(options), options ?? {});
+    return this.#access.allowUnhandled(this.#clearJobs(options), options ?? {});
   }
 
   work(handler: Parameters<Queue<V, Result, Progress>["work"]>[0], options: WorkOptions = NO_OPTIONS): Handle {
@@ -278,11 +278,11 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return newJobOf(id, this.#parts.values.encode(value), options, this.#wallMs);
   }
 
-  #addOperation(job: NewJob, caller: string): AddJob {
+  #makeAddOperation(job: NewJob, caller: string): AddJob {
     return addToQueue(this.name, job, caller, this.#parts.bytesMax);
   }
 
-  #write(options: Deadline, build: () => Operation): Written {
+  #writeOperation(options: Deadline, build: () => Operation): Written {
     const request = (): Request<boolean> => {
       checkStrictly(options, DEADLINE);
       return { operations: [build()], resultOf: asBoolean };
@@ -291,7 +291,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   /** Stops after as many jobs as there were at first, so that a busy producer cannot keep it going. */
-  async #clear(options: Wait & Options<{ state: JobState }>): Promise<number> {
+  async #clearJobs(options: Wait & Options<{ state: JobState }>): Promise<number> {
     checkStrictly(options, ["signal", "state"]);
     const { signal } = options;
     const operations = [clearQueue(this.name, options.state === undefined ? undefined : stateOf(options.state))];
@@ -302,17 +302,17 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       const { result } = await this.#access.write(() => request, { signal });
       [count, left] = [count + result[0], result[1]];
     }
-    if (options.state === undefined) await this.#write({ signal }, () => clearMarks(this.name));
+    if (options.state === undefined) await this.#writeOperation({ signal }, () => clearMarks(this.name));
     return count;
   }
 
   /** @param id - the only job that the caller reads */
-  #read(id?: string): QueueCollection | undefined {
+  #readQueue(id?: string): QueueCollection | undefined {
     return this.#access.read(this.name, KIND.queue, id) as QueueCollection | undefined;
   }
 
-  *#jobs(state: JobState, offset: number): Generator<JobInfo<V, Result, Progress>, void, void> {
-    const jobs = this.#read()?.indexes[state].capture();
+  *#iterateJobs(state: JobState, offset: number): Generator<JobInfo<V, Result, Progress>, void, void> {
+    const jobs = this.#readQueue()?.indexes[state].capture();
     const isReversed = jobs?.at(0)?.hasEnded === true;
     for (let at = offset; jobs !== undefined && at < jobs.length; at++)
       yield this.#infoOf(jobs.at(isReversed ? jobs.length - 1 - at : at) as JobRecord);

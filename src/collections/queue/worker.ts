@@ -87,7 +87,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.#slotsMax = settings.concurrency;
     this.heartbeat = new Heartbeat({
       env: access.env,
-      renew: (timeoutMs) => this.#renew(timeoutMs),
+      renew: (timeoutMs) => this.#renewLease(timeoutMs),
       onSilent: () => this.#abandonAllJobs(),
     });
     this.#drained = new Promise((resolve) => {
@@ -123,16 +123,16 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
-    this.#stopCounting(attempt);
-    if (outcome !== undefined) this.#report(attempt.slot, outcome, true);
+    this.#untrackAttempt(attempt);
+    if (outcome !== undefined) this.#enqueueReport(attempt.slot, outcome, true);
   }
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
-    if (attempt.isOpen) this.#stopCounting(attempt);
+    if (attempt.isOpen) this.#untrackAttempt(attempt);
     if (outcome !== undefined && !this.isHeld()) this.attemptFailures.warn({ queue: this.queue }, ENDED_LATE);
     this.#attempts.delete(attempt);
-    this.#report(attempt.slot, outcome, false);
-    if (this.#isClosing && this.#attempts.size === 0) this.#limitFinalReports(this.settings.leaseMs);
+    this.#enqueueReport(attempt.slot, outcome, false);
+    if (this.#isClosing && this.#attempts.size === 0) this.#setFinalReportTimeout(this.settings.leaseMs);
   }
 
   override onChange({ before }: ItemChange): void {
@@ -160,11 +160,11 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   override async drain(signal: AbortSignal | undefined): Promise<void> {
     this.#isClosing = true;
     if (!this.#hasRegistered && this.#attempts.size === 0) return this.end();
-    if (this.#attempts.size === 0) this.#limitFinalReports(this.settings.leaseMs);
+    if (this.#attempts.size === 0) this.#setFinalReportTimeout(this.settings.leaseMs);
     this.host.wake(this);
     const handBack = (): void => {
       this.handBack();
-      this.#limitFinalReports(HAND_BACK_MS);
+      this.#setFinalReportTimeout(HAND_BACK_MS);
     };
     if (signal?.aborted === true) handBack();
     const stopListening = signal?.aborted === false ? whenAborted(signal, handBack) : undefined;
@@ -173,12 +173,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   override handBack(): void {
-    this.#abortAll(mosaikError("closed", "the worker is stopping, and has handed the job back"), HANDED_BACK);
+    this.#abortAllAttempts(mosaikError("closed", "the worker is stopping, and has handed the job back"), HANDED_BACK);
   }
 
   override end(failure?: MosaikError): void {
     super.end(failure);
-    this.#abortAll(failure ?? mosaikError("closed", "the worker was closed"), undefined);
+    this.#abortAllAttempts(failure ?? mosaikError("closed", "the worker was closed"), undefined);
     for (const attempt of this.#attempts) attempt.forget();
     this.heartbeat.stop();
     this.#closeTimer?.timer.cancel();
@@ -188,7 +188,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   protected step(state: CollectionsState): Promise<unknown> | undefined {
     const queue = queueIn(state, this.queue);
     const record = queue?.worker(this.#registration.id);
-    if (queue === undefined || record === undefined) return this.#register();
+    if (queue === undefined || record === undefined) return this.#registerWorker();
     for (const slot of queue.slotsOf(this.#registration.id, this.#seenToken)) {
       this.#seenToken = slot.token;
       this.#taken.push({ slot, takenMs: this.#takeSentMs });
@@ -197,7 +197,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       // After a command without an answer, only another one proves that the lease still runs.
       if (!this.isHeld()) return this.#reportAndTakeJobs(record, "renew");
       const count = this.#taken.length;
-      const isAdmitted = this.#startTaken(queue);
+      const isAdmitted = this.#startTakenJobs(queue);
       // Handlers that end in this turn get into the next command.
       if (this.#taken.length < count) return void this.host.wake(this);
       if (!isAdmitted)
@@ -206,7 +206,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     if (this.#isStopping) return this.#stepToClose(record);
     // After a suspension, the others must learn that this worker has free slots again.
     const isResuming = record.slotsMax === 0 && this.#freeSlots > 0;
-    if (this.hasReports || isResuming || this.#shouldTake(queue)) return this.#reportAndTakeJobs(record, "take");
+    if (this.hasReports || isResuming || this.#shouldTakeJob(queue)) return this.#reportAndTakeJobs(record, "take");
     return undefined;
   }
 
@@ -218,7 +218,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     return undefined;
   }
 
-  #register(): Promise<unknown> | undefined {
+  #registerWorker(): Promise<unknown> | undefined {
     // The group has no slots left to report on.
     this.#reports = [];
     this.#taken = [];
@@ -241,7 +241,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const keptSlots = record.running - reports.filter(({ keepsSlot }) => !keepsSlot).length;
     this.#slotsMax = this.#isStopping ? 0 : Math.max(0, Math.min(concurrency, keptSlots + this.#freeSlots));
     if (step === "take") this.#takeSentMs = this.nowMs;
-    await this.#send(
+    await this.#sendWorkCommand(
       workInQueue(this.queue, { worker: this.#registration.id, reports, step, slotsMax: this.#slotsMax }),
     );
     pending.splice(0, reports.length);
@@ -249,12 +249,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   /** A separate command, because the loop may be waiting for one that is lost. */
-  async #renew(timeoutMs: number): Promise<boolean> {
+  async #renewLease(timeoutMs: number): Promise<boolean> {
     const work = { worker: this.#registration.id, reports: [], step: "renew", slotsMax: this.#slotsMax } as const;
-    return this.#send(workInQueue(this.queue, work), timeoutMs).catch(() => false);
+    return this.#sendWorkCommand(workInQueue(this.queue, work), timeoutMs).catch(() => false);
   }
 
-  async #send(work: Operation, timeoutMs?: number): Promise<boolean> {
+  async #sendWorkCommand(work: Operation, timeoutMs?: number): Promise<boolean> {
     const sent = readClocks(this.access.env);
     const isKnown = (await this.send([work], timeoutMs)) === true;
     if (isKnown) this.heartbeat.record(sent);
@@ -262,7 +262,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   /** Leaves a job to the worker whose turn it is, so that one command takes it, and work spreads evenly. */
-  #shouldTake(queue: QueueCollection): boolean {
+  #shouldTakeJob(queue: QueueCollection): boolean {
     const timeMs = this.host.o.timeMs();
     const ready = this.#freeSlots > 0 && !queue.isPaused ? queue.indexes.ready.size : 0;
     const available = ready === 0 ? 0 : Math.min(ready, startsAllowed(queue, this.#registration, timeMs));
@@ -277,7 +277,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   /** Starts or hands back each taken job that need not wait. @returns false if the pacer has stopped it */
-  #startTaken(queue: QueueCollection): boolean {
+  #startTakenJobs(queue: QueueCollection): boolean {
     const rates = this.#rates;
     // Read once, so that jobs with the same key start in order.
     const nowMs = rates === undefined ? 0 : this.nowMs;
@@ -288,23 +288,23 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       const job = queue.entries.get(slot.id);
       // An earlier handler may have closed the worker.
       const isUnwanted = this.#isStopping || this.isEnded || queue.isPaused;
-      if (job?.isRunningAs(slot.token) !== true) this.#report(slot, undefined, false);
+      if (job?.isRunningAs(slot.token) !== true) this.#enqueueReport(slot, undefined, false);
       else if (isUnwanted || rates?.isLate(slot.token, slot.lane, nowMs - takenMs))
-        this.#report(slot, HANDED_BACK, false);
+        this.#enqueueReport(slot, HANDED_BACK, false);
       else {
         const waitMs = (rates?.nextStartMs(slot.lane) ?? 0) - nowMs;
         if (waitMs > 0) this.wakeIn(waitMs);
         else isAdmitted &&= this.host.pacer.admit(this);
         if (waitMs > 0 || !isAdmitted) waiting.push(taken);
-        else this.#start(slot, job);
+        else this.#startAttempt(slot, job);
       }
     }
     this.#taken = waiting;
     return isAdmitted;
   }
 
-  #start(slot: SlotRecord, job: JobRecord): void {
-    if (!this.isHeld()) return this.#report(slot, HANDED_BACK, false);
+  #startAttempt(slot: SlotRecord, job: JobRecord): void {
+    if (!this.isHeld()) return this.#enqueueReport(slot, HANDED_BACK, false);
     this.#rates?.onStart(slot.lane, this.nowMs);
     const attempt = new Attempt(this, slot, job);
     this.#attempts.add(attempt);
@@ -313,12 +313,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     void attempt.run();
   }
 
-  #stopCounting(attempt: Attempt): void {
+  #untrackAttempt(attempt: Attempt): void {
     if (this.#open.get(attempt.slot.id) === attempt) this.#open.delete(attempt.slot.id);
     this.heartbeat.held.remove(this.#registration.leaseMs);
   }
 
-  #report({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {
+  #enqueueReport({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {
     if (outcome?.type === "done" || outcome?.type === "failed") this.host.countAttempt(this.queue, outcome.type);
     if (worker === this.#registration.id) this.#reports.push({ token, index, outcome, keepsSlot });
     this.host.wake(this);
@@ -328,12 +328,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     for (const attempt of [...this.#attempts]) if (attempt.isOpen) attempt.lose();
   }
 
-  #abortAll(reason: MosaikError, outcome: AttemptOutcome | undefined): void {
+  #abortAllAttempts(reason: MosaikError, outcome: AttemptOutcome | undefined): void {
     for (const attempt of [...this.#attempts]) attempt.abort(reason, outcome);
   }
 
   /** Bounds the wait for the last reports. Without them, the group ends the worker's lease. */
-  #limitFinalReports(ms: number): void {
+  #setFinalReportTimeout(ms: number): void {
     if (this.isEnded || ms >= (this.#closeTimer?.ms ?? Number.POSITIVE_INFINITY)) return;
     this.#closeTimer?.timer.cancel();
     const giveUp = (): void => {

@@ -46,7 +46,7 @@ export class ChunkedArray<T> implements Iterable<T> {
   /** @returns undefined if there is no such index */
   at(index: number): T | undefined {
     if (index < 0 || index >= this.#length) return undefined;
-    const { chunk, at } = this.#locate(index);
+    const { chunk, at } = this.#locateIndex(index);
     return this.#chunks[chunk]?.items[at];
   }
 
@@ -61,7 +61,7 @@ export class ChunkedArray<T> implements Iterable<T> {
   push(item: T): void {
     const last = this.#chunks.length - 1;
     if (last < 0 || (this.#chunks[last] as Chunk<T>).items.length === CHUNK_MAX)
-      return this.#insert({ chunk: last + 1, at: 0 }, [item]);
+      return this.#insertItems({ chunk: last + 1, at: 0 }, [item]);
     this.#writableChunk(last).push(item);
     this.#length++;
   }
@@ -71,7 +71,7 @@ export class ChunkedArray<T> implements Iterable<T> {
     const items = this.#writableChunk(0);
     items.shift();
     this.#length--;
-    this.#moveStarts(0, -1);
+    this.#shiftChunkStarts(0, -1);
     if (items.length > 0) return;
     this.#chunks.shift();
     this.#starts?.shift();
@@ -81,33 +81,34 @@ export class ChunkedArray<T> implements Iterable<T> {
   splice(start: number, deleteCount: number, items: readonly T[] = []): readonly T[] {
     const removed: T[] = [];
     while (removed.length < deleteCount) {
-      for (const item of this.#remove(this.#locate(start), deleteCount - removed.length)) removed.push(item);
+      for (const item of this.#removeFromChunk(this.#locateIndex(start), deleteCount - removed.length))
+        removed.push(item);
     }
-    if (items.length > 0) this.#insert(this.#locate(start), items);
+    if (items.length > 0) this.#insertItems(this.#locateIndex(start), items);
     return removed;
   }
 
   /** Inserts the item after those for which `isBefore` holds. */
   insertAfter(isBefore: (item: T) => boolean, item: T): void {
-    this.#insert(this.#search(isBefore), [item]);
+    this.#insertItems(this.#binarySearch(isBefore), [item]);
   }
 
   /** Removes the item after those for which `isBefore` holds. @param only - if given, any other item stays */
   removeAfter(isBefore: (item: T) => boolean, only?: T): void {
-    const place = this.#search(isBefore);
-    if (only === undefined || this.#chunks[place.chunk]?.items[place.at] === only) this.#remove(place, 1);
+    const place = this.#binarySearch(isBefore);
+    if (only === undefined || this.#chunks[place.chunk]?.items[place.at] === only) this.#removeFromChunk(place, 1);
   }
 
   /** The number of items for which `isBefore` holds. */
   count(isBefore: (item: T) => boolean): number {
-    const { chunk, at } = this.#search(isBefore);
+    const { chunk, at } = this.#binarySearch(isBefore);
     return chunk === this.#chunks.length ? this.#length : (this.#startsOfChunks()[chunk] as number) + at;
   }
 
   /** Copies the items after those for which `isBefore` holds, as long as `isWithin` holds. Unlike an iterator, this does not slow down later changes. */
   range(isBefore: (item: T) => boolean, isWithin: (item: T) => boolean, max: number): T[] {
     const found: T[] = [];
-    for (let { chunk, at } = this.#search(isBefore); chunk < this.#chunks.length; chunk++, at = 0) {
+    for (let { chunk, at } = this.#binarySearch(isBefore); chunk < this.#chunks.length; chunk++, at = 0) {
       const { items } = this.#chunks[chunk] as Chunk<T>;
       for (; at < items.length; at++) {
         if (found.length >= max || !isWithin(items[at] as T)) return found;
@@ -119,17 +120,17 @@ export class ChunkedArray<T> implements Iterable<T> {
 
   /** The items from this index on. Later changes do not show. */
   from(index: number): Iterable<T> {
-    return upwards(this.#markShared(), this.#locate(Math.min(index, this.#length)));
+    return upwards(this.#markShared(), this.#locateIndex(Math.min(index, this.#length)));
   }
 
   /** The items after those for which `isBefore` holds. Later changes do not show. */
   after(isBefore: (item: T) => boolean): Iterable<T> {
-    return upwards(this.#markShared(), this.#search(isBefore));
+    return upwards(this.#markShared(), this.#binarySearch(isBefore));
   }
 
   /** The items for which `isBefore` holds, the last one first. Later changes do not show. */
   before(isBefore: (item: T) => boolean): Iterable<T> {
-    return downwards(this.#markShared(), this.#search(isBefore));
+    return downwards(this.#markShared(), this.#binarySearch(isBefore));
   }
 
   [Symbol.iterator](): Iterator<T> {
@@ -159,7 +160,7 @@ export class ChunkedArray<T> implements Iterable<T> {
     return this.#chunks;
   }
 
-  #insert({ chunk, at }: ChunkPlace, added: readonly T[]): void {
+  #insertItems({ chunk, at }: ChunkPlace, added: readonly T[]): void {
     const isEnd = chunk === this.#chunks.length;
     const last = this.#chunks[chunk - 1];
     if (isEnd && last !== undefined && last.items.length + added.length <= CHUNK_MAX) {
@@ -171,7 +172,7 @@ export class ChunkedArray<T> implements Iterable<T> {
       const items = this.#writableChunk(chunk);
       if (items.length + added.length <= CHUNK_MAX) {
         items.splice(at, 0, ...added);
-        this.#moveStarts(chunk, added.length);
+        this.#shiftChunkStarts(chunk, added.length);
       } else {
         this.#chunks.splice(chunk, 1, ...this.#splitEvenly([...items.slice(0, at), ...added, ...items.slice(at)]));
         this.#starts = undefined;
@@ -193,11 +194,11 @@ export class ChunkedArray<T> implements Iterable<T> {
   }
 
   /** Removes items of one chunk, at most `max`. */
-  #remove({ chunk, at }: ChunkPlace, max: number): readonly T[] {
+  #removeFromChunk({ chunk, at }: ChunkPlace, max: number): readonly T[] {
     const items = this.#writableChunk(chunk);
     const removed = items.splice(at, max);
     this.#length -= removed.length;
-    this.#moveStarts(chunk, -removed.length);
+    this.#shiftChunkStarts(chunk, -removed.length);
     if (items.length === 0) {
       this.#chunks.splice(chunk, 1);
       this.#starts?.splice(chunk, 1);
@@ -217,7 +218,7 @@ export class ChunkedArray<T> implements Iterable<T> {
     this.#starts?.splice(chunk + 1, 1);
   }
 
-  #locate(index: number): ChunkPlace {
+  #locateIndex(index: number): ChunkPlace {
     const chunks = this.#chunks;
     if (index === this.#length) return { chunk: chunks.length, at: 0 };
     // Both ends are found without `starts`, which most changes drop.
@@ -229,13 +230,13 @@ export class ChunkedArray<T> implements Iterable<T> {
     return { chunk, at: index - (starts[chunk] as number) };
   }
 
-  #search(isBefore: (item: T) => boolean): ChunkPlace {
+  #binarySearch(isBefore: (item: T) => boolean): ChunkPlace {
     const chunk = countWhile(this.#chunks, ({ items }) => isBefore(items.at(-1) as T));
     return { chunk, at: countWhile(this.#chunks[chunk]?.items ?? [], isBefore) };
   }
 
   /** Shifts the start of all later chunks after this one grew by `distance` items. */
-  #moveStarts(chunk: number, distance: number): void {
+  #shiftChunkStarts(chunk: number, distance: number): void {
     const starts = this.#starts;
     if (starts === undefined) return;
     for (let later = chunk + 1; later < starts.length; later++) starts[later] = (starts[later] as number) + distance;

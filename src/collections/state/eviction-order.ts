@@ -34,7 +34,7 @@ export class EvictionOrder {
     for (;;) {
       const [entry, unsorted] = [this.#sorted.at(index), this.#heap[0]];
       if (unsorted === undefined || (entry !== undefined && compare(entry, unsorted) < 0)) return entry;
-      this.#sortNext();
+      this.#moveHeapTopToSorted();
     }
   }
 
@@ -45,13 +45,13 @@ export class EvictionOrder {
       this.bytes -= entryBytes(before, 2);
     }
     if (after !== undefined) {
-      this.#insert(after);
+      this.#insertSorted(after);
       this.bytes += entryBytes(after, 2);
     }
-    for (let count = 0; count < SORTED_PER_CHANGE && this.#heap.length > 0; count++) this.#sortNext();
+    for (let count = 0; count < SORTED_PER_CHANGE && this.#heap.length > 0; count++) this.#moveHeapTopToSorted();
   }
 
-  #sortNext(): void {
+  #moveHeapTopToSorted(): void {
     const heap = this.#heap;
     const first = heap[0] as StoredEntry;
     const last = heap.pop() as StoredEntry;
@@ -59,10 +59,10 @@ export class EvictionOrder {
       heap[0] = last;
       sink(heap, 0);
     }
-    if (this.#map.get(first.key) === first) this.#insert(first);
+    if (this.#map.get(first.key) === first) this.#insertSorted(first);
   }
 
-  #insert(added: StoredEntry): void {
+  #insertSorted(added: StoredEntry): void {
     this.#sorted.insertAfter((entry) => compare(entry, added) < 0, added);
   }
 }

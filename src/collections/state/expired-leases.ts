@@ -48,7 +48,7 @@ export class ExpiredLeases {
   }
 
   forget(collection: string, key: Key): void {
-    this.#remove(this.find(collection, key));
+    this.#removeRecord(this.find(collection, key));
   }
 
   add(lapse: ExpiredLease): void {
@@ -63,7 +63,7 @@ export class ExpiredLeases {
     if (this.#bytes <= BYTES_MAX && this.#valueBytes <= VALUE_BYTES_MAX) return;
     for (const oldest of this.#all) {
       if (this.#bytes <= BYTES_MAX / 2 && this.#valueBytes <= VALUE_BYTES_MAX / 2) break;
-      this.#remove(oldest);
+      this.#removeRecord(oldest);
       this.completeFrom = oldest.position + 1;
     }
   }
@@ -72,11 +72,11 @@ export class ExpiredLeases {
   onWrite({ collection, code }: Operation, key: Key | undefined): void {
     const keys = code === TOUCH ? undefined : this.#byCollection.get(collection);
     if (keys === undefined) return;
-    if (key !== undefined) this.#remove(keys.get(key));
-    else for (const lapse of keys.values()) this.#remove(lapse);
+    if (key !== undefined) this.#removeRecord(keys.get(key));
+    else for (const lapse of keys.values()) this.#removeRecord(lapse);
   }
 
-  #remove(lapse: ExpiredLease | undefined): void {
+  #removeRecord(lapse: ExpiredLease | undefined): void {
     if (lapse === undefined) return;
     const { collection, key } = lapse;
     const keys = this.#byCollection.get(collection) as KeyMap<ExpiredLease>;

@@ -23,7 +23,7 @@ export class ItemPages<V> {
   readonly #byId: (Page<V> | undefined)[] = [];
   readonly #freeIds: number[] = [];
   readonly #onMoved: (item: V, from: number, to: number) => void;
-  #first: Page<V> = this.#create();
+  #first: Page<V> = this.#createPage();
   #last: Page<V> = this.#first;
 
   /** @param onMoved - called when compaction gives an item a new slot */
@@ -45,9 +45,9 @@ export class ItemPages<V> {
       const full = this.#last;
       // An array that grew by `push` has spare capacity.
       full.items = full.items.slice();
-      const page = this.#create();
-      this.#link(full, page);
-      this.#link(page, undefined);
+      const page = this.#createPage();
+      this.#linkPages(full, page);
+      this.#linkPages(page, undefined);
     }
     const page = this.#last;
     page.size++;
@@ -65,14 +65,14 @@ export class ItemPages<V> {
     page.size--;
     const { previous, next } = page;
     // Any two neighbors together hold more than a quarter of a page, which bounds the memory of holes.
-    if (previous !== undefined && previous.size + page.size <= PAGE_ITEMS / 4) this.#merge(previous, page);
-    else if (next !== undefined && page.size + next.size <= PAGE_ITEMS / 4) this.#merge(page, next);
+    if (previous !== undefined && previous.size + page.size <= PAGE_ITEMS / 4) this.#mergePages(previous, page);
+    else if (next !== undefined && page.size + next.size <= PAGE_ITEMS / 4) this.#mergePages(page, next);
   }
 
   clear(): void {
     const old = this.#byId.splice(0);
     this.#freeIds.length = 0;
-    const page = this.#create();
+    const page = this.#createPage();
     this.#first = page;
     this.#last = page;
     for (const one of old) {
@@ -92,10 +92,10 @@ export class ItemPages<V> {
     return { [Symbol.iterator]: () => withoutHoles(pages) };
   }
 
-  #merge(left: Page<V>, right: Page<V>): void {
-    const page = this.#create();
-    this.#link(left.previous, page);
-    this.#link(page, right.next);
+  #mergePages(left: Page<V>, right: Page<V>): void {
+    const page = this.#createPage();
+    this.#linkPages(left.previous, page);
+    this.#linkPages(page, right.next);
     for (const old of [left, right]) {
       old.moved = { page, at: page.size };
       old.items.forEach((item, at) => {
@@ -110,14 +110,14 @@ export class ItemPages<V> {
     }
   }
 
-  #create(): Page<V> {
+  #createPage(): Page<V> {
     const id = this.#freeIds.pop() ?? this.#byId.length;
     const page = { id, items: [], size: 0, isShared: false, previous: undefined, next: undefined, moved: undefined };
     this.#byId[id] = page;
     return page;
   }
 
-  #link(left: Page<V> | undefined, right: Page<V> | undefined): void {
+  #linkPages(left: Page<V> | undefined, right: Page<V> | undefined): void {
     if (left === undefined) this.#first = right as Page<V>;
     else left.next = right;
     if (right === undefined) this.#last = left as Page<V>;

@@ -117,19 +117,19 @@ class LargeKeyMap<V extends Keyed> {
   #slot = NO_SLOT;
 
   get(key: Key): V | undefined {
-    const slot = this.#find(key);
+    const slot = this.#findSlot(key);
     return slot === NO_SLOT ? undefined : this.pages.at(slot);
   }
 
   set(key: Key, item: V): void {
-    if (this.#find(key) !== NO_SLOT) return this.pages.replace(this.#slot, item);
+    if (this.#findSlot(key) !== NO_SLOT) return this.pages.replace(this.#slot, item);
     this.#slot = this.pages.push(item);
     this.index.add(this.#hash, this.#slot);
     this.size++;
   }
 
   delete(key: Key): boolean {
-    if (this.#find(key) === NO_SLOT) return false;
+    if (this.#findSlot(key) === NO_SLOT) return false;
     this.index.remove(this.#hash, this.#slot);
     this.pages.remove(this.#slot);
     this.#slot = NO_SLOT;
@@ -144,7 +144,7 @@ class LargeKeyMap<V extends Keyed> {
     this.size = 0;
   }
 
-  #find(key: Key): number {
+  #findSlot(key: Key): number {
     if (key !== this.#key) {
       this.#key = key;
       this.#hash = hashOfText(textOfKey(key));

@@ -57,9 +57,9 @@ export class KeyWaitQueue {
   isBehind(client: number, number: number, needs: Needs, timeMs: number): boolean {
     const order = this.#places.get(idOf(client, number))?.order ?? Number.POSITIVE_INFINITY;
     for (;;) {
-      const first = this.#conflictBefore(order, needs);
+      const first = this.#earlierConflict(order, needs);
       if (first === undefined) return false;
-      if (!this.#isOver(first, timeMs)) return true;
+      if (!this.#hasWaiterExpired(first, timeMs)) return true;
       this.leave(first.client, first.number);
     }
   }
@@ -101,7 +101,7 @@ export class KeyWaitQueue {
   /** Whether no other call blocks this one. False if it has no place. */
   isFirst(client: number, number: number): boolean {
     const place = this.#places.get(idOf(client, number));
-    return place !== undefined && this.#conflictBefore(place.order, place.needs) === undefined;
+    return place !== undefined && this.#earlierConflict(place.order, place.needs) === undefined;
   }
 
   /** Drops the oldest places while their processes are unresponsive. Otherwise such a place stays until a write needs its keys. Since version 2. */
@@ -114,7 +114,7 @@ export class KeyWaitQueue {
 
   /** Whether a place that was taken up to this position needs one of these keys. */
   isNeeded(needs: Needs, position: number): boolean {
-    return this.#conflictBefore(position + 1, needs) !== undefined;
+    return this.#earlierConflict(position + 1, needs) !== undefined;
   }
 
   /** The places that need this key, in order. @param key - undefined: any key of the collection */
@@ -157,7 +157,7 @@ export class KeyWaitQueue {
   }
 
   /** A place before this order that needs one of the same keys. */
-  #conflictBefore(order: number, needs: Needs): QueuedCall | undefined {
+  #earlierConflict(order: number, needs: Needs): QueuedCall | undefined {
     for (const [collection, keys] of needs) {
       const waiting = this.#waiting.get(collection);
       if (waiting === undefined) continue;
@@ -172,7 +172,7 @@ export class KeyWaitQueue {
     return undefined;
   }
 
-  #isOver(place: QueuedCall, timeMs: number): boolean {
+  #hasWaiterExpired(place: QueuedCall, timeMs: number): boolean {
     if (place.turnMs === undefined && timeMs - place.heardMs >= SILENT_MS) return true;
     if (!this.isFirst(place.client, place.number)) return false;
     place.turnMs ??= timeMs;

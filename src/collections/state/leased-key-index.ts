@@ -39,14 +39,14 @@ export class LeasedKeyIndex {
     // A client that never had a lease needs no search.
     const isRemembered = (state.clients.get(client)?.leaseMsMax ?? 0) > 0;
     if (isRemembered) found.#scanState(state);
-    for (const lapse of state.lapses.all) if (lapse.lease.client === client) found.#add(lapse);
+    for (const lapse of state.lapses.all) if (lapse.lease.client === client) found.#addExpiredKey(lapse);
     if (former?.ownKeys === undefined) return found;
     // Where the record is incomplete, only the previous state is known.
     const areAllLost = !isSameHistory && !isRemembered;
     for (const own of former.ownKeys.#allKeys(former)) {
       const { collection, key } = own;
       if (entryIn(state, collection, key) !== undefined || state.lapses.find(collection, key) !== undefined) continue;
-      if (areAllLost || mayHaveLapsedUnrecorded(own, former, state)) found.#add(own);
+      if (areAllLost || mayHaveLapsedUnrecorded(own, former, state)) found.#addExpiredKey(own);
     }
     return found;
   }
@@ -64,7 +64,7 @@ export class LeasedKeyIndex {
     const claims = new Set<number | undefined>();
     for (const { collection, key, lease } of this.#lapsed.values()) {
       if (lease.claim === undefined || isHeld(lease.claim)) claims.add(lease.claim);
-      else this.#remove(collection, key);
+      else this.#removeExpiredKey(collection, key);
     }
     return claims;
   }
@@ -88,15 +88,15 @@ export class LeasedKeyIndex {
 
   /** Called when an entry got this lifetime. */
   onTimed(collection: string, key: Key, lifetime: Lifetime): void {
-    this.#remove(collection, key);
-    if (!this.#isOwn(lifetime)) return;
+    this.#removeExpiredKey(collection, key);
+    if (!this.#isLeasedByClient(lifetime)) return;
     this.#counts.set(collection, (this.#counts.get(collection) ?? 0) + 1);
     this.#times.add(lifetime.leaseMs);
   }
 
   /** Called when an entry no longer has this lifetime. */
   onUntimed(collection: string, lifetime: Lifetime): void {
-    if (!this.#isOwn(lifetime)) return;
+    if (!this.#isLeasedByClient(lifetime)) return;
     const left = (this.#counts.get(collection) ?? 0) - 1;
     if (left > 0) this.#counts.set(collection, left);
     else this.#counts.delete(collection);
@@ -104,14 +104,16 @@ export class LeasedKeyIndex {
   }
 
   onExpired({ name, kind }: KeyedCollection, { key, value, lifetime }: StoredEntry): void {
-    if (this.#isOwn(lifetime)) this.#add({ collection: name, kind, key, value, lease: lifetime });
+    if (this.#isLeasedByClient(lifetime)) this.#addExpiredKey({ collection: name, kind, key, value, lease: lifetime });
   }
 
   /** Called before an operation of any application takes effect. @param key - undefined: it may change all */
   onWrite({ collection, code }: Operation, key: Key | undefined): void {
     if (code === TOUCH) return;
-    if (key !== undefined) this.#remove(collection, key);
-    else for (const own of this.#lapsed.values()) if (own.collection === collection) this.#remove(collection, own.key);
+    if (key !== undefined) this.#removeExpiredKey(collection, key);
+    else
+      for (const own of this.#lapsed.values())
+        if (own.collection === collection) this.#removeExpiredKey(collection, own.key);
   }
 
   #scanState(state: Store): void {
@@ -126,7 +128,7 @@ export class LeasedKeyIndex {
     for (const collection of this.#counts.keys()) {
       const found = state.find(collection) as KeyedCollection;
       for (const { key, subject } of found.timed()) {
-        if (!this.#isOwn(subject)) continue;
+        if (!this.#isLeasedByClient(subject)) continue;
         const { value } = found.entries.get(key) as StoredEntry;
         yield { collection, kind: found.kind, key, value, lease: subject };
       }
@@ -134,12 +136,12 @@ export class LeasedKeyIndex {
     yield* this.#lapsed.values();
   }
 
-  #isOwn(lifetime: Lifetime | undefined): lifetime is ClientLease {
+  #isLeasedByClient(lifetime: Lifetime | undefined): lifetime is ClientLease {
     return lifetime !== undefined && "client" in lifetime && lifetime.client === this.#client;
   }
 
   /** Adds a key that lapsed. */
-  #add(own: LeasedKey): void {
+  #addExpiredKey(own: LeasedKey): void {
     // No operation can write a write-once value again.
     if (own.kind === KIND.once) return;
     this.#lapsed.set(idOf(own.collection, own.key), own);
@@ -147,7 +149,7 @@ export class LeasedKeyIndex {
   }
 
   /** Forgets a key if it lapsed. */
-  #remove(collection: string, key: Key): void {
+  #removeExpiredKey(collection: string, key: Key): void {
     const own = this.#lapsed.size === 0 ? undefined : this.#lapsed.get(idOf(collection, key));
     if (own === undefined) return;
     this.#lapsed.delete(idOf(collection, key));

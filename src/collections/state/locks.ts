@@ -112,7 +112,7 @@ export class LockCollection implements Collection {
     store.bytes += claimBytes(key, store.version);
     store.onChange(this, { after: claim });
     store.onTimed(this.name, key, claim);
-    this.#grant(store, lock);
+    this.#grantToWaiters(store, lock);
   }
 
   /** Ends a claim, and grants the lock to the next one. @returns false if the claim had ended before */
@@ -120,8 +120,8 @@ export class LockCollection implements Collection {
     const claim = this.find(key, client, number);
     const lock = this.#locks.get(key);
     if (claim === undefined || lock === undefined) return false;
-    this.#end(store, lock, claim, false);
-    this.#grant(store, lock);
+    this.#removeClaim(store, lock, claim, false);
+    this.#grantToWaiters(store, lock);
     return true;
   }
 
@@ -131,9 +131,9 @@ export class LockCollection implements Collection {
     if (lock === undefined || lock.sweptAt === store.position) return;
     lock.sweptAt = store.position;
     for (const claims of [lock.holders, lock.waiters]) {
-      for (const claim of claims.values()) if (isSilent(store, claim)) this.#end(store, lock, claim, true);
+      for (const claim of claims.values()) if (isSilent(store, claim)) this.#removeClaim(store, lock, claim, true);
     }
-    this.#grant(store, lock);
+    this.#grantToWaiters(store, lock);
   }
 
   dueOf(key: Key, subject: object, clients: Clients): number | undefined {
@@ -191,14 +191,14 @@ export class LockCollection implements Collection {
   }
 
   /** Grants the lock to the longest-waiting claims, skipping those that would expire immediately. */
-  #grant(store: Store, lock: Lock): void {
+  #grantToWaiters(store: Store, lock: Lock): void {
     let permits: number | undefined;
     for (const claim of lock.waiters.values()) {
       if (lock.holders.size >= claim.permits) return;
       permits ??= permitsOf(store, lock);
       if (lock.holders.size >= permits) return;
       if (isSilent(store, claim)) {
-        this.#end(store, lock, claim, true);
+        this.#removeClaim(store, lock, claim, true);
         continue;
       }
       const { client, number, peer, leaseMs } = claim;
@@ -214,7 +214,7 @@ export class LockCollection implements Collection {
     }
   }
 
-  #end(store: Store, lock: Lock, claim: LockClaim, isExpired: boolean): void {
+  #removeClaim(store: Store, lock: Lock, claim: LockClaim, isExpired: boolean): void {
     const id = idOf(claim);
     if (lock.waiters.delete(id)) store.lockWaiters--;
     else if (lock.holders.delete(id)) lock.changedAt = store.position;

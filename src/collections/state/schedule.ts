@@ -37,7 +37,7 @@ export class Schedule {
   }
 
   add(item: Timed): void {
-    this.#addAt(item, this.#dueOf(item));
+    this.#enqueueIfExpiring(item, this.#dueOf(item));
   }
 
   /** Called when the subject of an item is gone. */
@@ -72,13 +72,13 @@ export class Schedule {
       const dueMs = this.#dueOf(item);
       if (dueMs === undefined) this.#stale--;
       else if (dueMs <= nowMs) due.push(item);
-      else this.#addAt(item, dueMs);
+      else this.#enqueueIfExpiring(item, dueMs);
     }
-    for (const item of due) this.#addAt(item, againMs);
+    for (const item of due) this.#enqueueIfExpiring(item, againMs);
     return due;
   }
 
-  #addAt(item: Timed, dueMs: number | undefined): void {
+  #enqueueIfExpiring(item: Timed, dueMs: number | undefined): void {
     if (dueMs !== undefined) this.#queue.push(item, dueMs);
   }
 }

@@ -33,7 +33,7 @@ export class SlotIndex {
   add(hash: number, slot: number): void {
     const number = hash >>> TABLE_SHIFT;
     const cells = (this.#tables[number] as Int32Array).length >> 1;
-    if (++(this.#sizes[number] as number) > 0.75 * cells) this.#resize(number, 2 * cells);
+    if (++(this.#sizes[number] as number) > 0.75 * cells) this.#resizeTable(number, 2 * cells);
     insert(this.#tables[number] as Int32Array, hash, slot);
   }
 
@@ -57,10 +57,10 @@ export class SlotIndex {
     }
     table[gap + 1] = NO_SLOT;
     const cells = table.length >> 1;
-    if (--(this.#sizes[number] as number) < cells / 8 && cells > CELLS_MIN) this.#resize(number, cells / 2);
+    if (--(this.#sizes[number] as number) < cells / 8 && cells > CELLS_MIN) this.#resizeTable(number, cells / 2);
   }
 
-  #resize(number: number, cells: number): void {
+  #resizeTable(number: number, cells: number): void {
     const old = this.#tables[number] as Int32Array;
     const table = emptyTable(cells);
     for (let at = 0; at < old.length; at += 2) {

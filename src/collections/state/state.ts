@@ -49,9 +49,9 @@ export class CollectionsState extends Store {
   readonly kinds = KINDS;
   readonly line = new KeyWaitQueue();
   readonly lapses = new ExpiredLeases();
-  readonly schedule = new Schedule((item) => this.#dueOf(item));
+  readonly schedule = new Schedule((item) => this.#expiryTimeOf(item));
   /** The entries with `expiresAt`, by the wall clock. */
-  readonly deadlines = new Schedule((item) => this.#dueOf(item));
+  readonly deadlines = new Schedule((item) => this.#expiryTimeOf(item));
   /** The job queues, so that monitoring never scans the other collections. */
   readonly queues = new Map<string, QueueCollection>();
   readonly #bounds = new Map<PeerId, number>();
@@ -106,9 +106,9 @@ export class CollectionsState extends Store {
     const { answers } = this.client;
     if (this.line.size > 0 && version >= 2) this.line.dropAbandoned(this.timeMs);
     try {
-      const answer = this.#run(write);
+      const answer = this.#applyWrite(write);
       if (this.line.size > 0) this.line.leave(write.client, write.first);
-      this.#onAnswer(write.call, answer);
+      this.#recordAnswer(write.call, answer);
       return answer;
     } catch (refusal) {
       if (!(refusal instanceof Rejection)) throw refusal;
@@ -146,21 +146,21 @@ export class CollectionsState extends Store {
     this.position++;
     this.client.answers.settle(settled, NO_CALLS);
     const answer = this.#applyOperation(type, operation);
-    this.#onAnswer(call, answer);
+    this.#recordAnswer(call, answer);
     return answer;
   }
 
-  #onAnswer(call: number, answer: WriteAnswer): void {
+  #recordAnswer(call: number, answer: WriteAnswer): void {
     this.client.answers.add(call, keptOutcome(answer, this.position));
     this.clients.shed();
     this.schedule.sweep();
     this.deadlines.sweep();
   }
 
-  #run(write: Write): WriteAnswer {
+  #applyWrite(write: Write): WriteAnswer {
     const { notes, operations } = write;
     for (const note of notes) if (note.type === "key") this.#removeExpired(note.collection, note.key);
-    this.#checkKinds(operations);
+    this.#checkCollectionKinds(operations);
     let mayAddBacklog = false;
     for (const operation of operations) {
       const key = this.#types.of(operation).keyOf(operation);
@@ -169,7 +169,7 @@ export class CollectionsState extends Store {
       mayAddBacklog ||= operation.kind === KIND.queue || operation.kind === KIND.list;
     }
     if (this.line.size > 0) this.#rejectIfContended(write);
-    for (const note of notes) if (!this.#preconditionHolds(note)) this.#onChanged(write, note);
+    for (const note of notes) if (!this.#preconditionHolds(note)) this.#rejectStaleReads(write, note);
     if (mayAddBacklog) checkBacklog(this, this.#types, operations);
     if (isCacheWrite(operations)) this.#checkHeadroom(operations);
     else if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
@@ -302,7 +302,7 @@ export class CollectionsState extends Store {
     }
   }
 
-  #dueOf({ collection, key, subject }: Timed): number | undefined {
+  #expiryTimeOf({ collection, key, subject }: Timed): number | undefined {
     if (collection === "") return this.clients.dueOf(subject);
     return this.find(collection)?.dueOf(key, subject, this.clients);
   }
@@ -313,7 +313,7 @@ export class CollectionsState extends Store {
     return client;
   }
 
-  #checkKinds(operations: readonly Operation[]): void {
+  #checkCollectionKinds(operations: readonly Operation[]): void {
     const made = operations.length > 1 ? new Map<string, Kind>() : undefined;
     for (const operation of operations) {
       const { collection, kind } = operation;
@@ -342,7 +342,7 @@ export class CollectionsState extends Store {
   }
 
   /** Rejects a command whose reads are out of date. */
-  #onChanged(write: Write, { type, position }: Precondition): never {
+  #rejectStaleReads(write: Write, { type, position }: Precondition): never {
     if (type === "lease") refuse("lease-lost", position);
     if (write.isRepeated) this.line.join(write, this.#keysNeededBy(write), this);
     refuse("conflict");

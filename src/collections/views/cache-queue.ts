@@ -67,7 +67,7 @@ export class CacheQueue {
         if (flight.count > 0 && (flight.count + count > IN_FLIGHT.count || flight.bytes + bytes > bytesMax)) return;
         flight.count += count;
         flight.bytes += bytes;
-        const timeoutMs = call.sinceUs === undefined ? call.timeoutMs : Math.max(1, this.#leftMs(call));
+        const timeoutMs = call.sinceUs === undefined ? call.timeoutMs : Math.max(1, this.#timeoutLeftMs(call));
         const sent = call.send(call.next, call.next + count, timeoutMs);
         void sent.then((outcomes) => {
           flight.count -= count;
@@ -93,7 +93,7 @@ export class CacheQueue {
 
   /** Fails the rest of a call once its time is up. */
   #watchDeadline(call: Call): void {
-    const leftMs = this.#leftMs(call);
+    const leftMs = this.#timeoutLeftMs(call);
     if (leftMs >= 1) {
       if (Number.isFinite(leftMs)) call.timer = this.#env.after(leftMs, () => this.#watchDeadline(call));
       return;
@@ -103,7 +103,7 @@ export class CacheQueue {
     this.#takeNextItems(call, count, Array(count).fill({ status: "rejected", reason }));
   }
 
-  #leftMs({ sinceUs = 0, timeoutMs }: Call): number {
+  #timeoutLeftMs({ sinceUs = 0, timeoutMs }: Call): number {
     return timeoutMs - (this.#env.clock.monotonicUs() - Math.max(sinceUs, this.#progressUs)) / 1_000;
   }
 }

@@ -71,7 +71,7 @@ class Writer implements CacheWriter {
     const tooLarge = new Set<string>();
     const failures = items.map((item): ItemOutcome | undefined => {
       try {
-        puts.push(this.#encode(item));
+        puts.push(this.#encodePut(item));
         tooLarge.delete(item.key);
         return undefined;
       } catch (reason) {
@@ -81,7 +81,7 @@ class Writer implements CacheWriter {
     });
     const [outcomes] = await Promise.all([
       this.#queue.add(puts.map(sizeOf), timeoutMs ?? this.#access.timeoutMs, async (from, to, leftMs) => {
-        const [outcome] = await Promise.allSettled([this.#send(puts.slice(from, to), wallMs, leftMs)]);
+        const [outcome] = await Promise.allSettled([this.#sendPuts(puts.slice(from, to), wallMs, leftMs)]);
         return Array(to - from).fill(outcome);
       }),
       tooLarge.size > 0 && this.delete([...tooLarge], timeoutMs).catch(() => {}),
@@ -111,7 +111,7 @@ class Writer implements CacheWriter {
     });
   }
 
-  #encode({ key, value, ttlMs }: CacheItem): Put {
+  #encodePut({ key, value, ttlMs }: CacheItem): Put {
     const put = putKey(KIND.map, this.#name, checkKey(key), this.#values.encode(value), lifetimeOf({ ttlMs }));
     const bytesMax = Math.min(this.#budgetBytes || Number.POSITIVE_INFINITY, LIMITS.commandBytesMax);
     let bytes = this.#budgetBytes === bytesMax ? entryBytes(put, 2) : put.value.length;
@@ -127,14 +127,14 @@ class Writer implements CacheWriter {
     });
   }
 
-  async #send(puts: readonly Put[], wallMs: number, timeoutMs: number | undefined): Promise<true> {
+  async #sendPuts(puts: readonly Put[], wallMs: number, timeoutMs: number | undefined): Promise<true> {
     const { headroom } = this.#access;
     let reservation: Reservation | undefined;
     const request = (): Request<true> => {
       reservation?.release();
       reservation = undefined;
       if (headroom.isNeeded) reservation = headroom.reserve(this.#name, puts, this.#budgetBytes);
-      const operations = reservation?.operations ?? puts.map((put) => this.#inVersion2(put, wallMs));
+      const operations = reservation?.operations ?? puts.map((put) => this.#toVersion2Put(put, wallMs));
       return { operations, resultOf: () => true, needsVersion: true };
     };
     try {
@@ -149,7 +149,7 @@ class Writer implements CacheWriter {
     }
   }
 
-  #inVersion2({ kind, collection, key, value, lifetime: given }: Put, wallMs: number): CachePut {
+  #toVersion2Put({ kind, collection, key, value, lifetime: given }: Put, wallMs: number): CachePut {
     const hasTtl = typeof given === "object" && "ttlMs" in given;
     const lifetime = hasTtl ? { expiresAt: Math.min(Math.ceil(wallMs + given.ttlMs), LIFETIME_MS_MAX) } : given;
     return { code: 6, kind, collection, key, value, lifetime, budgetBytes: this.#budgetBytes };

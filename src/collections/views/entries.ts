@@ -82,7 +82,7 @@ export class Entries<K extends Key, V, In> {
   }
 
   get size(): number {
-    const collection = this.#read();
+    const collection = this.#readCollection();
     if (collection === undefined) return 0;
     const hasDeadlines = collection.earliestExpiresAt !== Number.POSITIVE_INFINITY;
     return hasDeadlines ? collection.sizeAt(this.#access.env.clock.wallMs()) : collection.size;
@@ -90,7 +90,7 @@ export class Entries<K extends Key, V, In> {
 
   /** All entries, in order of insertion. */
   *all(): Generator<StoredEntry, void, void> {
-    for (const entry of this.#read()?.entries.values() ?? []) if (this.#isLive(entry)) yield entry;
+    for (const entry of this.#readCollection()?.entries.values() ?? []) if (this.#isUnexpired(entry)) yield entry;
   }
 
   get(key: K): StoredEntry | undefined {
@@ -99,7 +99,7 @@ export class Entries<K extends Key, V, In> {
 
   put(key: K, value: In, options: WriteOptions & Lifetime): Written {
     return write(this.#access, this.#parts.kind === KIND.set ? METHOD.add : METHOD.set, options, () => ({
-      operation: this.#putOperation(this.#checkKey(key), value, lifetimeOf(options)),
+      operation: this.#makePutOperation(this.#checkKey(key), value, lifetimeOf(options)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
       values: [value],
@@ -110,7 +110,7 @@ export class Entries<K extends Key, V, In> {
   putOnce(key: K, value: In, options: LeaseOptions & Lifetime): Written {
     return write(this.#access, METHOD.setOnce, { ...options, ifPosition: 0 }, () => {
       if (ifPositionOf(options ?? {})) throw badOption("ifPosition", "is not supported by a write-once value");
-      const operation = this.#putOperation(this.#checkKey(key), value, lifetimeOf(options ?? {}));
+      const operation = this.#makePutOperation(this.#checkKey(key), value, lifetimeOf(options ?? {}));
       return { operation, resultOf: asBoolean, otherwise: OR_FALSE, values: [value] };
     });
   }
@@ -155,7 +155,7 @@ export class Entries<K extends Key, V, In> {
     let request: Request<number> | undefined;
     return this.#access.write(() => {
       request ??= requestOf(this.#access, METHOD.increment, options, build);
-      return { ...(this.#refusedSum(request) ?? request), readsReplica: true };
+      return { ...(this.#rejectionForInvalidSum(request) ?? request), readsReplica: true };
     }, options ?? {});
   }
 
@@ -164,7 +164,7 @@ export class Entries<K extends Key, V, In> {
    *
    * @returns a request that fails if the schema rejects that sum. The replica may be stale, so the group first confirms the entry
    */
-  #refusedSum({ operations, notes = [] }: Request<number>): Request<number> | undefined {
+  #rejectionForInvalidSum({ operations, notes = [] }: Request<number>): Request<number> | undefined {
     const { collection, key, by } = operations[0] as Add;
     const found = this.#access.peek(collection);
     if (found !== undefined && found.kind !== this.#parts.kind) return undefined;
@@ -172,7 +172,7 @@ export class Entries<K extends Key, V, In> {
     const position = entry?.position ?? 0;
     // The group decides on an `ifPosition` that this replica does not meet.
     if (notes.some((note) => note.type === "key" && note.position !== position)) return undefined;
-    const failure = this.#parts.values.checkSum(entry && this.#isLive(entry) ? entry.value : undefined, by);
+    const failure = this.#parts.values.checkSum(entry && this.#isUnexpired(entry) ? entry.value : undefined, by);
     if (failure === undefined || this.#access.isWriting(collection, key)) return undefined;
     const refused = failing([...notes, { type: "key", collection, key, position }], failure.error);
     return { ...refused, isComputed: true, otherwise: OR_NAN, orderedAt: { collection, key } };
@@ -191,7 +191,7 @@ export class Entries<K extends Key, V, In> {
         const operation =
           result === undefined
             ? deleteKey(this.#parts.kind, this.#parts.name, checked)
-            : this.#putOperation(checked, result as Exclude<R, undefined>, lifetime);
+            : this.#makePutOperation(checked, result as Exclude<R, undefined>, lifetime);
         return { operations: [operation], notes, resultOf: () => result, values: [result] };
       });
       return () => compute(this.#storedEntry(checked));
@@ -226,7 +226,7 @@ export class Entries<K extends Key, V, In> {
       const lifetime = lifetimeOf(options);
       return (item: T): Put => {
         const [key, value] = entryOf(item);
-        return this.#putOperation(this.#checkKey(key), value, lifetime);
+        return this.#makePutOperation(this.#checkKey(key), value, lifetime);
       };
     };
     return sendMany(this.#access, method, items, options, prepare, () => undefined);
@@ -246,21 +246,21 @@ export class Entries<K extends Key, V, In> {
     const now = this.#access.read(name, kind);
     const changes = new EntryChanges(isWanted, eventOf);
     if (first !== undefined) changes.push(first);
-    if (initial === true) changes.begin(now, (entry) => this.#isLive(entry));
+    if (initial === true) changes.begin(now, (entry) => this.#isUnexpired(entry));
     return this.#access.watch(name, changes, { signal });
   }
 
   #storedEntry(key: Key): StoredEntry | undefined {
-    const entry = this.#read(key)?.entries.get(key);
-    return entry !== undefined && this.#isLive(entry) ? entry : undefined;
+    const entry = this.#readCollection(key)?.entries.get(key);
+    return entry !== undefined && this.#isUnexpired(entry) ? entry : undefined;
   }
 
-  #read(key?: Key): KeyedCollection | undefined {
+  #readCollection(key?: Key): KeyedCollection | undefined {
     return this.#access.read(this.#parts.name, this.#parts.kind, key) as KeyedCollection | undefined;
   }
 
   /** Reads skip an entry past its `expiresAt`, because there may be no leader to remove it, or one that has only just started. */
-  #isLive({ lifetime }: StoredEntry): boolean {
+  #isUnexpired({ lifetime }: StoredEntry): boolean {
     const expiresAt = expiresAtOf(lifetime);
     return expiresAt === Number.POSITIVE_INFINITY || this.#access.env.clock.wallMs() < expiresAt;
   }
@@ -275,7 +275,7 @@ export class Entries<K extends Key, V, In> {
     return by;
   }
 
-  #putOperation(key: Key, value: In, lifetime: LifetimeChange): Put {
+  #makePutOperation(key: Key, value: In, lifetime: LifetimeChange): Put {
     const { name: collection, kind, values } = this.#parts;
     return putKey(kind, collection, key, values.encode(value), lifetime);
   }

@@ -57,7 +57,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
   /** Starts with the entries that exist. They do not count toward the bound, because the map holds them anyway. */
   begin(collection: Collection | undefined, isLive: (entry: StoredEntry) => boolean = () => true): void {
     this.#isLive = isLive;
-    for (const change of this.#differences(undefined, collection, 0)) {
+    for (const change of this.#diffStates(undefined, collection, 0)) {
       if (isLive(change.after as StoredEntry)) this.push(change, 0);
       else this.#skipped.add(change.key);
     }
@@ -79,7 +79,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
 
   /** Reports the differences. What happened between the two states is unknown. */
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void {
-    const changes = this.#differences(before, after, position);
+    const changes = this.#diffStates(before, after, position);
     if (changes.length > 0 || before === undefined || before.changedAt !== after?.changedAt) this.#hasGap = true;
     for (const change of changes) {
       this.#skipped.delete(change.key);
@@ -97,7 +97,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
   }
 
   take(): { readonly event: T } | undefined {
-    const change = this.#takeWaiting() ?? this.#takeLast();
+    const change = this.#takeQueuedChange() ?? this.#takeMergedChange();
     return change && { event: this.#eventOf(change, change.isAfterGap ? AFTER_GAP : undefined) };
   }
 
@@ -114,18 +114,18 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
     const isKnown = change.before !== undefined;
     const before = after === undefined ? change.before : undefined;
     const queued = { key, position, before, after, isExpired, isKnown, bytes, isAfterGap: this.#hasGap };
-    if (this.#last.size > 0) return this.#addLast(queued);
+    if (this.#last.size > 0) return this.#mergeChangeByKey(queued);
     this.#hasGap = false;
     this.#waiting.push(queued);
     this.#bytes += bytes;
     if (this.#bytes <= LIMITS.watchBytesMax) return;
     const waiting = this.#waiting;
     this.clear();
-    for (const one of waiting) if (one !== undefined) this.#addLast(one);
+    for (const one of waiting) if (one !== undefined) this.#mergeChangeByKey(one);
   }
 
   /** In the order of their positions. */
-  #differences(before: Collection | undefined, after: Collection | undefined, position: number): EntryChange[] {
+  #diffStates(before: Collection | undefined, after: Collection | undefined, position: number): EntryChange[] {
     const [old, now] = [entriesOf(before), entriesOf(after)];
     const changes: EntryChange[] = [];
     for (const entry of old?.values() ?? []) {
@@ -142,12 +142,12 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
     return changes.sort((a, b) => a.position - b.position);
   }
 
-  #addLast(change: QueuedChange): void {
+  #mergeChangeByKey(change: QueuedChange): void {
     const { key, after } = change;
     const former = this.#last.get(key);
     const isKnown = former?.isKnown ?? change.isKnown;
     // The change goes to the end, so that positions grow.
-    if (former !== undefined) this.#forget(former);
+    if (former !== undefined) this.#dropMergedChange(former);
     // The last value of a key is in the map too, so only deletions count.
     const bytes = after === undefined ? change.bytes : 0;
     const fits = this.#bytes + bytes <= LIMITS.watchBytesMax;
@@ -158,7 +158,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
     } else if (isKnown) this.#last.set(key, { ...change, isKnown, bytes: 0, before: undefined });
   }
 
-  #takeWaiting(): QueuedChange | undefined {
+  #takeQueuedChange(): QueuedChange | undefined {
     const change = this.#waiting[this.#read];
     if (change === undefined) return undefined;
     this.#waiting[this.#read++] = undefined;
@@ -170,22 +170,22 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
     return change;
   }
 
-  #takeLast(): QueuedChange | undefined {
+  #takeMergedChange(): QueuedChange | undefined {
     if (this.#last.size === 0) return undefined;
     // Reuse one iterator, because a new one would first have to skip all deleted entries.
     this.#rest ??= this.#last.values();
     const { done, value } = this.#rest.next();
     if (done === true) {
       this.#rest = undefined;
-      return this.#takeLast();
+      return this.#takeMergedChange();
     }
-    this.#forget(value);
+    this.#dropMergedChange(value);
     const isAfterGap = this.#hasGap;
     this.#hasGap = false;
     return { ...value, isAfterGap };
   }
 
-  #forget({ key, bytes }: QueuedChange): void {
+  #dropMergedChange({ key, bytes }: QueuedChange): void {
     this.#bytes -= bytes;
     this.#last.delete(key);
   }

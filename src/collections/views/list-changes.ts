@@ -67,7 +67,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     const { before, after, position } = change;
     const isTooMuch = this.#waiting.length - this.#read > CHANGES_MAX || this.#deletedSize > DELETED_MAX;
     // The changes of one command stay together, however many there are.
-    if (isTooMuch && this.#waiting.at(-1)?.position !== position) this.#restart(now, nowAt);
+    if (isTooMuch && this.#waiting.at(-1)?.position !== position) this.#restartFromList(now, nowAt);
     if (position <= this.#backlogTo) {
       if (after === undefined) this.#isReset = true;
       return;
@@ -87,7 +87,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (start === 0) {
       this.#reported = 0;
       this.#last = undefined;
-      this.#restart(after, position);
+      this.#restartFromList(after, position);
       this.#isReset = true;
       return;
     }
@@ -103,7 +103,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (isLost || !isAppended || (now?.droppedAt ?? 0) > oldAt) {
       // The group has restarted from an earlier state, and these items were inserted after it.
       if (!isAppended && now?.isInOrder === true) this.#reported = Math.min(this.#reported, next.position - 1);
-      this.#restart(now, position);
+      this.#restartFromList(now, position);
       this.#isReset = true;
       return;
     }
@@ -114,7 +114,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   }
 
   take(): { readonly event: ListChange<V> | Reset } | undefined {
-    if (!this.#isReset) return this.#takeFromBacklog() ?? this.#takeWaiting();
+    if (!this.#isReset) return this.#takeFromBacklog() ?? this.#takeQueuedChange();
     this.#isReset = false;
     this.#last = undefined;
     return { event: { type: "reset", position: this.#reported } };
@@ -123,7 +123,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   clear(): void {
     this.#backlog = undefined;
     this.#isReset = false;
-    this.#dropWaiting();
+    this.#dropQueuedChanges();
   }
 
   #pause(): void {
@@ -150,7 +150,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   #startBacklog(list: ListCollection): void {
     const { sequence, isInOrder, changedAt, droppedAt } = list;
     const since = this.#reported;
-    const first = isInOrder ? this.#firstUnknown(list) : 0;
+    const first = isInOrder ? this.#firstUnseenIndex(list) : 0;
     const places = placesOf(list, first, since);
     const next = places.next().value;
     this.#backlog = { places, next, isInOrder, changedAt };
@@ -160,7 +160,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (isInOrder) this.#reported = (sequence.at(0) as ListItem).position - 1;
   }
 
-  #restart(now: Collection | undefined, nowAt: number): void {
+  #restartFromList(now: Collection | undefined, nowAt: number): void {
     const isLossy = this.#isReset || this.#waiting.some(({ after }, at) => at >= this.#read && after === undefined);
     this.clear();
     this.#backlogTo = nowAt;
@@ -169,7 +169,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   }
 
   /** The index of the first item that the reader does not know, in a list that is in order. */
-  #firstUnknown({ sequence }: ListCollection): number {
+  #firstUnseenIndex({ sequence }: ListCollection): number {
     const first = sequence.count(({ position }) => position <= this.#reported);
     const last = this.#last;
     if (last === undefined) return first;
@@ -196,7 +196,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     return this.#toEvent("insert", item, index, position);
   }
 
-  #takeWaiting(): { readonly event: ListChange<V> } | undefined {
+  #takeQueuedChange(): { readonly event: ListChange<V> } | undefined {
     const change = this.#waiting[this.#read];
     if (change === undefined) return undefined;
     const { position, index } = change;
@@ -206,7 +206,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (after !== undefined) this.#insertsLeft--;
     this.#deletedSize -= after === undefined ? (before?.value.length ?? 0) : 0;
     const reported = this.#insertsLeft > 0 ? position - 1 : position;
-    if (this.#read === this.#waiting.length) this.#dropWaiting();
+    if (this.#read === this.#waiting.length) this.#dropQueuedChanges();
     else if (this.#read > CHANGES_MAX && this.#read * 2 > this.#waiting.length) {
       // A reader may never catch up completely. The last change that it read stays, to show where a command starts.
       this.#waiting = this.#waiting.slice(this.#read - 1);
@@ -224,7 +224,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     return count;
   }
 
-  #dropWaiting(): void {
+  #dropQueuedChanges(): void {
     this.#waiting = [];
     this.#read = 0;
     this.#deletedSize = 0;

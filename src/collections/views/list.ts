@@ -156,24 +156,24 @@ class ListView<V, In> implements ReplicatedList<V, In> {
 
   push(value: In, options: LeaseOptions = NO_OPTIONS): Written<number> {
     return write(this.#access, METHOD.push, options, () => ({
-      operation: this.#push(value),
+      operation: this.#makePushOperation(value),
       values: [value],
       resultOf: asNumber,
     }));
   }
 
   pushMany(values: Iterable<In> | AsyncIterable<In>, options: LeaseOptions = NO_OPTIONS): Written<number> {
-    const prepare = () => (value: In) => this.#push(value);
+    const prepare = () => (value: In) => this.#makePushOperation(value);
     const lengthOf = (answer: WriteAnswer): number => (answer === true ? this.length : Number(answer));
     return sendMany(this.#access, METHOD.pushMany, values, options, prepare, lengthOf);
   }
 
   pop(options: LeaseOptions = NO_OPTIONS): Written<V | undefined> {
-    return this.#take(false, options);
+    return this.#popFirstOrLast(false, options);
   }
 
   shift(options: LeaseOptions = NO_OPTIONS): Written<V | undefined> {
-    return this.#take(true, options);
+    return this.#popFirstOrLast(true, options);
   }
 
   splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
@@ -221,12 +221,12 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     return this.#access.read(this.#parts.name, KIND.list) as ListCollection | undefined;
   }
 
-  #push(value: In): Push {
+  #makePushOperation(value: In): Push {
     const { name, lengthMax, values } = this.#parts;
     return pushItem(name, lengthMax, values.encode(value));
   }
 
-  #take(isFirst: boolean, options: LeaseOptions): Written<V | undefined> {
+  #popFirstOrLast(isFirst: boolean, options: LeaseOptions): Written<V | undefined> {
     const operation = takeItem(this.#parts.name, isFirst);
     const resultOf = (answer: WriteAnswer): V | undefined =>
       answer === undefined ? undefined : this.#parts.values.decode(answer as string);

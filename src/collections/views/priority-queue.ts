@@ -138,28 +138,28 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   }
 
   get size(): number {
-    return this.#read()?.size ?? 0;
+    return this.#readRanking()?.size ?? 0;
   }
 
   get(key: K): Ranked<K, V> | undefined {
     const checked = this.#checkKey(key);
-    return this.#toRanked(this.#read(checked)?.get(checked));
+    return this.#toRanked(this.#readRanking(checked)?.get(checked));
   }
 
   min(): Ranked<K, V> | undefined {
-    return this.#toRanked(this.#read()?.min);
+    return this.#toRanked(this.#readRanking()?.min);
   }
 
   max(): Ranked<K, V> | undefined {
-    return this.#toRanked(this.#read()?.max);
+    return this.#toRanked(this.#readRanking()?.max);
   }
 
   range(range: Range & Options<{ descending: boolean }> = {}): Iterable<Ranked<K, V>> {
     const { from, below } = boundsOf(range, ["from", "below", "descending"]);
     // Also throws if this member cannot serve reads yet.
-    this.#read();
+    this.#readRanking();
     const isDescending = range.descending === true;
-    return { [Symbol.iterator]: () => this.#items(from, below, isDescending) };
+    return { [Symbol.iterator]: () => this.#iterateRange(from, below, isDescending) };
   }
 
   [Symbol.iterator](): Iterator<Ranked<K, V>> {
@@ -210,11 +210,11 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   }
 
   takeMin(options: LeaseOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined> {
-    return this.#take(true, options);
+    return this.#takeMinOrMax(true, options);
   }
 
   takeMax(options: LeaseOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined> {
-    return this.#take(false, options);
+    return this.#takeMinOrMax(false, options);
   }
 
   watch(options: WatchOptions<K> = {}): Subscription<PriorityQueueChange<K, V> | Reset> {
@@ -224,14 +224,14 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
       throw badOption("initial", `must be a boolean, got ${kindOf(initial)}`);
     if (typeof where !== "function") throw badOption("where", `must be a function, got ${kindOf(where)}`);
     // Also throws if this member cannot serve reads yet.
-    const now = this.#read();
+    const now = this.#readRanking();
     const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#toRanked(item), position });
     const changes = new RankingChanges((key) => where(key as K), eventOf);
     if (initial === true) changes.begin(now);
     return this.#access.watch(this.#parts.name, changes, { signal });
   }
 
-  #take(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {
+  #takeMinOrMax(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {
     return write(this.#access, isLowest ? METHOD.takeMin : METHOD.takeMax, options, () => ({
       operation: takeRanked(this.#parts.name, isLowest),
       resultOf: (answer) => this.#decodeAnswer(answer),
@@ -240,12 +240,12 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   }
 
   /** @param key - the only key that the caller reads */
-  #read(key?: Key): RankingCollection | undefined {
+  #readRanking(key?: Key): RankingCollection | undefined {
     return this.#access.read(this.#parts.name, KIND.ranking, key) as RankingCollection | undefined;
   }
 
-  *#items(from: number, below: number, isDescending: boolean): Generator<Ranked<K, V>, void, void> {
-    const ranking = this.#read();
+  *#iterateRange(from: number, below: number, isDescending: boolean): Generator<Ranked<K, V>, void, void> {
+    const ranking = this.#readRanking();
     const items = isDescending ? ranking?.descending(from, below) : ranking?.range(from, below);
     for (const item of items ?? []) yield this.#toRanked(item);
   }

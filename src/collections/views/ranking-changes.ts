@@ -62,7 +62,7 @@ export class RankingChanges<T> implements ChangeBuffer<T | Reset> {
     const reset = this.#reset;
     this.#reset = undefined;
     if (reset !== undefined) return { event: reset };
-    const change = this.#takeItem() ?? this.#takeWaiting();
+    const change = this.#takeBacklogItem() ?? this.#takeQueuedChange();
     return change && { event: this.#eventOf(change) };
   }
 
@@ -74,7 +74,7 @@ export class RankingChanges<T> implements ChangeBuffer<T | Reset> {
     this.#bytes = 0;
   }
 
-  #takeItem(): RankingChange | undefined {
+  #takeBacklogItem(): RankingChange | undefined {
     for (let item = this.#items?.next().value; item; item = this.#items?.next().value) {
       if (this.#where(item.key)) return { type: "set", item, position: item.position };
     }
@@ -82,7 +82,7 @@ export class RankingChanges<T> implements ChangeBuffer<T | Reset> {
     return undefined;
   }
 
-  #takeWaiting(): RankingChange | undefined {
+  #takeQueuedChange(): RankingChange | undefined {
     const change = this.#waiting[this.#read];
     if (change === undefined) return undefined;
     this.#waiting[this.#read++] = undefined;

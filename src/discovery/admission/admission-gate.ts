@@ -126,7 +126,7 @@ export class AdmissionGate {
         throw new DecodeError("the peer sent too much data before its own entry");
       return;
     }
-    this.#authorize(pendingPeer, this.#init.decide, shown, () => this.#admit(pendingPeer));
+    this.#authorizePeer(pendingPeer, this.#init.decide, shown, () => this.#admitPeer(pendingPeer));
   }
 
   /** @throws DecodeError */
@@ -134,10 +134,15 @@ export class AdmissionGate {
     const { link } = pendingPeer;
     if (pendingPeer.hasShownTickets) throw new DecodeError("the peer sent its tickets twice");
     pendingPeer.hasShownTickets = true;
-    this.#authorize(pendingPeer, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
-      this.#init.onBareAccepted(link);
-      link.resume();
-    });
+    this.#authorizePeer(
+      pendingPeer,
+      this.#init.decideBare,
+      bareCredentials(link.remoteId, decodeTickets(payload)),
+      () => {
+        this.#init.onBareAccepted(link);
+        link.resume();
+      },
+    );
   }
 
   /** TLS has proved that the entry comes from its peer, so only the catalog verifies the signature, after admission. @throws DecodeError */
@@ -151,7 +156,7 @@ export class AdmissionGate {
   }
 
   /** Pauses the link, and rejects its peer unless it is admitted. */
-  #authorize(
+  #authorizePeer(
     pendingPeer: PendingPeer,
     decide: AdmissionGateInit["decide"],
     shown: Credentials,
@@ -175,7 +180,7 @@ export class AdmissionGate {
     return this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => rejectLink(link, "undecided"));
   }
 
-  #admit(pendingPeer: PendingPeer): void {
+  #admitPeer(pendingPeer: PendingPeer): void {
     const { link } = pendingPeer;
     if (!link.isOpen || !this.#waiting.delete(pendingPeer)) return;
     pendingPeer.timer.cancel();

@@ -83,7 +83,7 @@ export class NetworkAdmission implements NetworkGate {
       ...init,
       network: catalog.network,
       // A hidden peer may present a newer entry. The standing of a listed peer still refers to the listed entry.
-      decide: (shown, withinMs) => this.#decide(this.get(shown.id) ?? shown, withinMs),
+      decide: (shown, withinMs) => this.#decideAdmission(this.get(shown.id) ?? shown, withinMs),
       decideBare: (shown, withinMs) => this.#bareVerdicts.decide(shown, withinMs),
       onBareAccepted: (link) =>
         link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#sendMinimalEntry(link)),
@@ -127,10 +127,10 @@ export class NetworkAdmission implements NetworkGate {
 
   decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict> {
     // A known peer that connects as an inspection client is still checked by its entry.
-    return this.#decide(this.#init.catalog.get(shown.id) ?? shown);
+    return this.#decideAdmission(this.#init.catalog.get(shown.id) ?? shown);
   }
 
-  #decide(shown: Credentials, withinMs?: number): PeerVerdict | Promise<PeerVerdict> {
+  #decideAdmission(shown: Credentials, withinMs?: number): PeerVerdict | Promise<PeerVerdict> {
     return this.isRequired ? this.#verdicts.decide(shown, withinMs) : ADMITTED;
   }
 
@@ -171,10 +171,10 @@ export class NetworkAdmission implements NetworkGate {
       this.#verdicts.show(entry);
       this.#changing = undefined;
     }
-    this.#updateListing(entry, wasListed, type !== "left");
+    this.#updatePeerVisibility(entry, wasListed, type !== "left");
   }
 
-  #updateListing(entry: PeerEntry, wasListed: boolean, isInCatalog: boolean): void {
+  #updatePeerVisibility(entry: PeerEntry, wasListed: boolean, isInCatalog: boolean): void {
     const isListed = isInCatalog && this.admits(entry.id);
     if (isInCatalog && !isListed) this.#hidden.add(entry.id);
     else this.#hidden.delete(entry.id);
@@ -194,7 +194,7 @@ export class NetworkAdmission implements NetworkGate {
     // The peer was admitted with credentials that differ from the entry that would be listed. Its next entry decides.
     if (isAdmitted && !this.#verdicts.isAbout(entry)) return;
     if (!isAdmitted) logger.info({ reason: verdict.reason }, `${describePeer(id, entry)} is no longer admitted`);
-    this.#updateListing(entry, wasListed, true);
+    this.#updatePeerVisibility(entry, wasListed, true);
   }
 
   #disconnectPeer(id: PeerId, type: "refused" | "undecided"): void {
@@ -230,7 +230,7 @@ export class NetworkAdmission implements NetworkGate {
       await passed;
       this.#refusals.onLinked(link.remoteId);
     } catch (cause) {
-      if (cause instanceof LinkRefused) this.#onClosed(link, cause.close);
+      if (cause instanceof LinkRefused) this.#reportIfNotAdmitted(link, cause.close);
       throw cause;
     } finally {
       endListening();
@@ -238,7 +238,7 @@ export class NetworkAdmission implements NetworkGate {
   }
 
   /** Reports a peer that does not admit this node. */
-  #onClosed(link: Link, close: LinkClose): void {
+  #reportIfNotAdmitted(link: Link, close: LinkClose): void {
     this.recordRefusal(link.remoteId, close);
     if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
     // The peer sends no reason, but its rule is probably the same as ours.

@@ -65,7 +65,7 @@ export class TicketRenewal {
 
   /** Gets a ticket from each source. Nothing changes yet. @throws `bad-option`; `closed` */
   issue(sources: readonly TicketSource[]): Promise<readonly Ticket[]> {
-    return Promise.all(sources.map((source) => this.#issue(source)));
+    return Promise.all(sources.map((source) => this.#issueTicket(source)));
   }
 
   /** Renews these from now on. @param tickets - what the sources returned, which the node already presents */
@@ -73,7 +73,7 @@ export class TicketRenewal {
     for (const { place } of this.#holdings) this.#init.problems.end("ticket", `own/${place}`);
     this.#holdings = sources.map((source, at) => {
       const ticket = tickets[at] as Ticket;
-      return { source, place: at + 1, ticket, dueMs: this.#dueMsOf(ticket), failures: 0, isAsking: false };
+      return { source, place: at + 1, ticket, dueMs: this.#renewalTimeOf(ticket), failures: 0, isAsking: false };
     });
     if (this.#isChecking || this.#holdings.every(({ ticket }) => ticket.expires === undefined)) return;
     this.#isChecking = true;
@@ -84,7 +84,7 @@ export class TicketRenewal {
     return this.#scope.close(mosaikError("closed", "the network is closed"));
   }
 
-  #dueMsOf({ expires }: Ticket): number {
+  #renewalTimeOf({ expires }: Ticket): number {
     if (expires === undefined) return Number.POSITIVE_INFINITY;
     const { clock, random } = this.#init.env;
     const lifeMs = expires.getTime() - clock.wallMs();
@@ -97,9 +97,9 @@ export class TicketRenewal {
       // A clock that was set back must not delay a retry.
       if (holding.failures > 0) holding.dueMs = Math.min(holding.dueMs, nowMs + RETRY_MS.maxMs);
       if (nowMs < holding.dueMs || holding.isAsking) continue;
-      if (typeof holding.source === "function") this.#scope.spawn(() => this.#renew(holding));
+      if (typeof holding.source === "function") this.#scope.spawn(() => this.#renewTicket(holding));
       else
-        this.#report(
+        this.#reportRenewalProblem(
           holding,
           "cannot be renewed because it was passed as a fixed value",
           "pass a function in `tickets`, or pass a new ticket to `network.update`",
@@ -107,23 +107,23 @@ export class TicketRenewal {
     }
   }
 
-  async #renew(holding: Holding): Promise<void> {
+  async #renewTicket(holding: Holding): Promise<void> {
     const { env, problems, logger } = this.#init;
     holding.isAsking = true;
     try {
-      const ticket = await this.#issue(holding.source);
+      const ticket = await this.#issueTicket(holding.source);
       if (!this.#holdings.includes(holding)) return;
       if (endMsOf(ticket) <= env.clock.wallMs()) throw new TicketObjection("its function returned an expired ticket");
       const isSame = ticket.class === holding.ticket.class && Buffer.compare(ticket.data, holding.ticket.data) === 0;
       if (!isSame) this.#init.show(this.#holdings.map((one) => (one === holding ? ticket : one.ticket)));
-      Object.assign(holding, { ticket, dueMs: this.#dueMsOf(ticket), failures: 0 });
+      Object.assign(holding, { ticket, dueMs: this.#renewalTimeOf(ticket), failures: 0 });
       problems.end("ticket", `own/${holding.place}`);
     } catch (cause) {
       if (this.#scope.isClosed || !this.#holdings.includes(holding)) return;
       logger.debug({ cause }, "failed to renew a ticket");
       holding.failures += 1;
       holding.dueMs = env.clock.wallMs() + this.#retryMs(holding);
-      this.#report(
+      this.#reportRenewalProblem(
         holding,
         `cannot be renewed (${reasonOf(cause)})`,
         "check its issuer or its files; this node keeps retrying",
@@ -139,7 +139,7 @@ export class TicketRenewal {
     return Math.min(backoffMs(failures, RETRY_MS), Math.max(RETRY_MS.endedMaxMs, Math.floor(leftMs / 2)));
   }
 
-  #report({ ticket, place }: Holding, what: string, fix: string): void {
+  #reportRenewalProblem({ ticket, place }: Holding, what: string, fix: string): void {
     const { env, problems } = this.#init;
     const endMs = endMsOf(ticket);
     const end = `${endMs <= env.clock.wallMs() ? "expired" : "expires"} at ${utcText(endMs)}`;
@@ -147,7 +147,7 @@ export class TicketRenewal {
   }
 
   /** @throws `bad-option`; `closed` */
-  #issue(source: TicketSource): Promise<Ticket> {
+  #issueTicket(source: TicketSource): Promise<Ticket> {
     const message = `option \`tickets\` has a function that did not return within ${ISSUE_MS_MAX / 1_000} s`;
     const reason = (): Error => mosaikError("bad-option", message, { details: { option: "tickets" } });
     const limit = { timeoutMs: ISSUE_MS_MAX, signal: this.#scope.signal, reason };

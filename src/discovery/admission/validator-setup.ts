@@ -27,7 +27,7 @@ export class ValidatorSetup {
   constructor(init: PreparationInit) {
     this.#init = init;
     this.#unready = new Set(init.validators.filter((validator) => typeof validator.prepare === "function"));
-    this.tried = Promise.all([...this.#unready].map((validator) => this.#prepare(validator))).then(() => {});
+    this.tried = Promise.all([...this.#unready].map((validator) => this.#prepareValidator(validator))).then(() => {});
   }
 
   get isReady(): boolean {
@@ -44,7 +44,7 @@ export class ValidatorSetup {
     return `prepare/${this.#init.subject}`;
   }
 
-  async #prepare(validator: TicketValidator): Promise<void> {
+  async #prepareValidator(validator: TicketValidator): Promise<void> {
     const { scope, problems, logger, subject } = this.#init;
     const late = (): Error => new TicketObjection(`\`prepare\` did not finish within ${PREPARE_MS_MAX / 1_000} s`);
     const limit = { timeoutMs: PREPARE_MS_MAX, signal: scope.signal, reason: late };
@@ -59,7 +59,7 @@ export class ValidatorSetup {
       problems.begin("ticket", this.#problemKey, cannotEvaluate(subject, reason));
       this.#timers.set(
         validator,
-        scope.after(RETRY_MS, () => void this.#prepare(validator)),
+        scope.after(RETRY_MS, () => void this.#prepareValidator(validator)),
       );
     }
   }

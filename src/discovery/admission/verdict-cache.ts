@@ -87,7 +87,7 @@ export class VerdictCache {
   constructor(init: VerdictCacheInit) {
     this.#init = init;
     this.#rule = init.rule;
-    this.#preparation = this.#prepare();
+    this.#preparation = this.#prepareValidators();
   }
 
   get rule(): AdmissionRule {
@@ -112,17 +112,17 @@ export class VerdictCache {
   /** Whether the peer's standing is about these credentials, or will be after the next answer. */
   isAbout(credentials: Credentials): boolean {
     const shown = this.#cases.get(credentials.id)?.shown;
-    return shown !== undefined && this.#areSame(shown, credentials);
+    return shown !== undefined && this.#areSameCredentials(shown, credentials);
   }
 
   /** Whether the rule cannot tell the two apart. Activities count only if it has `where`, so that opening a stream does not call the validators. */
-  #areSame(a: Credentials, b: Credentials): boolean {
+  #areSameCredentials(a: Credentials, b: Credentials): boolean {
     return a === b || (areSameCredentials(a, b) && (this.#rule.where === undefined || areSameActivities(a, b)));
   }
 
   /** Whether the peer's credentials have changed since the latest question. */
-  #hasChanged({ question, shown }: Case): boolean {
-    return !this.#areSame(question.about, shown);
+  #hasNewCredentials({ question, shown }: Case): boolean {
+    return !this.#areSameCredentials(question.about, shown);
   }
 
   /** Whether the peer was admitted until its tickets expired. It may have newer ones that this node has not seen. */
@@ -134,10 +134,10 @@ export class VerdictCache {
   show(shown: Credentials): PeerVerdict {
     const known = this.#cases.get(shown.id);
     if (known?.shown === shown) return known.verdict;
-    const held = known ?? this.#open(shown, NOT_ANSWERED);
+    const held = known ?? this.#addPeerRecord(shown, NOT_ANSWERED);
     held.shown = shown;
     held.neededMs = this.#nowMs;
-    if (known === undefined || (!isOpen(held) && this.#hasChanged(held))) this.#requestVerdict(held);
+    if (known === undefined || (!isOpen(held) && this.#hasNewCredentials(held))) this.#requestVerdict(held);
     return held.verdict;
   }
 
@@ -156,7 +156,7 @@ export class VerdictCache {
 
   /** Counts a peer as admitted until the rule has answered, however long that takes. For peers that joined before there was a rule. */
   assume(shown: Credentials): void {
-    this.#open(shown, ADMITTED);
+    this.#addPeerRecord(shown, ADMITTED);
   }
 
   /** Checks all peers again, against a new rule or the same one. Resolves when all answers are in, or after `LIMITS.evaluateMsMax`. */
@@ -165,7 +165,7 @@ export class VerdictCache {
     if (isNew) {
       this.#rule = rule;
       this.#preparation.close();
-      this.#preparation = this.#prepare();
+      this.#preparation = this.#prepareValidators();
     }
     for (const [id, held] of [...this.#cases]) {
       if (this.#init.isNeeded(id)) continue;
@@ -184,9 +184,10 @@ export class VerdictCache {
       const isNeeded = this.#init.isNeeded(held.shown.id);
       if (isNeeded) held.neededMs = nowMs;
       if (isOpen(held) && nowMs - held.question.sinceMs >= QUESTION_MS_MAX)
-        this.#settle(held, held.question, NOT_ANSWERED, true);
-      if (isNeeded && !isOpen(held) && this.#isDue(held)) this.#requestVerdict(held);
-      if (this.#isOver(held.verdict)) this.#set(held, { type: "refused", reason: "its ticket has expired" });
+        this.#applyValidatorResult(held, held.question, NOT_ANSWERED, true);
+      if (isNeeded && !isOpen(held) && this.#needsReevaluation(held)) this.#requestVerdict(held);
+      if (this.#hasAdmissionExpired(held.verdict))
+        this.#setVerdict(held, { type: "refused", reason: "its ticket has expired" });
       if (!isNeeded && (++kept > KEPT_MAX || nowMs - held.neededMs >= KEPT_MS)) this.#cases.delete(held.shown.id);
     }
   }
@@ -201,14 +202,14 @@ export class VerdictCache {
     return this.#init.env.clock.monotonicMs();
   }
 
-  #prepare(): ValidatorSetup {
+  #prepareValidators(): ValidatorSetup {
     return new ValidatorSetup({
       ...this.#init,
       validators: this.#init.prepares === false ? [] : asList(this.#rule.ticket),
     });
   }
 
-  #open(shown: Credentials, current: PeerVerdict): Case {
+  #addPeerRecord(shown: Credentials, current: PeerVerdict): Case {
     if (this.#cases.size >= LIMITS.verdictsMax) this.#evictOne();
     const nowMs = this.#nowMs;
     const held: Case = {
@@ -236,14 +237,14 @@ export class VerdictCache {
     }
   }
 
-  #isDue(held: Case): boolean {
+  #needsReevaluation(held: Case): boolean {
     const { verdict: current } = held;
     if (this.#nowMs >= held.againMs) return true;
     if (current.type !== "admitted" || held.askedAtEndMs === current.untilMs) return false;
     return this.#init.env.clock.wallMs() >= current.untilMs;
   }
 
-  #isOver(current: PeerVerdict): boolean {
+  #hasAdmissionExpired(current: PeerVerdict): boolean {
     return current.type === "admitted" && this.#init.env.clock.wallMs() >= current.untilMs + LIMITS.ticketGraceMs;
   }
 
@@ -259,7 +260,7 @@ export class VerdictCache {
     const classes = asList(this.#rule.ticket).map((validator) => validator.class);
     const former = asList(held.admittedBy?.ticket).filter((validator) => classes.includes(validator.class));
     this.#runValidators({ ticket: former }, basis, (verdict) => {
-      if (verdict.type === "refused" && held.verdict === before) this.#set(held, verdict);
+      if (verdict.type === "refused" && held.verdict === before) this.#setVerdict(held, verdict);
     });
   }
 
@@ -271,7 +272,7 @@ export class VerdictCache {
     held.question = question;
     // The answer to an earlier question counts, too, because updates may arrive faster than a validator answers.
     this.#runValidators(this.#rule, shown, (verdict) => {
-      if (question.number > held.answered) this.#settle(held, question, verdict, hasGrace);
+      if (question.number > held.answered) this.#applyValidatorResult(held, question, verdict, hasGrace);
     });
   }
 
@@ -287,7 +288,7 @@ export class VerdictCache {
     );
   }
 
-  #settle(held: Case, question: Question, verdict: PeerVerdict, hasGrace: boolean): void {
+  #applyValidatorResult(held: Case, question: Question, verdict: PeerVerdict, hasGrace: boolean): void {
     const { env, problems, subject } = this.#init;
     const { verdict: current } = held;
     held.answered = question.number;
@@ -301,12 +302,12 @@ export class VerdictCache {
     const isHeld =
       current.type === "admitted" &&
       (verdict.type === "undecided" || (verdict.type === "refused" && hasEnded && hasGrace));
-    if (!isHeld || this.#isOver(current)) this.#set(held, verdict);
-    if (!isOpen(held) && this.#hasChanged(held)) this.#requestVerdict(held);
+    if (!isHeld || this.#hasAdmissionExpired(current)) this.#setVerdict(held, verdict);
+    if (!isOpen(held) && this.#hasNewCredentials(held)) this.#requestVerdict(held);
     if (!isOpen(held)) for (const wake of [...held.waiters]) wake();
   }
 
-  #set(held: Case, current: PeerVerdict): void {
+  #setVerdict(held: Case, current: PeerVerdict): void {
     const before = held.verdict;
     held.verdict = current;
     if (current.type === "admitted") held.admittedBy = this.#rule;

@@ -192,10 +192,10 @@ export class Catalog {
     const wasLive = this.#records.get(entry.id)?.state === "live";
     let evicted: PeerEntry | undefined;
     if (!wasLive && this.#liveCount >= this.#entriesMax) {
-      evicted = this.#evictBefore(aliveMs, isPinned);
+      evicted = this.#evictStalestPeer(aliveMs, isPinned);
       if (evicted === undefined) return rejected("full");
     }
-    this.#put(entry.id, { state: "live", signed, aliveMs, heardMs: now.monotonicMs });
+    this.#putRecord(entry.id, { state: "live", signed, aliveMs, heardMs: now.monotonicMs });
     return wasLive ? { type: "updated", entry } : { type: "new", entry, evicted };
   }
 
@@ -206,7 +206,7 @@ export class Catalog {
     const verdict = this.evaluateDeparture(id, startMs, ageMs, now);
     if (verdict !== "news") return rejected(verdict);
     const record = this.#records.get(id);
-    this.#put(id, { state: "departed", departure, sinceMs: now.monotonicMs - ageMs, heardMs: now.monotonicMs });
+    this.#putRecord(id, { state: "departed", departure, sinceMs: now.monotonicMs - ageMs, heardMs: now.monotonicMs });
     return record?.state === "live" ? { type: "left", entry: record.signed.entry } : { type: "noted" };
   }
 
@@ -235,20 +235,20 @@ export class Catalog {
     const record = this.#records.get(id);
     if (record?.state !== "live") return undefined;
     const { entry } = record.signed;
-    this.#put(id, { state: "silenced", version: entry.version, sinceMs: now.monotonicMs });
+    this.#putRecord(id, { state: "silenced", version: entry.version, sinceMs: now.monotonicMs });
     return entry;
   }
 
   /** Forgets that the peer was silenced, because it has opened a link to this node. */
   markAlive(id: PeerId): void {
-    if (this.#records.get(id)?.state === "silenced") this.#drop(id);
+    if (this.#records.get(id)?.state === "silenced") this.#dropRecord(id);
   }
 
   /** Forgets which peers were silenced since `sinceMs`. This node had no neighbours then, so those peers may be alive. */
   markAliveSince(sinceMs: number): void {
     for (const id of [...this.#ids.all()]) {
       const record = this.#records.get(id);
-      if (record?.state === "silenced" && record.sinceMs >= sinceMs) this.#drop(id);
+      if (record?.state === "silenced" && record.sinceMs >= sinceMs) this.#dropRecord(id);
     }
   }
 
@@ -260,18 +260,18 @@ export class Catalog {
     for (const id of [...this.#ids.all()]) {
       const record = this.#records.get(id);
       if (record === undefined) continue;
-      const dueMs = this.#dueOf(record);
+      const dueMs = this.#expiryTimeOf(record);
       if (now.monotonicMs < dueMs) this.#dueMs = Math.min(this.#dueMs, dueMs);
       else if (record.state === "live") {
         left.push(record.signed.entry);
-        this.#put(id, { state: "silenced", version: record.signed.entry.version, sinceMs: now.monotonicMs });
-      } else this.#drop(id);
+        this.#putRecord(id, { state: "silenced", version: record.signed.entry.version, sinceMs: now.monotonicMs });
+      } else this.#dropRecord(id);
     }
     return left;
   }
 
   /** When the record expires, unless the peer shows another sign of life. */
-  #dueOf(record: CatalogRecord): number {
+  #expiryTimeOf(record: CatalogRecord): number {
     return record.state === "live" ? record.aliveMs + this.#expireAfterMs : record.sinceMs + this.#tombstoneMs;
   }
 
@@ -286,7 +286,7 @@ export class Catalog {
   }
 
   /** Evicts the peer with the oldest sign of life. Returns undefined if none is older than the newcomer's. */
-  #evictBefore(aliveMs: number, isPinned: (id: PeerId) => boolean): PeerEntry | undefined {
+  #evictStalestPeer(aliveMs: number, isPinned: (id: PeerId) => boolean): PeerEntry | undefined {
     let oldest: { readonly entry: PeerEntry; readonly aliveMs: number } | undefined;
     for (const id of this.#ids.all()) {
       const record = this.#records.get(id);
@@ -294,22 +294,22 @@ export class Catalog {
       if (record.aliveMs < (oldest?.aliveMs ?? aliveMs))
         oldest = { entry: record.signed.entry, aliveMs: record.aliveMs };
     }
-    if (oldest !== undefined) this.#drop(oldest.entry.id);
+    if (oldest !== undefined) this.#dropRecord(oldest.entry.id);
     return oldest?.entry;
   }
 
-  #put(id: PeerId, record: CatalogRecord): void {
+  #putRecord(id: PeerId, record: CatalogRecord): void {
     const wasLive = this.#records.get(id)?.state === "live";
     this.#records.delete(id); // The oldest record comes first in the map.
     this.#records.set(id, record);
     this.#ids.add(id);
-    this.#dueMs = Math.min(this.#dueMs, this.#dueOf(record));
+    this.#dueMs = Math.min(this.#dueMs, this.#expiryTimeOf(record));
     this.#liveCount += (record.state === "live" ? 1 : 0) - (wasLive ? 1 : 0);
     this.#sorted = undefined;
     if (record.state !== "live" && this.tombstones > this.#tombstonesMax) this.#dropOldestTombstone();
   }
 
-  #drop(id: PeerId): void {
+  #dropRecord(id: PeerId): void {
     if (this.#records.get(id)?.state === "live") this.#liveCount -= 1;
     this.#records.delete(id);
     if (id !== this.selfId) this.#ids.delete(id);
@@ -319,7 +319,7 @@ export class Catalog {
   #dropOldestTombstone(): void {
     for (const [id, record] of this.#records) {
       if (record.state === "live") continue;
-      this.#drop(id);
+      this.#dropRecord(id);
       return;
     }
   }

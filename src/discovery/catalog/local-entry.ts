@@ -51,7 +51,7 @@ export class LocalEntry {
       version: { startMs: init.startMs, updateMs: init.startMs },
       ...canonical({ ...EMPTY, ...init.content }),
     };
-    this.#signed = this.#sign(entry);
+    this.#signed = this.#signWithinSizeLimit(entry);
   }
 
   get signed(): SignedEntry {
@@ -66,7 +66,7 @@ export class LocalEntry {
   change(wallMs: number, change: Partial<LocalContent>): SignedEntry {
     const { entry } = this;
     const content = canonical({ ...entry, ...change });
-    this.#signed = this.#sign({
+    this.#signed = this.#signWithinSizeLimit({
       network: entry.network,
       id: entry.id,
       version: nextVersion(entry.version, wallMs),
@@ -87,7 +87,7 @@ export class LocalEntry {
 
   /** Restarts the version at the current time, after our clock was set back. Peers reject entries that are signed in their future. */
   restart(wallMs: number): SignedEntry {
-    this.#signed = this.#sign({ ...this.entry, version: { startMs: wallMs, updateMs: wallMs } });
+    this.#signed = this.#signWithinSizeLimit({ ...this.entry, version: { startMs: wallMs, updateMs: wallMs } });
     return this.#signed;
   }
 
@@ -96,11 +96,11 @@ export class LocalEntry {
     const { entry } = this;
     this.#rivalStartMs = Math.max(this.#rivalStartMs, other.startMs);
     const startMs = isNewer(other, entry.version) ? other.startMs + 1 : entry.version.startMs;
-    this.#signed = this.#sign({ ...entry, version: nextVersion({ ...entry.version, startMs }, wallMs) });
+    this.#signed = this.#signWithinSizeLimit({ ...entry, version: nextVersion({ ...entry.version, startMs }, wallMs) });
     return this.#signed;
   }
 
-  #sign(entry: PeerEntry): SignedEntry {
+  #signWithinSizeLimit(entry: PeerEntry): SignedEntry {
     const signed = signEntry(Object.freeze(entry), this.#identity);
     if (signed.bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) {
       throw mosaikError(

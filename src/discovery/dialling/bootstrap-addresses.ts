@@ -142,8 +142,8 @@ export class BootstrapAddresses {
   /** Starts the lookups and dials that are due. */
   dialDue(): void {
     for (const bootstrap of this.#all) {
-      if (bootstrap.timer === undefined && this.#isLookupDue(bootstrap)) this.#lookUp(bootstrap);
-      this.#dialWanted(bootstrap);
+      if (bootstrap.timer === undefined && this.#isLookupDue(bootstrap)) this.#resolveItem(bootstrap);
+      this.#dialNeededSources(bootstrap);
     }
   }
 
@@ -208,10 +208,10 @@ export class BootstrapAddresses {
     return !this.#init.hasNeighbours() && this.#init.nowMs() - lookedUpMs >= ALONE_LOOKUP_MS;
   }
 
-  #lookUp(bootstrap: BootstrapItem): void {
+  #resolveItem(bootstrap: BootstrapItem): void {
     const { env, scope, resolve, nowMs } = this.#init;
     const { item } = bootstrap;
-    if (isRendezvous(item)) return this.#search(bootstrap, item);
+    if (isRendezvous(item)) return this.#searchRendezvous(bootstrap, item);
     if (bootstrap.isLookingUp) return;
     bootstrap.isLookingUp = true;
     bootstrap.timer?.cancel();
@@ -232,30 +232,30 @@ export class BootstrapAddresses {
           over();
           if (scope.isClosed || !this.#all.includes(bootstrap)) return;
           bootstrap.failures += 1;
-          this.#report(bootstrap, bootstrap.failures, cause);
+          this.#reportUnreachableItem(bootstrap, bootstrap.failures, cause);
           bootstrap.timer = scope.after(this.#retryMs(bootstrap.failures), () => {
             bootstrap.timer = undefined;
-            this.#lookUp(bootstrap);
+            this.#resolveItem(bootstrap);
           });
         },
       ),
     );
   }
 
-  #search(bootstrap: BootstrapItem, item: RendezvousItem): void {
+  #searchRendezvous(bootstrap: BootstrapItem, item: RendezvousItem): void {
     const { scope, nowMs, openRendezvous } = this.#init;
     if (scope.isClosed) return;
     bootstrap.lookedUpMs = nowMs();
     if (bootstrap.rendezvous !== undefined) return bootstrap.rendezvous.look();
     const rendezvous = openRendezvous(item, () => {
       this.#setAddresses(bootstrap, rendezvous.found);
-      this.#reportSearch(bootstrap);
+      this.#reportSearchProblem(bootstrap);
     });
     bootstrap.rendezvous = rendezvous;
   }
 
   /** A record whose node is gone is no problem, unless it is all that keeps this node from forming groups. */
-  #reportSearch(bootstrap: BootstrapItem): void {
+  #reportSearchProblem(bootstrap: BootstrapItem): void {
     const { rendezvous, sources, text } = bootstrap;
     // Behind a different NAT, another node may have this node's private address.
     const hasFailed = ({ failures, isSelf }: BootstrapSource): boolean => isSelf || failures >= WARN_AFTER_FAILURES;
@@ -275,28 +275,28 @@ export class BootstrapAddresses {
     const sourceOf = (one: FoundAddress): BootstrapSource => before.get(keyOf(one)) ?? newSource(one);
     bootstrap.sources = new Map(found.map((one) => [keyOf(one), sourceOf(one)]));
     for (const [key, source] of before) if (!bootstrap.sources.has(key)) source.timer?.cancel();
-    this.#dialWanted(bootstrap);
+    this.#dialNeededSources(bootstrap);
   }
 
   // ── Dials ──
 
   /** Dials in random order, so that nodes that start together do not all dial the same few peers. */
-  #dialWanted(bootstrap: BootstrapItem): void {
+  #dialNeededSources(bootstrap: BootstrapItem): void {
     const { env, hasNeighbours } = this.#init;
     const sources = [...bootstrap.sources.values()];
     const idle = sources.filter((source) => source.timer === undefined && !source.isDialling);
     if (hasNeighbours() && idle.some((source) => !source.hasAnswered)) this.#markKnownSources(bootstrap, idle);
-    const wanted = idle.filter((source) => this.#isWanted(source));
+    const wanted = idle.filter((source) => this.#needsDial(source));
     for (const source of idle) {
       // A peer that is known again is not dialled, so nothing else would end the problem.
       const { failures, peer } = source;
-      if (failures > 0 && peer !== undefined && !this.#isWanted(source)) this.#onAnswered(bootstrap, source, peer);
+      if (failures > 0 && peer !== undefined && !this.#needsDial(source)) this.#onAnswered(bootstrap, source, peer);
     }
     let room = DIALS_AT_ONCE_MAX - sources.filter((source) => source.isDialling).length;
     for (; room > 0 && wanted.length > 0; room -= 1) {
       const chosen = wanted.length <= room ? 0 : env.random.below(wanted.length);
       const [source] = wanted.splice(chosen, 1);
-      if (source !== undefined) this.#dial(bootstrap, source);
+      if (source !== undefined) this.#dialSource(bootstrap, source);
     }
   }
 
@@ -315,13 +315,13 @@ export class BootstrapAddresses {
     }
   }
 
-  #isWanted(source: BootstrapSource): boolean {
+  #needsDial(source: BootstrapSource): boolean {
     const { hasNeighbours, isKnown } = this.#init;
     if (source.isSelf || !source.hasAnswered || source.peer === undefined) return true;
     return !hasNeighbours() || !isKnown(source.peer);
   }
 
-  #dial(bootstrap: BootstrapItem, source: BootstrapSource, isCheck = false): void {
+  #dialSource(bootstrap: BootstrapItem, source: BootstrapSource, isCheck = false): void {
     const { dial, adopt, scope, isLinked } = this.#init;
     const { id } = source;
     if (id !== undefined && isLinked(id)) {
@@ -352,7 +352,7 @@ export class BootstrapAddresses {
     source.selfDials = 0;
     source.isSilent = false;
     if (bootstrap.rendezvous === undefined) this.#clearProblem(bootstrap);
-    else this.#reportSearch(bootstrap);
+    else this.#reportSearchProblem(bootstrap);
   }
 
   /** Clears the problem of an item. */
@@ -366,7 +366,7 @@ export class BootstrapAddresses {
     if (cause instanceof DialError && cause.failure === "self") {
       source.isSelf = true;
       source.selfDials += 1;
-      if (bootstrap.rendezvous !== undefined) this.#reportSearch(bootstrap);
+      if (bootstrap.rendezvous !== undefined) this.#reportSearchProblem(bootstrap);
       else if (isOurselves(bootstrap)) this.#clearProblem(bootstrap);
       this.#scheduleDial(source, backoffMs(source.selfDials, SELF_RETRY_MS, this.#init.env.random));
       return;
@@ -374,8 +374,8 @@ export class BootstrapAddresses {
     source.isSelf = false;
     source.failures += 1;
     source.isSilent = cause instanceof DialError;
-    if (bootstrap.rendezvous === undefined) this.#report(bootstrap, source.failures, cause);
-    else this.#reportSearch(bootstrap);
+    if (bootstrap.rendezvous === undefined) this.#reportUnreachableItem(bootstrap, source.failures, cause);
+    else this.#reportSearchProblem(bootstrap);
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
     const undecidedMs =
       isRefusedWith(cause, CLOSE.undecided) && backoffMs(source.failures, UNDECIDED_RETRY_MS, this.#init.env.random);
@@ -383,7 +383,7 @@ export class BootstrapAddresses {
   }
 
   /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */
-  #report(bootstrap: BootstrapItem, failures: number, cause: unknown): void {
+  #reportUnreachableItem(bootstrap: BootstrapItem, failures: number, cause: unknown): void {
     const fields = { address: bootstrap.text, problem: describeFailure(cause), failures };
     const isGood = [...bootstrap.sources.values()].some((source) => source.hasAnswered && source.failures === 0);
     const isBad = failures >= WARN_AFTER_FAILURES && !isGood && !isOurselves(bootstrap);
@@ -475,7 +475,7 @@ export class BootstrapAddresses {
     const candidates: (readonly [BootstrapItem, BootstrapSource])[] = [];
     const owners = reported();
     for (const bootstrap of this.#all) {
-      if (bootstrap.timer === undefined) this.#lookUp(bootstrap);
+      if (bootstrap.timer === undefined) this.#resolveItem(bootstrap);
       for (const source of bootstrap.sources.values()) {
         if (source.id !== undefined) continue;
         const isIdle = source.timer === undefined && !source.isDialling;
@@ -486,6 +486,6 @@ export class BootstrapAddresses {
       }
     }
     const chosen = candidates[candidates.length > 1 ? env.random.below(candidates.length) : 0];
-    if (chosen !== undefined) this.#dial(...chosen, true);
+    if (chosen !== undefined) this.#dialSource(...chosen, true);
   }
 }

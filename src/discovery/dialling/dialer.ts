@@ -95,17 +95,17 @@ export class Dialer {
   dialMissing(): void {
     const { neighboursMax, linkCount, peerCount, entries, isLinked, env } = this.#init;
     let missing = Math.min(neighboursMax, peerCount()) - linkCount();
-    const planned = missing <= 0 ? 0 : this.#activePlans();
+    const planned = missing <= 0 ? 0 : this.#countActivePlans();
     missing = Math.min(missing - planned, PLANS_MAX - planned);
     if (missing <= 0) this.#missingMs = undefined;
-    if (missing <= 0 || this.#awaitsQuiet()) return;
+    if (missing <= 0 || this.#waitsForJoinsToSettle()) return;
     const candidates = entries()
       .map((entry) => entry.id)
       .filter((id) => !isLinked(id) && !this.#plans.has(id));
     while (missing > 0 && candidates.length > 0) {
       const chosen = candidates.length <= missing ? 0 : env.random.below(candidates.length);
       const [id] = candidates.splice(chosen, 1);
-      if (id !== undefined) this.#schedule(id, this.#newPlan(id), this.#firstDelayMs(id));
+      if (id !== undefined) this.#scheduleDial(id, this.#newPlan(id), this.#firstDelayMs(id));
       missing -= 1;
     }
   }
@@ -126,7 +126,7 @@ export class Dialer {
     plan.unreachableAfterMs = this.#init.unreachableAfterMs;
     plan.failures = 0;
     const soonMs = env.random.below(50) + (selfId < id ? 0 : 50);
-    this.#schedule(id, plan, breaks === 0 ? soonMs : backoffMs(breaks, BROKEN_RETRY_MS, env.random));
+    this.#scheduleDial(id, plan, breaks === 0 ? soonMs : backoffMs(breaks, BROKEN_RETRY_MS, env.random));
   }
 
   /** Looks for a peer that a neighbour can no longer reach. The peer is removed only if our own dials fail too. */
@@ -139,7 +139,7 @@ export class Dialer {
     // The neighbour has waited already, so half of the time is enough here.
     plan.unreachableAfterMs = Math.ceil(this.#init.unreachableAfterMs / 2);
     plan.failures = 0;
-    this.#schedule(id, plan, env.random.below(LOST_RETRY_MS.firstMs));
+    this.#scheduleDial(id, plan, env.random.below(LOST_RETRY_MS.firstMs));
   }
 
   /** Does not dial a peer for some time, because it or this node has closed their link on purpose. */
@@ -147,7 +147,7 @@ export class Dialer {
     const plan = this.#plans.get(id) ?? this.#newPlan(id);
     plan.lostMs = undefined;
     plan.failures = 1;
-    this.#schedule(id, plan, PENALTY_MS);
+    this.#scheduleDial(id, plan, PENALTY_MS);
   }
 
   /** Restarts the search for a lost peer, because a newer entry has arrived. */
@@ -164,7 +164,7 @@ export class Dialer {
     for (const [id, plan] of this.#plans) {
       if (!plan.isRefused) continue;
       plan.failures = 0;
-      this.#schedule(id, plan, this.#init.env.random.below(RETRY_MS.firstMs));
+      this.#scheduleDial(id, plan, this.#init.env.random.below(RETRY_MS.firstMs));
     }
   }
 
@@ -192,13 +192,13 @@ export class Dialer {
   }
 
   /** The number of plans that have not failed yet. Failing ones do not count, so other peers are tried in their place. */
-  #activePlans(): number {
+  #countActivePlans(): number {
     let count = 0;
     for (const plan of this.#plans.values()) if (plan.failures === 0) count += 1;
     return count;
   }
 
-  #awaitsQuiet(): boolean {
+  #waitsForJoinsToSettle(): boolean {
     const { linkCount, nowMs, scope } = this.#init;
     const now = nowMs();
     this.#missingMs ??= now;
@@ -234,7 +234,7 @@ export class Dialer {
     return linkCount() === 0 ? headStartMs / 3 : headStartMs + env.random.below(SPREAD_MS);
   }
 
-  #schedule(id: PeerId, plan: DialPlan, delayMs: number): void {
+  #scheduleDial(id: PeerId, plan: DialPlan, delayMs: number): void {
     plan.timer?.cancel();
     plan.timer = this.#init.scope.after(delayMs, () => {
       plan.timer = undefined;
@@ -244,25 +244,25 @@ export class Dialer {
 
   #onTimer(id: PeerId, plan: DialPlan): void {
     const entry = this.#init.entryOf(id);
-    if (entry === undefined || !this.#isWanted(id, plan) || entry.addresses.length === 0) {
+    if (entry === undefined || !this.#needsDial(id, plan) || entry.addresses.length === 0) {
       this.#plans.delete(id);
       return;
     }
-    if (!plan.isDialling) this.#dial(entry, plan);
+    if (!plan.isDialling) this.#dialPeer(entry, plan);
   }
 
   /** Whether the dial is still needed. The other side may have dialled meanwhile. */
-  #isWanted(id: PeerId, plan: DialPlan): boolean {
+  #needsDial(id: PeerId, plan: DialPlan): boolean {
     const { isLinked, linkCount, neighboursMax } = this.#init;
     return !isLinked(id) && (plan.lostMs !== undefined || linkCount() < neighboursMax);
   }
 
-  #dial(entry: PeerEntry, plan: DialPlan): void {
+  #dialPeer(entry: PeerEntry, plan: DialPlan): void {
     const { dial, adopt, scope } = this.#init;
     plan.isDialling = true;
     let isGivenUp = false;
     const isWanted = (): boolean => {
-      isGivenUp = !this.#isWanted(entry.id, plan);
+      isGivenUp = !this.#needsDial(entry.id, plan);
       return !isGivenUp;
     };
     scope.spawn(() =>
@@ -300,6 +300,6 @@ export class Dialer {
     }
     const usual = plan.lostMs === undefined ? RETRY_MS : LOST_RETRY_MS;
     const bounds = isRefusedWith(cause, CLOSE.undecided) ? UNDECIDED_RETRY_MS : usual;
-    this.#schedule(id, plan, backoffMs(plan.failures, bounds, env.random));
+    this.#scheduleDial(id, plan, backoffMs(plan.failures, bounds, env.random));
   }
 }

@@ -105,7 +105,7 @@ export class ClockDrift {
       if (neighbour !== undefined) neighbour.comparedMs = 0;
       this.#clearProblem(id);
     }
-    for (const [id, neighbour] of this.#neighbours) if (!this.#wrong.has(id)) this.#update(id, neighbour);
+    for (const [id, neighbour] of this.#neighbours) if (!this.#wrong.has(id)) this.#updateClockOffset(id, neighbour);
   }
 
   /**
@@ -113,7 +113,7 @@ export class ClockDrift {
    *
    * An entry does not show how long it was in transit, so it only gives a range. An offset within it stays, because the hello of the link was more exact.
    */
-  #update(id: PeerId, neighbour: NeighbourClock): void {
+  #updateClockOffset(id: PeerId, neighbour: NeighbourClock): void {
     const signedMs = this.#init.entryOf(id)?.version.updateMs ?? 0;
     if (signedMs <= neighbour.comparedMs) return;
     neighbour.comparedMs = signedMs;

@@ -42,17 +42,17 @@ export class DuplicateIdentityRunner {
     this.#timer = scope.after(waitMs, () => this.#reclaimIdentity());
     if (!this.#duplicateIdentity.hasYielded || this.#hasReportedYield) return;
     this.#hasReportedYield = true;
-    this.#warn("duplicate identity: another node uses our key, and peers see that node instead of this one");
+    this.#warnOfDuplicate("duplicate identity: another node uses our key, and peers see that node instead of this one");
   }
 
   #reclaimIdentity(): void {
-    this.#warn("duplicate identity: another node, or an earlier run of this one, uses our key");
+    this.#warnOfDuplicate("duplicate identity: another node, or an earlier run of this one, uses our key");
     this.#hasReportedYield = false;
     const above = this.#duplicateIdentity.bid();
     if (above !== undefined) this.#init.raiseAbove(above);
   }
 
-  #warn(text: string): void {
+  #warnOfDuplicate(text: string): void {
     const { logger, selfId, ownAddresses, problems, expireAfterMs } = this.#init;
     const fields = { peer: selfId, theirs: this.conflict?.addresses ?? [], ours: ownAddresses() };
     logger.warn(fields, text);

@@ -146,7 +146,7 @@ export class Gossip {
     if (verdict === "news" || verdict === "self") {
       return news.type === "entry" ? this.#onEntry(from, news, now) : this.#onDeparture(from, news, now);
     }
-    if (verdict !== "skipped") return this.#refuse(from, news, verdict, now);
+    if (verdict !== "skipped") return this.#rejectNews(from, news, verdict, now);
     this.#counters.entriesSkipped += 1;
     return [];
   }
@@ -197,7 +197,7 @@ export class Gossip {
     }
   }
 
-  #refuse(from: PeerId, news: UnverifiedNews, reason: RejectReason, now: Now): GossipEffect[] {
+  #rejectNews(from: PeerId, news: UnverifiedNews, reason: RejectReason, now: Now): GossipEffect[] {
     const { id } = news.type === "entry" ? peekEntry(news.bytes) : news.departure;
     if (reason === "stale" || reason === "clock-drift") {
       this.#counters.entriesRejected += 1;

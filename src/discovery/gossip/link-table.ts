@@ -106,16 +106,16 @@ export class LinkTable {
     const neighbour = new Neighbour(link, this.#nowMs());
     const existing = this.#neighbours.get(link.remoteId);
     const isKept = existing === undefined || !existing.link.isOpen || this.#prefersNewLink(link, existing);
-    if (isKept) this.#set(neighbour);
+    if (isKept) this.#setNeighbour(neighbour);
     start(this.#handlersOf(neighbour));
-    if (!isKept) this.#retire(neighbour);
+    if (!isKept) this.#retireSurplusLink(neighbour);
     else {
-      if (existing !== undefined) this.#retire(existing);
+      if (existing !== undefined) this.#retireSurplusLink(existing);
       this.#owner.onUp(neighbour);
     }
   }
 
-  #set(neighbour: Neighbour): void {
+  #setNeighbour(neighbour: Neighbour): void {
     this.#neighbours.set(neighbour.id, neighbour);
     this.#sorted = undefined;
   }
@@ -133,7 +133,7 @@ export class LinkTable {
   flushTo(id: PeerId): void {
     const neighbour = this.#neighbours.get(id);
     if (neighbour === undefined) return;
-    this.#flushOne(neighbour);
+    this.#flushNeighbour(neighbour);
     neighbour.link.flush();
   }
 
@@ -153,7 +153,7 @@ export class LinkTable {
 
   /** Sends the pending news of all neighbours, as far as each link has room. */
   flush(): void {
-    for (const neighbour of this.all()) this.#flushOne(neighbour);
+    for (const neighbour of this.all()) this.#flushNeighbour(neighbour);
   }
 
   /** Closes all links. Resolves when their queues are flushed and the links are closed. */
@@ -191,20 +191,20 @@ export class LinkTable {
       },
       onDrain: () => {
         neighbour.isBlocked = false;
-        this.#flushOne(neighbour);
+        this.#flushNeighbour(neighbour);
       },
       onClose: (close) => {
         this.#retired.delete(neighbour);
         if (this.#neighbours.get(link.remoteId) !== neighbour) return;
         this.#neighbours.delete(link.remoteId);
         this.#sorted = undefined;
-        if (!this.#restoreRetired(link.remoteId))
+        if (!this.#reuseRetiredLink(link.remoteId))
           this.#owner.onDown(link.remoteId, close, this.#nowMs() - neighbour.upMs);
       },
     };
   }
 
-  #retire(neighbour: Neighbour): void {
+  #retireSurplusLink(neighbour: Neighbour): void {
     const { id, link } = neighbour;
     if (!link.isOpen) return;
     this.#retired.add(neighbour);
@@ -217,11 +217,11 @@ export class LinkTable {
    * Reuses a surplus link after the preferred one has closed. This happens if the peer had dialled two of our addresses
    * concurrently, and abandoned the link that we preferred.
    */
-  #restoreRetired(id: PeerId): boolean {
+  #reuseRetiredLink(id: PeerId): boolean {
     const other = [...this.#retired].find((retired) => retired.id === id && retired.link.isOpen);
     if (other === undefined) return false;
     this.#retired.delete(other);
-    this.#set(other);
+    this.#setNeighbour(other);
     this.#owner.onUp(other);
     return true;
   }
@@ -229,7 +229,7 @@ export class LinkTable {
   #flushUrgent(): void {
     const hurried = [...this.#urgent];
     this.#urgent.clear();
-    for (const neighbour of hurried) this.#flushOne(neighbour);
+    for (const neighbour of hurried) this.#flushNeighbour(neighbour);
   }
 
   /**
@@ -248,17 +248,17 @@ export class LinkTable {
       this.#spreading = undefined;
       this.#credit -= 1;
       if (isNews) this.flush();
-      else this.#flushPart();
+      else this.#flushSomeNeighbours();
     });
     this.#spreading = { timer, atMs, isNews };
   }
 
   /** Sends news to those that have waited longest, a third of all neighbours at most. A neighbour that does not read gets its news in `onDrain`. */
-  #flushPart(): void {
+  #flushSomeNeighbours(): void {
     const waiting = this.all().filter(({ pending, isBlocked, link }) => pending.size > 0 && !isBlocked && link.isOpen);
     waiting.sort((a, b) => a.sentMs - b.sentMs);
     const now = waiting.splice(0, Math.ceil(this.size / ANNOUNCEMENT_PARTS));
-    for (const neighbour of now) this.#flushOne(neighbour);
+    for (const neighbour of now) this.#flushNeighbour(neighbour);
     if (waiting.length > 0) this.#flushWithin(ANNOUNCEMENT_WAIT_MS, false);
   }
 
@@ -270,7 +270,7 @@ export class LinkTable {
     return this.#credit >= 1 ? 0 : Math.ceil((1 - this.#credit) * everyMs);
   }
 
-  #flushOne(neighbour: Neighbour): void {
+  #flushNeighbour(neighbour: Neighbour): void {
     const { link, pending } = neighbour;
     while (pending.size > 0 && !neighbour.isBlocked && link.isOpen) {
       const batch: News[] = [];

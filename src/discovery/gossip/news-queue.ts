@@ -87,7 +87,7 @@ export class NewsQueue {
     this.#left -= cost;
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
-    this.#init.scope.after(LIMITS.verificationTurnMs, () => this.#onNextTick());
+    this.#init.scope.after(LIMITS.verificationTurnMs, () => this.#refillBudgetAndResume());
   }
 
   #pauseLink(link: Link, news: Waiting): void {
@@ -95,20 +95,20 @@ export class NewsQueue {
     this.#waiting.set(link, news);
   }
 
-  #onNextTick(): void {
+  #refillBudgetAndResume(): void {
     this.#isTurnDue = false;
     this.#left = LIMITS.verificationsPerTurnMax;
     if (this.#waiting.size === 0) return;
     for (const [link, news] of this.#waiting) {
       if (this.#left <= 0) break;
       this.#waiting.delete(link);
-      this.#serve(link, news);
+      this.#processNewsOfLink(link, news);
     }
     this.#init.onProgress();
   }
 
   /** Processes news until it has cost one signature. The rest goes to the end of the queue, which this tick may reach again. */
-  #serve(link: Link, news: Waiting): void {
+  #processNewsOfLink(link: Link, news: Waiting): void {
     const floor = this.#left - 1;
     try {
       while (this.#left > floor && this.#processNext(link, news));

@@ -63,10 +63,10 @@ export class DialBackServer {
     this.#waiting.push({ link, addresses });
     if (this.#isServing) return;
     this.#isServing = true;
-    this.#init.scope.spawn(() => this.#serve());
+    this.#init.scope.spawn(() => this.#startWaitingDialBacks());
   }
 
-  async #serve(): Promise<void> {
+  async #startWaitingDialBacks(): Promise<void> {
     const { scope, addressesOf } = this.#init;
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       const { link } = next;
@@ -79,7 +79,7 @@ export class DialBackServer {
         scope.spawn(() => this.#dialIfAllowed(turn, address));
         await scope.sleep(EACH_MS);
       }
-      this.#end(turn);
+      this.#replyIfAllDialled(turn);
       scope.after(REST_MS, () => this.#peers.delete(link.remoteId));
     }
     this.#isServing = false;
@@ -89,14 +89,14 @@ export class DialBackServer {
     const { link, result } = turn;
     if (this.#inFlight < IN_FLIGHT_MAX) {
       this.#inFlight += 1;
-      const [isReached] = await Promise.all([this.#dial(link, address), this.#init.scope.sleep(EVALUATED_MS)]);
+      const [isReached] = await Promise.all([this.#dialBack(link, address), this.#init.scope.sleep(EVALUATED_MS)]);
       this.#inFlight -= 1;
       if (isReached !== undefined) result.set(address, isReached);
     }
-    this.#end(turn);
+    this.#replyIfAllDialled(turn);
   }
 
-  #end(turn: DialBackRequest): void {
+  #replyIfAllDialled(turn: DialBackRequest): void {
     const { link, result } = turn;
     turn.left -= 1;
     if (turn.left === 0 && result.size > 0 && link.isOpen) {
@@ -105,7 +105,7 @@ export class DialBackServer {
   }
 
   /** @returns undefined if the peer may be there, but busy */
-  async #dial({ remoteId: id, remoteAddress }: Link, address: string): Promise<boolean | undefined> {
+  async #dialBack({ remoteId: id, remoteAddress }: Link, address: string): Promise<boolean | undefined> {
     const isReached = await this.#init.provesIdAt(id, address).catch((cause: unknown) => {
       // This node is shutting down.
       if (cause instanceof DialError) return undefined;

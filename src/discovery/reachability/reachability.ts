@@ -79,7 +79,7 @@ export class Reachability {
   /** Sorts the addresses of this node for its entry: those that neighbours reach come first. New addresses are asked about soon. */
   order(addresses: readonly string[]): readonly string[] {
     const isNew = addresses.some((address) => !this.#verdicts.has(address));
-    if (isNew || addresses.length !== this.#verdicts.size) this.#onChange(addresses);
+    if (isNew || addresses.length !== this.#verdicts.size) this.#onAddressesChange(addresses);
     const reached = this.#confirmedAddresses();
     return [...addresses.filter((each) => reached.has(each)), ...addresses.filter((each) => !reached.has(each))];
   }
@@ -100,13 +100,13 @@ export class Reachability {
       this.#verdicts.set(address, answers);
     }
     this.report();
-    this.#settle();
+    this.#planNextDialBacks();
     const after = this.#confirmedAddresses();
     if (after.size !== before.size || [...after].some((address) => !before.has(address))) this.#init.onReached();
   }
 
   /** Plans the next question: soon while a neighbour fails, else after `REACHED_MS`. */
-  #settle(): void {
+  #planNextDialBacks(): void {
     const { random } = this.#init.env;
     const reaching = new Map<PeerId, boolean>();
     for (const answers of this.#verdicts.values()) {
@@ -134,7 +134,7 @@ export class Reachability {
     return reached;
   }
 
-  #onChange(addresses: readonly string[]): void {
+  #onAddressesChange(addresses: readonly string[]): void {
     const before = new Map(this.#verdicts);
     this.#verdicts.clear();
     for (const address of addresses) this.#verdicts.set(address, before.get(address) ?? new Map());

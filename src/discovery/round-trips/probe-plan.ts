@@ -58,12 +58,12 @@ export class ProbePlan {
   want(id: PeerId, nowMs: number): void {
     if (this.#planned.has(id)) return;
     this.#planned.set(id, { failures: 0, due: undefined });
-    if (!this.#inFlight.has(id)) this.#schedule(id, nowMs + this.#random.below(SPREAD_MS));
+    if (!this.#inFlight.has(id)) this.#scheduleProbe(id, nowMs + this.#random.below(SPREAD_MS));
   }
 
   /** Stops measuring a peer. A probe in flight continues. */
   drop(id: PeerId): void {
-    this.#unschedule(id);
+    this.#unscheduleProbe(id);
     this.#planned.delete(id);
   }
 
@@ -71,7 +71,7 @@ export class ProbePlan {
   take(nowMs: number): PeerId | undefined {
     const next = this.#queue.at(-1);
     if (next === undefined || next.dueMs > nowMs || this.#inFlight.size >= LIMITS.probesMax) return undefined;
-    this.#unschedule(next.id);
+    this.#unscheduleProbe(next.id);
     this.#inFlight.add(next.id);
     return next.id;
   }
@@ -102,26 +102,26 @@ export class ProbePlan {
     if (planned === undefined) return;
     const { failures, dueMs } = next(planned);
     planned.failures = failures;
-    this.#schedule(id, dueMs);
+    this.#scheduleProbe(id, dueMs);
   }
 
-  #schedule(id: PeerId, dueMs: number): void {
+  #scheduleProbe(id: PeerId, dueMs: number): void {
     const planned = this.#planned.get(id);
     assert(planned !== undefined, "a scheduled probe must be in the plan");
-    this.#unschedule(id);
+    this.#unscheduleProbe(id);
     planned.due = { id, dueMs };
-    this.#queue.splice(this.#positionOf(planned.due), 0, planned.due);
+    this.#queue.splice(this.#queueIndexOf(planned.due), 0, planned.due);
   }
 
-  #unschedule(id: PeerId): void {
+  #unscheduleProbe(id: PeerId): void {
     const planned = this.#planned.get(id);
     if (planned?.due === undefined) return;
-    this.#queue.splice(this.#positionOf(planned.due), 1);
+    this.#queue.splice(this.#queueIndexOf(planned.due), 1);
     planned.due = undefined;
   }
 
   /** The place in the queue where this item is, or belongs. */
-  #positionOf(due: Due): number {
+  #queueIndexOf(due: Due): number {
     let low = 0;
     let high = this.#queue.length;
     while (low < high) {

@@ -101,7 +101,7 @@ export class ProbeServer {
         if (this.#isFull) return { refuse: CLOSE.overloaded, reason: "too many probes" };
         return { payload: NOTHING };
       },
-      onLink: (link) => this.#answer(link),
+      onLink: (link) => this.#answerPings(link),
     });
   }
 
@@ -109,7 +109,7 @@ export class ProbeServer {
     return this.#links.size >= LIMITS.probeLinksMax;
   }
 
-  #answer(link: Link): void {
+  #answerPings(link: Link): void {
     // Several links may have been accepted while there was room for one.
     const isWelcome = !this.#isFull && !this.#scope.isClosed;
     let pings = 0;

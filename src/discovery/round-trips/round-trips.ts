@@ -162,22 +162,23 @@ export class RoundTrips {
     this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#scope.isClosed) return;
-    for (let id = this.#plan.take(this.#nowMs); id !== undefined; id = this.#plan.take(this.#nowMs)) this.#probe(id);
+    for (let id = this.#plan.take(this.#nowMs); id !== undefined; id = this.#plan.take(this.#nowMs))
+      this.#probePeer(id);
     const waitMs = this.#plan.waitMs(this.#nowMs);
     if (waitMs !== undefined) this.#timer = this.#scope.after(waitMs, () => this.#startDueProbes());
   }
 
-  #probe(id: PeerId): void {
+  #probePeer(id: PeerId): void {
     this.#probes += 1;
     this.#scope.spawn(async (closing) => {
-      const measuredMs = await this.#roundTripMs(id, closing);
+      const measuredMs = await this.#measureRoundTripMs(id, closing);
       if (measuredMs === undefined) this.#plan.failed(id, this.#nowMs);
       else this.#recordRoundTrip(id, measuredMs);
       this.#startDueProbes();
     });
   }
 
-  async #roundTripMs(id: PeerId, closing: AbortSignal): Promise<number | undefined> {
+  async #measureRoundTripMs(id: PeerId, closing: AbortSignal): Promise<number | undefined> {
     const { endpoint, entryOf, env, logger } = this.#init;
     const limit = { timeoutMs: PROBE_TIMEOUT_MS, signal: closing, reason: () => new ProbeEnded("the probe timed out") };
     try {
@@ -203,13 +204,13 @@ export class RoundTrips {
     const isTooFar = this.isTooFar(id);
     this.#plan.succeeded(id, this.#nowMs, isSlow && !isTooFar ? CONFIRM_MS : undefined);
     if (entry === undefined) return;
-    if (isTooFar !== wasTooFar) this.#logVerdict(entry, measuredMs);
+    if (isTooFar !== wasTooFar) this.#logDistanceVerdict(entry, measuredMs);
     else if (!isNewRoundTrip(this.#reportedMs.get(id), measuredMs)) return;
     this.#reportedMs.set(id, measuredMs);
     this.#init.onMeasured(entry);
   }
 
-  #logVerdict(entry: PeerEntry, rttMs: number): void {
+  #logDistanceVerdict(entry: PeerEntry, rttMs: number): void {
     const { logger } = this.#init;
     const [peer, fields] = [describePeer(entry.id, entry), { rttMs, maxRttMs: this.#limitMs }];
     if (this.isTooFar(entry.id))

@@ -47,10 +47,10 @@ export class CallPacker {
     const { member, clock } = this.#o;
     const { proposer } = member;
     let pack = this.isOpenFor(callers) ? proposer.openPack : undefined;
-    if (!proposer.acceptsPacked(0) || (pack === undefined && !this.#mayOpen())) return false;
+    if (!proposer.acceptsPacked(0) || (pack === undefined && !this.#mayStartPack())) return false;
     const writer = this.#writer;
     const start = writer.length;
-    const bytes = this.#encode(callers) ? writer.length - start - 1 : 0;
+    const bytes = this.#encodeNextCommand(callers) ? writer.length - start - 1 : 0;
     if (bytes === 0 || !proposer.acceptsPacked(bytes)) {
       // The buffer may have grown for this command.
       this.#replaceBuffer();
@@ -70,14 +70,14 @@ export class CallPacker {
     return true;
   }
 
-  #mayOpen(): boolean {
+  #mayStartPack(): boolean {
     const { member, selfId } = this.#o;
     if (commandTracer.isActive || member.isClosed || member.failure !== undefined) return false;
     return member.compatibility.isComplete && member.roles.admits("write", selfId);
   }
 
   /** Appends a batch with their next command. @returns false if it cannot be encoded */
-  #encode(callers: PackedCallers): boolean {
+  #encodeNextCommand(callers: PackedCallers): boolean {
     const writer = this.#writer.u8(1);
     const lengthAt = writer.length;
     for (let count = this.#lengthBytes; count > 0; count--) writer.u8(0);

@@ -74,17 +74,19 @@ export class ClientCalls {
    * @param toResult - builds the result from their outcomes
    */
   submit<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
-    return commandTracer.isActive ? this.#trace(values, options, toResult) : this.#submit(values, options, toResult);
+    return commandTracer.isActive
+      ? this.#submitTraced(values, options, toResult)
+      : this.#submitCommands(values, options, toResult);
   }
 
-  #trace<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
+  #submitTraced<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
     const name = values.length > 0 ? traceNameOf(this.#runtime, values[0]) : undefined;
-    if (name === undefined) return this.#submit(values, options, toResult);
+    if (name === undefined) return this.#submitCommands(values, options, toResult);
     const message = { group: this.#name, name, count: values.length };
-    return commandTracer.trace(message, (span) => this.#submit(values, options, toResult, span));
+    return commandTracer.trace(message, (span) => this.#submitCommands(values, options, toResult, span));
   }
 
-  #submit<R>(
+  #submitCommands<R>(
     values: readonly unknown[],
     options: Deadline,
     toResult: ResultOf<R>,
@@ -99,7 +101,7 @@ export class ClientCalls {
       // Checked before encoding, so that rejected calls are cheap during an overload.
       if (!proposer.hasRoomFor(values, 0)) throw overloaded(values);
       const permission = this.#member.roles.bits === 0 ? undefined : this.#deferredPermissionCheck(values);
-      const batch = this.#encode(values);
+      const batch = this.#encodeCommands(values);
       if (span !== undefined) span.message.bytes = bytesOf(batch);
       // Form 2 has values that older members cannot read. `support` reports whether all members can apply the commands.
       const agreement = batch.form === 1 ? this.#deferredSupportCheck(values) : this.#deferredForm2Check(values);
@@ -170,7 +172,7 @@ export class ClientCalls {
     const parts = decodeReceipt(receipt);
     options.signal?.throwIfAborted();
     this.#assertAlive();
-    const fate = await this.#until(
+    const fate = await this.#untilCondition(
       () => this.#finalOutcomeOf(receipt, parts),
       options,
       () => outcomeUnknown(receipt, []),
@@ -238,12 +240,12 @@ export class ClientCalls {
     return (isLate) => {
       const form = compatibility.agreedForm;
       if (form === undefined) return "waiting";
-      return form === 1 ? this.#refusalOf(values) : (support?.(isLate) ?? "agreed");
+      return form === 1 ? this.#form2ErrorOf(values) : (support?.(isLate) ?? "agreed");
     };
   }
 
   /** The error that names the value which needs form 2. */
-  #refusalOf(values: readonly unknown[]): MosaikError {
+  #form2ErrorOf(values: readonly unknown[]): MosaikError {
     try {
       encodeBatch(values, this.#runtime.writeCommand, 1);
     } catch (cause) {
@@ -256,7 +258,7 @@ export class ClientCalls {
     });
   }
 
-  #encode(values: readonly unknown[]): EncodedBatch {
+  #encodeCommands(values: readonly unknown[]): EncodedBatch {
     if (values.length > LIMITS.batchCommandsMax) {
       throw tooLarge(`a batch can have at most ${LIMITS.batchCommandsMax} commands`, values);
     }
@@ -293,14 +295,14 @@ export class ClientCalls {
       throw badOption("consistency", `requires a position that is a non-negative integer, got ${position}`);
     if (this.#member.position >= position) return;
     const isThere = (): true | undefined => (this.#member.position >= position ? true : undefined);
-    await this.#until(isThere, options, () =>
+    await this.#untilCondition(isThere, options, () =>
       this.#offlineError(`position ${position} was not reached before the deadline`),
     );
   }
 
   /** Waits until the state can answer queries, as after a rebuild. */
   #untilQueryable(options: Deadline): Promise<true> {
-    return this.#untilAgreed(() => this.#member.raftNode?.isSound !== false, options);
+    return this.#untilResynchronized(() => this.#member.raftNode?.isSound !== false, options);
   }
 
   /**
@@ -312,19 +314,23 @@ export class ClientCalls {
     const { replica } = raftNode;
     const { position, restoredIndex } = replica;
     const isSame = (): boolean => this.#member.raftNode === raftNode && replica.restoredIndex === restoredIndex;
-    await this.#untilAgreed(() => !isSame() || raftNode.isFinal(position, isWeak), options);
+    await this.#untilResynchronized(() => !isSame() || raftNode.isFinal(position, isWeak), options);
     return isSame();
   }
 
-  #untilAgreed(isAgreed: () => boolean, options: Deadline): Promise<true> {
-    return this.#until(
+  #untilResynchronized(isAgreed: () => boolean, options: Deadline): Promise<true> {
+    return this.#untilCondition(
       () => isAgreed() || undefined,
       options,
       () => this.#offlineError("this member was still resynchronizing its state with the group at the deadline"),
     );
   }
 
-  async #until<T>(probe: () => T | undefined, { signal, timeoutMs }: Deadline, late: () => MosaikError): Promise<T> {
+  async #untilCondition<T>(
+    probe: () => T | undefined,
+    { signal, timeoutMs }: Deadline,
+    late: () => MosaikError,
+  ): Promise<T> {
     const limit = { timeoutMs: this.#timeoutOf(timeoutMs), signal, reason: late };
     return await withTimeout(this.#env, limit, (either) => this.#member.conditions.until(probe, either));
   }

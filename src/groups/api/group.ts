@@ -109,10 +109,10 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       assertOpen,
       mayStayUnhandled,
     });
-    this.#closer = new Closer(this.#policyOf("close"));
+    this.#closer = new Closer(this.#optionPolicyOf("close"));
     this.closed = this.#closer.closed;
     void member.shutdown.closed.then((cause) => this.#closer.onEnded(cause));
-    this.when = requireCalls(this.#conditions());
+    this.when = requireCalls(this.#makeWhenMethods());
     bindMethods(this);
     showAs(this, () => {
       const { name, state, isLeader, leader, position, voters, votersConnected } = this;
@@ -211,11 +211,11 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
-    return this.#checked("outcomeOf", options, CALL, () => this.#calls.outcomeOf(receipt, options));
+    return this.#runWithCheckedOptions("outcomeOf", options, CALL, () => this.#calls.outcomeOf(receipt, options));
   }
 
   watch(options: Wait = {}): Subscription<Applied<M> | Reset> {
-    checkOptions(options, WAIT, this.#policyOf("watch"));
+    checkOptions(options, WAIT, this.#optionPolicyOf("watch"));
     this.#assertOpen();
     const watch = this.#member.events.watch(options.signal, (ended) => this.#watches.delete(ended));
     if (!watch.isEnded) this.#watches.add(watch);
@@ -223,18 +223,20 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   transferLeadership(to?: PeerId, options: Wait = {}): Promise<void> {
-    return this.#checked("transferLeadership", options, WAIT, () => {
+    return this.#runWithCheckedOptions("transferLeadership", options, WAIT, () => {
       checkPeer("to", to);
-      return this.#whileOpen(options, (signal) => this.#member.leaveProtocol.transfer(to, this.#timeoutMs, signal));
+      return this.#runUntilClosed(options, (signal) =>
+        this.#member.leaveProtocol.transfer(to, this.#timeoutMs, signal),
+      );
     });
   }
 
   removeVoter(voter: PeerId, options: Wait = {}): Promise<void> {
-    return this.#checked("removeVoter", options, WAIT, () => {
+    return this.#runWithCheckedOptions("removeVoter", options, WAIT, () => {
       if (voter === undefined)
         throw badOption("voter", "is missing: call `removeVoter(peer)` with the ID of the lost peer");
       checkPeer("voter", voter);
-      return this.#whileOpen(options, (signal) => this.#member.voterRemoval.run(voter, this.#timeoutMs, signal));
+      return this.#runUntilClosed(options, (signal) => this.#member.voterRemoval.run(voter, this.#timeoutMs, signal));
     });
   }
 
@@ -246,7 +248,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   leave(options: Wait = {}): Promise<void> {
-    return this.#checked("leave", options, WAIT, async () => {
+    return this.#runWithCheckedOptions("leave", options, WAIT, async () => {
       const { signal } = options;
       this.#assertOpen();
       signal?.throwIfAborted();
@@ -256,7 +258,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   recover(options: RecoverOptions): Promise<void> {
-    return this.#checked("recover", options, RECOVER, () => {
+    return this.#runWithCheckedOptions("recover", options, RECOVER, () => {
       this.#assertOpen();
       if (options?.acceptDataLoss !== true)
         throw badOption(
@@ -265,17 +267,17 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
         );
       const { recovery } = this.#member.formation;
       const force = options.force === true ? "all" : "none";
-      return this.#whileOpen(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
+      return this.#runUntilClosed(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
     });
   }
 
   export(options: Wait = {}): AsyncGenerator<Uint8Array, void, void> {
-    checkOptions(options, WAIT, this.#policyOf("export"));
-    return this.#export(options.signal);
+    checkOptions(options, WAIT, this.#optionPolicyOf("export"));
+    return this.#exportState(options.signal);
   }
 
   whileLeader(work: Work, options: Wait = {}): Promise<void> {
-    return this.#checked("whileLeader", options, WAIT, () => {
+    return this.#runWithCheckedOptions("whileLeader", options, WAIT, () => {
       // Otherwise the mistake would only surface when this node first becomes leader, perhaps months later.
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       return this.#member.spreading.holdDuring(() => this.#whileLeader(work, options));
@@ -298,20 +300,25 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     return this.close();
   }
 
-  #policyOf(method: string): LogUnknown {
+  #optionPolicyOf(method: string): LogUnknown {
     return { method: `group.${method}`, logger: this.#logger };
   }
 
   /** Validates the options, then starts the method synchronously. All errors become rejections. */
-  #checked<T>(method: string, options: Wait | undefined, known: readonly string[], work: () => Promise<T>): Promise<T> {
+  #runWithCheckedOptions<T>(
+    method: string,
+    options: Wait | undefined,
+    known: readonly string[],
+    work: () => Promise<T>,
+  ): Promise<T> {
     const begun = (async () => {
-      checkOptions(options, known, this.#policyOf(method));
+      checkOptions(options, known, this.#optionPolicyOf(method));
       return work();
     })();
     return allowUnhandled(begun, options?.signal);
   }
 
-  async *#export(signal: AbortSignal | undefined): AsyncGenerator<Uint8Array, void, void> {
+  async *#exportState(signal: AbortSignal | undefined): AsyncGenerator<Uint8Array, void, void> {
     this.#assertOpen();
     signal?.throwIfAborted();
     const controller = new AbortController();
@@ -325,19 +332,20 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
 
   async #whileLeader(work: Work, options: Wait): Promise<void> {
     for (;;) {
-      const term = await this.#until(() => this.#leasedTerm(), options.signal).catch(endOfGroup);
+      const term = await this.#untilCondition(() => this.#leasedTerm(), options.signal).catch(endOfGroup);
       if (term === undefined) return;
       const isCutShort = await this.#runAsLeader(term, work, options.signal);
       // A lease that was lost may come back in the same term.
       if (isCutShort) continue;
-      const isOver = await this.#until(() => (this.#leadingTerm() === term ? undefined : true), options.signal).catch(
-        endOfGroup,
-      );
+      const isOver = await this.#untilCondition(
+        () => (this.#leadingTerm() === term ? undefined : true),
+        options.signal,
+      ).catch(endOfGroup);
       if (isOver === undefined) return;
     }
   }
 
-  #whileOpen<T>({ signal }: Wait, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  #runUntilClosed<T>({ signal }: Wait, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     this.#assertOpen();
     signal?.throwIfAborted();
     return withAnySignal([signal, this.#ended.signal], task);
@@ -357,7 +365,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   async #runAsLeader(term: number, work: Work, signal: AbortSignal | undefined): Promise<boolean> {
     const lost = new AbortController();
     const ended = new AbortController();
-    const watch = this.#until(() => (this.#leasedTerm() === term ? undefined : true), ended.signal).then(
+    const watch = this.#untilCondition(() => (this.#leasedTerm() === term ? undefined : true), ended.signal).then(
       () => lost.abort(mosaikError("closed", "this node is no longer the leader")),
       (cause: unknown) => lost.abort(cause),
     );
@@ -378,7 +386,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     }
   }
 
-  async #until<T>(probe: () => T | undefined, signal?: AbortSignal): Promise<T> {
+  async #untilCondition<T>(probe: () => T | undefined, signal?: AbortSignal): Promise<T> {
     const found = await this.#member.conditions
       .until(() => {
         if (this.#closer.isClosing) return { type: "closed" } as const;
@@ -394,19 +402,19 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   /** The waits validate their arguments, because waiting for something impossible would hang forever. */
-  #conditions(): GroupWhen {
+  #makeWhenMethods(): GroupWhen {
     const member = this.#member;
     const wait = <T>(
       name: string,
       options: Wait | undefined,
       work: (signal: AbortSignal | undefined) => Promise<T>,
     ): Promise<T> =>
-      this.#checked(`when.${name}`, options, WAIT, () => {
-        checkWait(options, this.#policyOf(`when.${name}`));
+      this.#runWithCheckedOptions(`when.${name}`, options, WAIT, () => {
+        checkWait(options, this.#optionPolicyOf(`when.${name}`));
         return work(options?.signal);
       });
     const whether = (isMet: () => boolean) => (signal: AbortSignal | undefined) =>
-      this.#until(() => (isMet() ? true : undefined), signal).then(() => undefined);
+      this.#untilCondition(() => (isMet() ? true : undefined), signal).then(() => undefined);
     const condition = (name: string, isMet: () => boolean) => (options?: Wait) => wait(name, options, whether(isMet));
     return {
       online: condition("online", () => member.state === "online"),
@@ -414,18 +422,20 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       noQuorum: condition("noQuorum", () => member.state === "no-quorum"),
       isLeader: condition("isLeader", () => member.isLeader),
       isFollower: condition("isFollower", () => member.leader !== this.#selfId),
-      leaderElected: (options) => wait("leaderElected", options, (signal) => this.#until(() => member.leader, signal)),
+      leaderElected: (options) =>
+        wait("leaderElected", options, (signal) => this.#untilCondition(() => member.leader, signal)),
       leaderChanged: (options) =>
         wait("leaderChanged", options, (signal) => {
           const before = member.leader;
-          return this.#until(() => (member.leader === before ? undefined : member.leader), signal);
+          return this.#untilCondition(() => (member.leader === before ? undefined : member.leader), signal);
         }),
       leaderIs: (peer, options) =>
         wait("leaderIs", options, (signal) => {
           checkPeer("leaderIs", peer);
           return whether(() => member.leader === peer)(signal);
         }),
-      rival: (options) => wait("rival", options, (signal) => this.#until(() => member.events.rivals[0], signal)),
+      rival: (options) =>
+        wait("rival", options, (signal) => this.#untilCondition(() => member.events.rivals[0], signal)),
       reaches: (position, options) =>
         wait("reaches", options, (signal) => {
           checkPosition("reaches", position);

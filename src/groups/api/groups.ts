@@ -179,7 +179,7 @@ export class GroupRegistry implements Groups {
       if (options.from !== undefined) throw conflict(name, "existing state, and `from` can only create a new group");
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
-      this.#compareCode(name, known.machine, options.machine);
+      this.#warnIfCodeChanged(name, known.machine, options.machine);
       return this.#createHandle(known, timeoutMs, logger, options.machine);
     }
     if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
@@ -204,7 +204,7 @@ export class GroupRegistry implements Groups {
     });
     this.#joined.set(memberOptions.groupId, joined);
     joined.onGone = this.#context.onJoined?.(describe(joined));
-    void joined.member.shutdown.released.then(() => this.#forget(joined));
+    void joined.member.shutdown.released.then(() => this.#unregisterMember(joined));
     void joined.member.shutdown.closed.then(() => joined.onGone?.());
     return this.#createHandle(joined, timeoutMs, logger, options.machine);
   }
@@ -275,7 +275,7 @@ export class GroupRegistry implements Groups {
   }
 
   /** Warns if a module was hot-reloaded with different code, because the first state machine stays in use. */
-  #compareCode(name: string, known: AnyMachine, given: AnyMachine = noMachine): void {
+  #warnIfCodeChanged(name: string, known: AnyMachine, given: AnyMachine = noMachine): void {
     if (known === given || codeOf(known) === codeOf(given)) return;
     const text =
       "the state machine's code has changed since the group was first joined, and the old code is still in use; close the group and join it again to use the new code";
@@ -288,7 +288,7 @@ export class GroupRegistry implements Groups {
     return joined.closing;
   }
 
-  #forget(joined: Joined): void {
+  #unregisterMember(joined: Joined): void {
     if (this.#joined.get(joined.options.groupId) === joined) this.#joined.delete(joined.options.groupId);
   }
 

@@ -27,26 +27,26 @@ export class LeaderHints {
 
   /** The leader, according to its own status. An observer trusts the members that it follows instead. */
   get reportedLeader(): LeaderHint | undefined {
-    return this.#o.isObserver ? this.#fromNearer() : this.#fromLeader();
+    return this.#o.isObserver ? this.#hintFromUpstream() : this.#hintFromLeader();
   }
 
   /** True if this member may fetch entries from others. A learner waits until it sees a leader, which may send the entries itself. */
   get mayFetch(): boolean {
-    return this.#o.isObserver || this.#fromLeader() !== undefined;
+    return this.#o.isObserver || this.#hintFromLeader() !== undefined;
   }
 
-  #fromLeader(): LeaderHint | undefined {
-    return this.#latest((bond) => bond.status.leader === bond.peer);
+  #hintFromLeader(): LeaderHint | undefined {
+    return this.#highestTermHint((bond) => bond.status.leader === bond.peer);
   }
 
   /** Only members closer to the voters count, because the others may have learned the leader from this member. */
-  #fromNearer(): LeaderHint | undefined {
+  #hintFromUpstream(): LeaderHint | undefined {
     const own = this.#o.distance();
-    return this.#latest(({ status }) => status.distance < own);
+    return this.#highestTermHint(({ status }) => status.distance < own);
   }
 
   /** The report with the highest term. */
-  #latest(counts: (bond: Bond) => boolean): LeaderHint | undefined {
+  #highestTermHint(counts: (bond: Bond) => boolean): LeaderHint | undefined {
     let best: LeaderHint | undefined;
     for (const bond of this.#o.bonds()) {
       const { incarnation, leader, term } = bond.status;

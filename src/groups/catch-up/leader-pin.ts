@@ -64,11 +64,11 @@ export class LeaderPin {
     if (nowUs - Math.max(pin.sinceUs, this.#progress.atUs) > STALLED_US) return;
     if (leader === undefined || (pin.renewed?.leader === leader && nowUs - pin.renewed.atUs < RENEW_US)) return;
     pin.renewed = { leader, atUs: nowUs };
-    this.#renew(leader, pin.index);
+    this.#renewPin(leader, pin.index);
   }
 
   /** Before 0.3.0, a member keeps only the log after a snapshot that it has offered, and only while chunks of it are requested. */
-  #renew(leader: Bond, index: Index): void {
+  #renewPin(leader: Bond, index: Index): void {
     const { incarnation } = this.#o;
     const offered = this.#offers.get(leader);
     if ((leader.link.features & GROUP_FEATURE.stateSync) !== 0)

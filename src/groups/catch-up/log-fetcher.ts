@@ -89,7 +89,7 @@ export class LogFetcher {
   update(isWanted: boolean): void {
     if (!isWanted) return this.stop();
     this.#isActive = true;
-    if (this.#source === undefined || this.#rankOf(this.#source) === undefined) this.#switchSource();
+    if (this.#source === undefined || this.#rankSource(this.#source) === undefined) this.#switchSource();
     else if (this.#hasNews || this.#hasSnapshot) this.#requestMore(this.#source);
   }
 
@@ -162,7 +162,7 @@ export class LogFetcher {
   }
 
   /** Undefined if this member must not be asked. Members that fetch from this one, directly or not, are farther from the voters than it is. */
-  #rankOf({ isOpen, peer, status }: Bond): Rank | undefined {
+  #rankSource({ isOpen, peer, status }: Bond): Rank | undefined {
     if (!isOpen || status.incarnation !== this.#o.incarnation || !status.isOpen || this.#faultySources.has(peer))
       return undefined;
     if (peer === this.#o.leader()) return RANK.leader;
@@ -176,7 +176,7 @@ export class LogFetcher {
     let best: Bond[] = [];
     let least: readonly [number, number] = [Number.POSITIVE_INFINITY, 0];
     for (const bond of this.#o.bonds()) {
-      const rank = this.#rankOf(bond);
+      const rank = this.#rankSource(bond);
       const avoidedUs = this.#avoided.get(bond) ?? 0;
       const until = avoidedUs > nowUs ? avoidedUs : 0;
       if (rank === undefined || (until > 0 && !all)) continue;
@@ -206,10 +206,10 @@ export class LogFetcher {
 
   /** Asks the same source again, unless it is slow, or has become the leader and another source is available. */
   #requestMore(source: Bond): void {
-    if (this.#isSlow()) return this.#dropSource(source);
-    const isLeader = this.#rankOf(source) === RANK.leader;
+    if (this.#isSourceSlow()) return this.#dropSource(source);
+    const isLeader = this.#rankSource(source) === RANK.leader;
     const other = isLeader ? this.#chooseSource(false) : undefined;
-    this.#source = other !== undefined && this.#rankOf(other) !== RANK.leader ? other : source;
+    this.#source = other !== undefined && this.#rankSource(other) !== RANK.leader ? other : source;
     this.#requestEntries(this.#source);
   }
 
@@ -243,7 +243,7 @@ export class LogFetcher {
     this.#avoided.set(source, this.#nowUs() + AVOIDED_US);
   }
 
-  #isSlow(): boolean {
+  #isSourceSlow(): boolean {
     const nowUs = this.#nowUs();
     const goal = this.#goal;
     if (goal !== undefined && this.#o.committed().index < goal.index) return nowUs - goal.sinceUs > SLOW_US;

@@ -75,7 +75,7 @@ export class LogServer {
       return;
     }
     this.#waiting.set(bond, question);
-    this.#answer(bond, question);
+    this.#answerFetchRequest(bond, question);
   }
 
   onBondDown(bond: Bond): void {
@@ -86,12 +86,12 @@ export class LogServer {
   /** A slow follower is reading again. */
   onDrain(bond: Bond): void {
     const question = this.#waiting.get(bond);
-    if (question !== undefined) this.#answer(bond, question);
+    if (question !== undefined) this.#answerFetchRequest(bond, question);
   }
 
   /** The commit index advanced. */
   onCommit(): void {
-    for (const [bond, question] of [...this.#waiting]) this.#answer(bond, question);
+    for (const [bond, question] of [...this.#waiting]) this.#answerFetchRequest(bond, question);
   }
 
   /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
@@ -107,7 +107,7 @@ export class LogServer {
     return true;
   }
 
-  #answer(bond: Bond, { after, commit }: BondFrame & { type: "fetch" }): void {
+  #answerFetchRequest(bond: Bond, { after, commit }: BondFrame & { type: "fetch" }): void {
     const { log, incarnation } = this.#o;
     // A follower that does not read gets nothing more until it does.
     if (log.commit <= commit || bond.isSlow) return;

@@ -104,7 +104,7 @@ export class SnapshotFetcher {
    */
   want(index: Index): void {
     this.#wanted = index;
-    if (!this.isBusy && this.#isNeeded) this.#requestOffers();
+    if (!this.isBusy && this.#needsSnapshot) this.#requestOffers();
   }
 
   onOffer(bond: Bond, { incarnation, snapshot }: SnapshotFrame & { type: "snapshot-offer" }): void {
@@ -147,16 +147,16 @@ export class SnapshotFetcher {
   /** Called every tick. Ends a custom sync if this member has caught up from a log meanwhile. */
   tick(): void {
     const transfer = this.#transfer;
-    if (transfer?.sync !== undefined && transfer.offer.index <= this.#o.commit()) this.#drop();
+    if (transfer?.sync !== undefined && transfer.offer.index <= this.#o.commit()) this.#cancelDownload();
   }
 
   stop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#drop();
+    this.#cancelDownload();
   }
 
-  get #isNeeded(): boolean {
+  get #needsSnapshot(): boolean {
     return this.#wanted > this.#o.commit();
   }
 
@@ -165,7 +165,7 @@ export class SnapshotFetcher {
     this.#offers = new Map();
     this.#takesFirst = false;
     this.#askedUs = this.#o.env.clock.monotonicUs();
-    this.#asked = new Set(this.#candidates());
+    this.#asked = new Set(this.#candidateSources());
     const index = this.#transfer?.offer.index ?? this.#wanted;
     for (const bond of this.#asked) {
       bond.send({ type: "snapshot-ask", incarnation: this.#o.incarnation, index });
@@ -180,11 +180,11 @@ export class SnapshotFetcher {
 
   #retryOffers(): void {
     this.#timer = undefined;
-    if (this.#isNeeded) this.#requestOffers();
-    else this.#drop();
+    if (this.#needsSnapshot) this.#requestOffers();
+    else this.#cancelDownload();
   }
 
-  #candidates(): Bond[] {
+  #candidateSources(): Bond[] {
     const leader = this.#o.leader();
     const { random } = this.#o.env;
     const ranked = this.#o
@@ -259,18 +259,18 @@ export class SnapshotFetcher {
       return;
     }
     if (isNew) {
-      this.#drop();
+      this.#cancelDownload();
       this.#startDownload(key, offer);
     }
     const transfer = this.#transfer;
     if (transfer === undefined) return;
     for (const bond of bonds) transfer.sources.add(bond);
-    if (isNew && this.#o.syncer !== undefined) this.#sync(transfer, this.#o.syncer);
+    if (isNew && this.#o.syncer !== undefined) this.#runCustomSync(transfer, this.#o.syncer);
     else this.#requestChunks(transfer);
   }
 
   /** Lets the custom sync produce the chunks, and then downloads any that are still missing. */
-  #sync(transfer: SnapshotTransfer, syncer: Pick<StateSyncer, "run">): void {
+  #runCustomSync(transfer: SnapshotTransfer, syncer: Pick<StateSyncer, "run">): void {
     const { offer, sources, missing } = transfer;
     const sync: SnapshotTransfer["sync"] = { controller: new AbortController() };
     transfer.sync = sync;
@@ -293,7 +293,7 @@ export class SnapshotFetcher {
       transfer.sync = undefined;
       if (this.#transfer !== transfer || signal.aborted) return;
       if (keepsOffer) return this.#requestChunks(transfer);
-      this.#drop();
+      this.#cancelDownload();
       this.#scheduleRetry();
     });
   }
@@ -303,7 +303,7 @@ export class SnapshotFetcher {
     try {
       voters = decodeConfiguration(offer.configuration);
     } catch {
-      this.#refuse(key);
+      this.#rejectSnapshot(key);
       return this.#scheduleRetry();
     }
     const { index, term, configuration } = offer;
@@ -337,7 +337,7 @@ export class SnapshotFetcher {
     while (transfer.missing.length > 0) {
       const chunk = transfer.missing[0] as number;
       if (!isInWindow(transfer, chunk)) return;
-      const bond = this.#sourceFor(transfer);
+      const bond = this.#leastBusySource(transfer);
       if (bond === undefined) break;
       transfer.missing.shift();
       const { incarnation, scope } = this.#o;
@@ -353,7 +353,7 @@ export class SnapshotFetcher {
   }
 
   /** The source with the fewest pending requests. The leader is the last choice, because it has other work. */
-  #sourceFor({ sources, asked }: SnapshotTransfer): Bond | undefined {
+  #leastBusySource({ sources, asked }: SnapshotTransfer): Bond | undefined {
     const leader = this.#o.leader();
     const load = new Map<Bond, number>();
     for (const { bond } of asked.values()) load.set(bond, (load.get(bond) ?? 0) + 1);
@@ -391,7 +391,7 @@ export class SnapshotFetcher {
       if (!(cause instanceof DecodeError)) throw cause;
       return this.#onInvalidSnapshot(transfer);
     }
-    if (transfer.next === transfer.count) return this.#finish(transfer);
+    if (transfer.next === transfer.count) return this.#finishDownload(transfer);
     if (transfer.isPausing) {
       this.#o.scope.after(0, () => {
         transfer.isPausing = false;
@@ -405,7 +405,7 @@ export class SnapshotFetcher {
   #decodeNext(transfer: SnapshotTransfer): boolean {
     if (transfer.decoding !== undefined) {
       if (transfer.decoder.decodeNext()) return false;
-      this.#write(transfer, transfer.decoding);
+      this.#writeChunk(transfer, transfer.decoding);
       transfer.next++;
     }
     transfer.decoding = transfer.arrived.get(transfer.next);
@@ -415,7 +415,7 @@ export class SnapshotFetcher {
     return false;
   }
 
-  #write(transfer: SnapshotTransfer, data: Uint8Array): void {
+  #writeChunk(transfer: SnapshotTransfer, data: Uint8Array): void {
     const { written } = transfer;
     transfer.writing++;
     transfer.written = written.then(async () => (await transfer.writer).write(data));
@@ -431,12 +431,12 @@ export class SnapshotFetcher {
   /** A full disk may have space later, so the fetcher tries again. Any other error stops the member. */
   #onWriteFailed(transfer: SnapshotTransfer, cause: unknown): void {
     if (this.#transfer !== transfer || this.#o.scope.isClosed) return;
-    this.#drop();
+    this.#cancelDownload();
     if (MosaikError.is(cause, "storage-full")) this.#scheduleRetry();
     else this.#o.onFailure(cause);
   }
 
-  #finish(transfer: SnapshotTransfer): void {
+  #finishDownload(transfer: SnapshotTransfer): void {
     const { index, term } = transfer.offer;
     let state: ReplicaState;
     try {
@@ -470,12 +470,12 @@ export class SnapshotFetcher {
   }
 
   #onInvalidSnapshot(transfer: SnapshotTransfer): void {
-    this.#refuse(transfer.key);
-    this.#drop();
+    this.#rejectSnapshot(transfer.key);
+    this.#cancelDownload();
     this.#scheduleRetry();
   }
 
-  #refuse(key: string): void {
+  #rejectSnapshot(key: string): void {
     if (this.#refused.size >= REFUSED_MAX) this.#refused.clear();
     this.#refused.add(key);
     this.counts.refused++;
@@ -485,7 +485,7 @@ export class SnapshotFetcher {
     this.#timer ??= this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#retryOffers());
   }
 
-  #drop(): void {
+  #cancelDownload(): void {
     const transfer = this.#transfer;
     this.#transfer = undefined;
     if (transfer === undefined) return;

@@ -77,7 +77,7 @@ export class SnapshotServer {
     if (cached !== undefined) this.#sendOffer(bond, cached);
     else if (this.#waiting === undefined) {
       this.#waiting = [bond];
-      this.#spawn(() => this.#open());
+      this.#runInBackground(() => this.#openLatestSnapshot());
     } else if (!this.#waiting.includes(bond)) this.#waiting.push(bond);
   }
 
@@ -94,7 +94,7 @@ export class SnapshotServer {
     if (reads >= READS_PER_PEER_MAX || bond.isSlow) return;
     cached.lastUsedUs = this.#nowUs();
     this.#reads.set(bond, reads + 1);
-    this.#spawn(async () => {
+    this.#runInBackground(async () => {
       try {
         const data = await readChunk(cached.reader, chunk);
         if (bond.isOpen) bond.send({ type: "snapshot-chunk", incarnation, index, chunk, data });
@@ -133,13 +133,13 @@ export class SnapshotServer {
     return latest > status.index ? this.#openSnapshots.get(latest) : undefined;
   }
 
-  async #open(): Promise<void> {
+  async #openLatestSnapshot(): Promise<void> {
     const reader = await this.#o.storage.openSnapshot();
     if (reader === undefined) {
       this.#waiting = undefined;
       return;
     }
-    const hashes = await this.#hash(reader).catch(async (cause: unknown) => {
+    const hashes = await this.#hashChunks(reader).catch(async (cause: unknown) => {
       await reader.close();
       throw cause;
     });
@@ -156,7 +156,7 @@ export class SnapshotServer {
   }
 
   /** Hashes all chunks, in slices. Undefined if the snapshot has too many chunks, or if the server was stopped. */
-  async #hash(reader: SnapshotReader): Promise<Uint8Array | undefined> {
+  async #hashChunks(reader: SnapshotReader): Promise<Uint8Array | undefined> {
     const count = chunksOf(reader.head.bytes);
     if (count > LIMITS.snapshotChunksMax) return undefined;
     const hashes = new Uint8Array(count * HASH_BYTES);
@@ -188,10 +188,10 @@ export class SnapshotServer {
 
   #closeSnapshot(index: Index, { reader }: OpenSnapshot): void {
     this.#openSnapshots.delete(index);
-    this.#spawn(() => reader.close());
+    this.#runInBackground(() => reader.close());
   }
 
-  #spawn(work: () => Promise<void>): void {
+  #runInBackground(work: () => Promise<void>): void {
     work().catch((cause: unknown) => {
       this.#waiting = undefined;
       // The disk could not be read now. The member gets no answer, and asks others.

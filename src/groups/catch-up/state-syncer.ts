@@ -75,7 +75,7 @@ export class StateSyncer {
     let end: SyncEnd | undefined;
     for (let bond = this.#providerFor(job); bond !== undefined; bond = this.#providerFor(job)) {
       this.#tried.add(bond);
-      end = await this.#attempt(job, bond);
+      end = await this.#trySyncWith(job, bond);
       if (end?.kind !== "unsupported") break;
     }
     if (end?.kind === "provider" && ++this.#attempts < LIMITS.syncAttemptsMax) return false;
@@ -136,7 +136,7 @@ export class StateSyncer {
   }
 
   /** @returns undefined on success */
-  async #attempt(job: SyncJob, bond: Bond): Promise<SyncEnd | undefined> {
+  async #trySyncWith(job: SyncJob, bond: Bond): Promise<SyncEnd | undefined> {
     const { scope, incarnation } = this.#o;
     const channel = new SyncChannel({ scope, bond, session: ++this.#sessions, incarnation, offer: job.offer });
     this.#channel = channel;
@@ -144,12 +144,12 @@ export class StateSyncer {
     const stopListening = whenAnyAborted([job.signal, scope.signal], () => channel.end(over));
     let end: SyncEnd | undefined;
     try {
-      const head = await this.#fetchHead(channel);
+      const head = await this.#fetchSnapshotHead(channel);
       const copy = await this.#o.copyState(channel.signal);
       await this.#runSession(channel, copy, head);
       // The channel stays open, so that the provider keeps the snapshot and the log after it. Losing it no longer matters.
       const pieces = encodeSnapshot(head, head.sessions, copy.snapshot?.(head.machine.version) ?? []);
-      await this.#deliver(job, pieces).finally(() => pieces.return());
+      await this.#deliverChunks(job, pieces).finally(() => pieces.return());
     } catch (cause) {
       if (job.signal.aborted || scope.isClosed) end = over;
       else if (cause instanceof SyncEnd) end = cause;
@@ -158,11 +158,11 @@ export class StateSyncer {
     stopListening();
     channel.end(over);
     if (this.#channel === channel) this.#channel = undefined;
-    this.#report(job, channel, end);
+    this.#logSyncResult(job, channel, end);
     return end;
   }
 
-  #report({ offer }: SyncJob, { bond, bytes }: SyncChannel, end: SyncEnd | undefined): void {
+  #logSyncResult({ offer }: SyncJob, { bond, bytes }: SyncChannel, end: SyncEnd | undefined): void {
     const { logger, name } = this.#o;
     this.counts.syncBytes += bytes;
     const fields = { group: name, provider: bond.peer, index: offer.index, bytes, snapshotBytes: offer.bytes };
@@ -180,7 +180,7 @@ export class StateSyncer {
   }
 
   /** Fetches the library's own parts of the snapshot. */
-  async #fetchHead(channel: SyncChannel): Promise<ReplicaState> {
+  async #fetchSnapshotHead(channel: SyncChannel): Promise<ReplicaState> {
     const decoder = new SnapshotDecoder(new ChunkList());
     const nextPart = (): Promise<Uint8Array> => orAborted(channel.call(), channel.signal);
     try {
@@ -214,7 +214,7 @@ export class StateSyncer {
   }
 
   /** Passes the encoded result to the fetcher in chunks of the offered lengths. */
-  async #deliver({ offer, signal, accept }: SyncJob, pieces: Iterator<Uint8Array, void>): Promise<void> {
+  async #deliverChunks({ offer, signal, accept }: SyncJob, pieces: Iterator<Uint8Array, void>): Promise<void> {
     const pause = new Pause(this.#o.env, signal);
     let rest: Uint8Array = new Uint8Array(0);
     for (let from = 0; from < offer.bytes; from += LIMITS.snapshotChunkBytes) {

@@ -90,7 +90,7 @@ export class SyncChannel {
     return new Promise((resolve) => {
       if (!this.#countFrame(frame)) return;
       this.#queue.push({ frame, resolve });
-      this.#send();
+      this.#sendQueuedRequests();
       if (this.#inFlight.length === 1) this.#restartTimeout();
     });
   }
@@ -103,7 +103,7 @@ export class SyncChannel {
     const call = this.#inFlight.shift();
     if (call === undefined) return this.end(new SyncEnd("provider", "the provider sent a reply without a request"));
     call.resolve(frame.data);
-    this.#send();
+    this.#sendQueuedRequests();
     this.#restartTimeout();
   }
 
@@ -128,7 +128,7 @@ export class SyncChannel {
     return false;
   }
 
-  #send(): void {
+  #sendQueuedRequests(): void {
     while (this.#next < this.#queue.length && this.#inFlight.length < LIMITS.syncRequestsInFlightMax) {
       const call = this.#queue[this.#next++] as Call;
       this.#inFlight.push(call);

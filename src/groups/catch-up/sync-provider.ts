@@ -67,7 +67,7 @@ export class SyncProvider {
 
   onFrame(bond: Bond, frame: Exclude<SyncFrame, { type: "sync-reply" | "sync-refused" }>): void {
     if (frame.type === "sync-open") {
-      const reason = this.#open(bond, frame);
+      const reason = this.#openSession(bond, frame);
       if (reason !== undefined) bond.send({ type: "sync-refused", session: frame.session, reason });
       return;
     }
@@ -75,9 +75,11 @@ export class SyncProvider {
     if (session?.id !== frame.session) return;
     if (frame.type === "sync-close") return void this.#sessions.delete(bond);
     const waiting = session.requests.push(frame);
-    if (waiting > LIMITS.syncRequestsInFlightMax) this.#fail(session, new RangeError("too many requests in flight"));
+    if (waiting > LIMITS.syncRequestsInFlightMax)
+      this.#failSession(session, new RangeError("too many requests in flight"));
     // Closing does not wait for this task, because the application's handler may never return.
-    else if (waiting === 1) this.#serve(session).catch((cause: unknown) => this.#fail(session, cause));
+    else if (waiting === 1)
+      this.#answerQueuedRequests(session).catch((cause: unknown) => this.#failSession(session, cause));
   }
 
   onBondDown(bond: Bond): void {
@@ -90,22 +92,22 @@ export class SyncProvider {
     const nowUs = this.#nowUs();
     for (const session of this.#sessions.values()) {
       const { reader } = session;
-      if (!this.#isOpen(reader) || nowUs > session.endUs) this.#end(session, "gone");
+      if (!this.#isSnapshotOpen(reader) || nowUs > session.endUs) this.#endSession(session, "gone");
       else this.#o.server.keepOpen(reader.head.index);
       const state = this.#states.get(reader);
       if (state !== undefined) state.lastUsedUs = nowUs;
     }
     for (const [reader, { lastUsedUs }] of this.#states) {
-      if (!this.#isOpen(reader) || nowUs - lastUsedUs > IDLE_US) this.#release(reader);
+      if (!this.#isSnapshotOpen(reader) || nowUs - lastUsedUs > IDLE_US) this.#releaseRestoredState(reader);
     }
   }
 
   stop(): void {
-    for (const session of this.#sessions.values()) this.#end(session, "gone");
-    for (const reader of this.#states.keys()) this.#release(reader);
+    for (const session of this.#sessions.values()) this.#endSession(session, "gone");
+    for (const reader of this.#states.keys()) this.#releaseRestoredState(reader);
   }
 
-  #open(bond: Bond, frame: SyncFrame & { type: "sync-open" }): SyncRefusal | undefined {
+  #openSession(bond: Bond, frame: SyncFrame & { type: "sync-open" }): SyncRefusal | undefined {
     const { runtime, incarnation, server } = this.#o;
     this.#sessions.delete(bond);
     if (runtime.sync === undefined || bond.machine?.version !== runtime.version) return "unsupported";
@@ -118,13 +120,15 @@ export class SyncProvider {
   }
 
   /** Answers requests in order, one per event-loop tick. */
-  async #serve(session: Session): Promise<void> {
+  async #answerQueuedRequests(session: Session): Promise<void> {
     const { id, bond, reader, requests } = session;
     while (requests.length > 0) {
-      if (!(await nextTurn(this.#o.scope)) || !this.#isActive(session)) return;
+      if (!(await nextTurn(this.#o.scope)) || !this.#isSessionActive(session)) return;
       const request = requests[0] as Request;
-      const data = await (request.type === "sync-head" ? nextHeadPart(session) : this.#answer(session, request.data));
-      if (!this.#isActive(session)) return;
+      const data = await (request.type === "sync-head"
+        ? nextHeadPart(session)
+        : this.#runRequestHandler(session, request.data));
+      if (!this.#isSessionActive(session)) return;
       const reply = { type: "sync-reply", session: id, data } as const;
       session.bytes += bytesOf(request) + bytesOf(reply);
       if (session.bytes > LIMIT_FACTOR * sessionBytesMax(reader.head.bytes))
@@ -134,10 +138,10 @@ export class SyncProvider {
     }
   }
 
-  async #answer({ reader }: Session, data: Uint8Array): Promise<Uint8Array> {
+  async #runRequestHandler({ reader }: Session, data: Uint8Array): Promise<Uint8Array> {
     const request = decodeSyncMessage(data);
     const [name, input] = Array.isArray(request) ? (request as unknown[]) : [];
-    const handlers = await this.#stateOf(reader).handlers;
+    const handlers = await this.#restoredStateOf(reader).handlers;
     const handler = typeof name === "string" && Object.hasOwn(handlers, name) ? handlers[name] : undefined;
     if (typeof handler !== "function") {
       const hint = String(name) in handlers ? ": inherited methods are not handlers, so return an object literal" : "";
@@ -146,17 +150,17 @@ export class SyncProvider {
     return encodeSyncMessage(await handler.call(handlers, input), "reply");
   }
 
-  #stateOf(reader: SnapshotReader): RestoredState {
+  #restoredStateOf(reader: SnapshotReader): RestoredState {
     let state = this.#states.get(reader);
     if (state === undefined) {
       const controller = new AbortController();
-      state = { handlers: this.#restore(reader, controller.signal), controller, lastUsedUs: this.#nowUs() };
+      state = { handlers: this.#restoreSnapshot(reader, controller.signal), controller, lastUsedUs: this.#nowUs() };
       this.#states.set(reader, state);
     }
     return state;
   }
 
-  async #restore(reader: SnapshotReader, signal: AbortSignal): Promise<SyncHandlers> {
+  async #restoreSnapshot(reader: SnapshotReader, signal: AbortSignal): Promise<SyncHandlers> {
     const { runtime } = this.#o;
     const { chunks, position, machine } = await readSnapshot(reader, this.#o, signal);
     const { version } = machine;
@@ -167,29 +171,29 @@ export class SyncProvider {
     throw new TypeError(`\`sync.provider\` must return an object of functions, got ${kindOf(handlers)}`);
   }
 
-  #fail(session: Session, cause: unknown): void {
-    if (!this.#isActive(session)) return;
-    if (!this.#isOpen(session.reader)) return this.#end(session, "gone");
+  #failSession(session: Session, cause: unknown): void {
+    if (!this.#isSessionActive(session)) return;
+    if (!this.#isSnapshotOpen(session.reader)) return this.#endSession(session, "gone");
     const { logger, name } = this.#o;
     logger.warn({ group: name, peer: session.bond.peer, cause }, "cannot answer a member's custom state sync");
-    this.#end(session, "failed");
+    this.#endSession(session, "failed");
   }
 
-  #end({ id, bond }: Session, reason: SyncRefusal): void {
+  #endSession({ id, bond }: Session, reason: SyncRefusal): void {
     this.#sessions.delete(bond);
     if (bond.isOpen) bond.send({ type: "sync-refused", session: id, reason });
   }
 
-  #release(reader: SnapshotReader): void {
+  #releaseRestoredState(reader: SnapshotReader): void {
     this.#states.get(reader)?.controller.abort();
     this.#states.delete(reader);
   }
 
-  #isActive(session: Session): boolean {
+  #isSessionActive(session: Session): boolean {
     return this.#sessions.get(session.bond) === session;
   }
 
-  #isOpen(reader: SnapshotReader): boolean {
+  #isSnapshotOpen(reader: SnapshotReader): boolean {
     return this.#o.server.readerOf(reader.head.index) === reader;
   }
 

@@ -95,22 +95,22 @@ export class CallPack {
         batch: this.batchOf(this.number, offset),
         values,
         deadlineUs: this.deadlineUs,
-        onApplied: (applied) => this.#report(at, applied, values),
-        onFailed: (error) => this.#fail(at, error),
+        onApplied: (applied) => this.#reportApplied(at, applied, values),
+        onFailed: (error) => this.#failCall(at, error),
       };
     });
   }
 
-  #report(at: number, batch: AppliedBatch, values: readonly unknown[]): void {
+  #reportApplied(at: number, batch: AppliedBatch, values: readonly unknown[]): void {
     this.#stats.onApplied(this.#beginUs);
     try {
       this.callers.onApplied(at, { position: batch.position, result: resultOf(batch, values) });
     } catch (error) {
-      this.#fail(at, error);
+      this.#failCall(at, error);
     }
   }
 
-  #fail(at: number, error: unknown): void {
+  #failCall(at: number, error: unknown): void {
     this.#stats.onFailed(error);
     this.callers.onFailed(at, error);
   }

@@ -67,13 +67,13 @@ export class Compatibility {
 
   /** The group agreed on all commands of this build, so no command needs a check. */
   get isComplete(): boolean {
-    this.#refresh();
+    this.#refreshAgreement();
     return this.#isComplete;
   }
 
   /** The names of commands that the log may hold. */
   get agreedNames(): ReadonlySet<string> {
-    this.#refresh();
+    this.#refreshAgreement();
     return this.#agreedNames;
   }
 
@@ -92,7 +92,7 @@ export class Compatibility {
 
   /** The group agreed on all commands that this node sent, and still does. */
   get areOwnAgreed(): boolean {
-    this.#refresh();
+    this.#refreshAgreement();
     return this.#early.size === 0;
   }
 
@@ -109,10 +109,10 @@ export class Compatibility {
     if (this.#agreed === undefined) return "waiting";
     const members = this.#members();
     const lacking = members.filter(({ support }) => names.some((name) => support?.commands.includes(name) === false));
-    const unknown = members.filter((other) => this.#isAwaited(other));
-    if (isLate) lacking.push(...unknown.filter(({ peer }) => !this.#knewAll(peer, names)));
+    const unknown = members.filter((other) => this.#isReportExpected(other));
+    if (isLate) lacking.push(...unknown.filter(({ peer }) => !this.#supportedAllBefore(peer, names)));
     if (lacking.length > 0) return lacking.map(({ peer }) => peer).slice(0, UNSUPPORTED_MEMBERS_MAX);
-    if (unknown.length > 0 || this.#isReleased) return "waiting";
+    if (unknown.length > 0 || this.#emulatesLegacyMember) return "waiting";
     for (const name of names) if (!agreed.has(name)) this.#early.add(name);
     return "agreed";
   }
@@ -134,11 +134,11 @@ export class Compatibility {
     const commands = new Set([...this.#wanted, ...this.#commandsOfLegacyMembers()]);
     this.#wanted.clear();
     const members = this.#members();
-    if (members.some((other) => this.#isAwaited(other))) return undefined;
+    if (members.some((other) => this.#isReportExpected(other))) return undefined;
     const known = members.map(({ support }) => support).filter((support) => support !== undefined);
     const areAllReachable = members.every(({ isReachable }) => isReachable);
     const isSettled = (what: "format" | "version", value: number): boolean =>
-      areAllReachable && (this.#isReleased || this.#o.bonds().memberVersions.settlesInMs(what, value) === 0);
+      areAllReachable && (this.#emulatesLegacyMember || this.#o.bonds().memberVersions.settlesInMs(what, value) === 0);
     return decideVersion(agreed, known, { commands, isSettled });
   }
 
@@ -167,7 +167,7 @@ export class Compatibility {
     return replica?.agreed ?? (version === undefined ? undefined : { format: RELEASED_FORMAT, version, commands: [] });
   }
 
-  #refresh(): void {
+  #refreshAgreement(): void {
     const agreed = this.#o.raftNode()?.duties.agreed;
     if (agreed === this.#agreed) return;
     const names = agreed === undefined ? NONE : new Set(agreed.commands);
@@ -180,7 +180,7 @@ export class Compatibility {
   }
 
   /** This member behaves like a 0.1.0 member, for upgrade tests. */
-  get #isReleased(): boolean {
+  get #emulatesLegacyMember(): boolean {
     return this.own.format === RELEASED_FORMAT;
   }
 
@@ -191,13 +191,13 @@ export class Compatibility {
   }
 
   /** This peer supported all these commands when it was last connected. It has reconnected and is about to report again. */
-  #knewAll(peer: PeerId, names: readonly string[]): boolean {
+  #supportedAllBefore(peer: PeerId, names: readonly string[]): boolean {
     const last = this.#o.bonds().memberVersions.lastOf(peer);
     return last !== undefined && names.every((name) => last.commands.includes(name));
   }
 
   /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
-  #isAwaited({ support, isReachable }: MemberSupport): boolean {
+  #isReportExpected({ support, isReachable }: MemberSupport): boolean {
     return support === undefined && (isReachable || !this.#o.bonds().memberVersions.hasChecked);
   }
 

@@ -85,7 +85,7 @@ export class PendingCall<R> implements Submission {
       this.#span?.succeed();
       this.#resolve({ position: batch.position, result });
     } catch (cause) {
-      this.#fail(cause);
+      this.#rejectCall(cause);
     }
   }
 
@@ -93,10 +93,10 @@ export class PendingCall<R> implements Submission {
     this.#endListening();
     // An aborted call rejects with the abort reason if the command was not sent, and otherwise with the `outcome-unknown` error.
     const isOwn = this.#signal?.aborted === true && error.outcome === "not-applied";
-    this.#fail(isOwn ? this.#signal?.reason : error);
+    this.#rejectCall(isOwn ? this.#signal?.reason : error);
   }
 
-  #fail(cause: unknown): void {
+  #rejectCall(cause: unknown): void {
     this.#stats.onFailed(cause);
     this.#span?.fail(cause);
     // The application may not await the call, and an unhandled rejection would terminate the process.

@@ -219,7 +219,7 @@ export class Proposer {
   /** Called when the leader or the connection to it has changed. All commands that are not applied are sent again. */
   setRoute(route: LeaderConnection | undefined): void {
     this.#route = route;
-    this.#rewind(0);
+    this.#rewindForResend(0);
     this.#isOpening = false;
     this.pump();
   }
@@ -332,12 +332,12 @@ export class Proposer {
   }
 
   /**
-   * Called when the leader is missing an earlier batch. `GroupMember.#resume` resends it on the next tick, because
+   * Called when the leader is missing an earlier batch. `GroupMember.#resendPendingCalls` resends it on the next tick, because
    * resending immediately to an overloaded leader would loop forever.
    */
   onRefused(session: Index, expected: number): void {
     if (session !== this.#session || expected === 0) return;
-    this.#rewind(expected - 1);
+    this.#rewindForResend(expected - 1);
   }
 
   /** Called when some members cannot apply a batch. The leader ends the session. Only then is it certain that no member will apply the batch. */
@@ -353,7 +353,7 @@ export class Proposer {
   onWriteRefused(reason: string): void {
     for (const operation of this.#sentBatches()) operation.refusedFor = reason;
     for (const operation of this.#waitingBatches())
-      this.#refuse(operation, writeRefused(operation.call.values, reason));
+      this.#rejectUnsentCall(operation, writeRefused(operation.call.values, reason));
     this.#wantsSession = false;
     this.#isOpening = false;
   }
@@ -378,7 +378,7 @@ export class Proposer {
     if ((this.pending > 0 || this.#wantsSession) && now - this.#progressUs > RESEND_AFTER_US) {
       this.#progressUs = now;
       this.#isOpening = false;
-      this.#rewind(0);
+      this.#rewindForResend(0);
       this.pump();
     }
   }
@@ -463,7 +463,7 @@ export class Proposer {
     const outcome = batch.outcomes[0];
     if (outcome?.type === "applied" && pack.number === batch.number)
       return this.#onPackedResult(pack, batch.position, outcome.result);
-    this.#split(pack);
+    this.#splitPack(pack);
     this.onBatch(batch);
   }
 
@@ -473,7 +473,7 @@ export class Proposer {
     this.#bytes -= pack.onApplied(position, result);
   }
 
-  #split(pack: CallPack): void {
+  #splitPack(pack: CallPack): void {
     for (const one of split(pack)) this.#sent.replace(one.number, one);
   }
 
@@ -481,7 +481,7 @@ export class Proposer {
   #sentBatches(): ProposedBatch[] {
     for (let number = this.#sent.first; number < this.#sent.next; number++) {
       const pack = this.#sent.get(number);
-      if (pack instanceof CallPack) this.#split(pack);
+      if (pack instanceof CallPack) this.#splitPack(pack);
     }
     return this.#sent.toArray() as ProposedBatch[];
   }
@@ -496,7 +496,7 @@ export class Proposer {
     return batches;
   }
 
-  #rewind(to: number): void {
+  #rewindForResend(to: number): void {
     this.#sentUpTo = Math.min(this.#sentUpTo, to);
   }
 
@@ -514,7 +514,7 @@ export class Proposer {
           const support = operation.call.support?.(false) ?? "agreed";
           if (support === "waiting") break;
           if (support !== "agreed") {
-            this.#refuse(operation, support);
+            this.#rejectUnsentCall(operation, support);
             continue;
           }
         }
@@ -547,13 +547,13 @@ export class Proposer {
   }
 
   /** @returns false if the batch was not waiting */
-  #stopWaiting({ place }: Proposed): boolean {
+  #removeFromWaiting({ place }: Proposed): boolean {
     return place !== undefined && this.#waiting.remove(place);
   }
 
   #assignNumber(operation: Proposed): void {
     if (this.#sent.size === 0) this.#progressUs = this.#nowUs();
-    this.#stopWaiting(operation);
+    this.#removeFromWaiting(operation);
     operation.number = this.#sent.add(operation);
     if (!(operation instanceof CallPack)) return;
     this.#packedCount -= operation.size - 1;
@@ -561,8 +561,8 @@ export class Proposer {
   }
 
   /** Fails an unsent call, because some members cannot apply it or this node may not write. */
-  #refuse(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
-    this.#stopWaiting(operation);
+  #rejectUnsentCall(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
+    this.#removeFromWaiting(operation);
     this.#bytes -= operation.bytes;
     operation.isAbandoned = true;
     operation.call.onFailed(reason instanceof Error ? reason : unsupported(operation.call.values, reason));
@@ -571,9 +571,9 @@ export class Proposer {
   #abandonCall(operation: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
     if (operation.isAbandoned) return;
     const support = code === "group-offline" && cause === undefined ? operation.call.support?.(true) : undefined;
-    if (operation.number === 0 && typeof support === "object") return this.#refuse(operation, support);
+    if (operation.number === 0 && typeof support === "object") return this.#rejectUnsentCall(operation, support);
     operation.isAbandoned = true;
-    if (this.#stopWaiting(operation)) {
+    if (this.#removeFromWaiting(operation)) {
       this.#bytes -= operation.bytes;
       const { values } = operation.call;
       const path = cause === undefined ? this.#route?.noRoomAt : undefined;

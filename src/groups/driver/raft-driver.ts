@@ -253,7 +253,7 @@ export class RaftDriver {
     this.#isScheduled = true;
     const step = (): void => {
       try {
-        this.#flush();
+        this.#stepQueuedInputs();
       } catch (cause) {
         this.stop();
         this.#events.onBug(cause);
@@ -263,13 +263,13 @@ export class RaftDriver {
     const isFew = ++this.#stepsInTurn < IN_TURN_MAX.steps;
     if (isFew || clock.monotonicUs() - this.#turnUs < IN_TURN_MAX.us) return queueMicrotask(step);
     this.#env.after(0, () => {
-      this.#onNextTick();
+      this.#resetStepBudget();
       step();
     });
   }
 
   tick(count: number): void {
-    this.#onNextTick();
+    this.#resetStepBudget();
     this.#hasTicked = true;
     this.#writer.countTime(count * TICK_MS);
     this.enqueue({ type: "tick", count, electionTicks: this.#drawElectionTicks() });
@@ -282,7 +282,7 @@ export class RaftDriver {
     this.wake();
   }
 
-  #onNextTick(): void {
+  #resetStepBudget(): void {
     this.#turnUs = this.#env.clock.monotonicUs();
     this.#stepsInTurn = 0;
   }
@@ -359,7 +359,7 @@ export class RaftDriver {
     return this.#env.clock.monotonicMs();
   }
 
-  #flush(): void {
+  #stepQueuedInputs(): void {
     this.#isScheduled = false;
     if (this.#isStopped) return;
     const inputs = this.#inbox;
@@ -367,7 +367,7 @@ export class RaftDriver {
     this.#time.nowMs = this.#nowMs;
     if (inputs.length > 0) this.#handleReady(this.raft.step(inputs));
     if (this.#fetched !== undefined && inputs.some(({ type }) => type === "installed")) this.#discardFetchedSnapshot();
-    this.#prune();
+    this.#pruneStoredLog();
     if (this.isLeader && !this.raft.isHandingOver) {
       const drafts = this.#events.takeDrafts(this.raft.last.index + 1);
       if (drafts.length > 0) {
@@ -386,19 +386,19 @@ export class RaftDriver {
     const { snapshot } = ready.persist ?? {};
     const fetched = snapshot && this.#takeFetchedSnapshot(snapshot);
     this.#reportToMonitor(ready);
-    if (ready.persist !== undefined) this.#write(ready.persist, fetched);
+    if (ready.persist !== undefined) this.#persistChanges(ready.persist, fetched);
     // The leader applies entries before announcing that they are committed, so that it can report failed commands first.
     if (isLeader && ready.committed.length > 0) this.#events.onCommitted(ready.committed);
     if (ready.send.length > 0) this.#events.send(ready.send);
-    if (ready.sendAfterHardState.length > 0) this.#sendAfter(this.#lastHardState, ready.sendAfterHardState);
-    if (ready.sendAfterPersist.length > 0) this.#sendAfter(this.#lastWrite, ready.sendAfterPersist);
+    if (ready.sendAfterHardState.length > 0) this.#sendWhenDurable(this.#lastHardState, ready.sendAfterHardState);
+    if (ready.sendAfterPersist.length > 0) this.#sendWhenDurable(this.#lastWrite, ready.sendAfterPersist);
     if (fetched !== undefined) this.#events.onRestored(fetched.mark, fetched.state);
     if (ready.snapshotWanted !== undefined) this.#events.onSnapshotWanted(ready.snapshotWanted);
     if (!isLeader && ready.committed.length > 0) this.#events.onCommitted(ready.committed);
     if (ready.reads.length > 0 || ready.readsRefused.length > 0) this.#events.onReads(ready.reads, ready.readsRefused);
   }
 
-  #write(persist: Persist, fetched: FetchedSnapshot | undefined): void {
+  #persistChanges(persist: Persist, fetched: FetchedSnapshot | undefined): void {
     this.#probe?.onWrite(this.#source, persist);
     const { hardState, all } = this.#writer.write(persist, fetched?.writer);
     if (persist.hardState !== undefined) {
@@ -453,7 +453,7 @@ export class RaftDriver {
   }
 
   /** Deletes entries from disk that the in-memory log no longer has. */
-  #prune(): void {
+  #pruneStoredLog(): void {
     const { index } = this.raft.base;
     if (index <= this.#base || this.#writer.isInstalling) return;
     this.#base = index;
@@ -469,7 +469,7 @@ export class RaftDriver {
   }
 
   /** Sends messages once all writes before them are durable. After a failed write they are never sent. */
-  #sendAfter(write: Write | undefined, envelopes: readonly Envelope[]): void {
+  #sendWhenDurable(write: Write | undefined, envelopes: readonly Envelope[]): void {
     if (write === undefined) return this.#sendMessages(envelopes);
     const isFirst = write.messagesAfter.length === 0;
     write.messagesAfter = isFirst ? envelopes : mergePendingMessages(write.messagesAfter, envelopes);

@@ -51,7 +51,7 @@ export class ReadRequests {
     }
     this.#count++;
     this.#gathering.push(waiter);
-    this.#schedule();
+    this.#scheduleReadRequest();
   }
 
   /** Called when the leader has changed. Reads that are not confirmed yet are requested again, under new ids. */
@@ -59,7 +59,7 @@ export class ReadRequests {
     this.#ask = ask;
     for (const waiters of this.#asked.values()) this.#gathering.push(...waiters);
     this.#asked.clear();
-    this.#schedule();
+    this.#scheduleReadRequest();
   }
 
   onReply(request: number, index: Index | undefined): void {
@@ -92,7 +92,7 @@ export class ReadRequests {
     for (const waiters of this.#asked.values()) this.#gathering.push(...waiters);
     this.#confirmed = [];
     this.#asked.clear();
-    this.#schedule();
+    this.#scheduleReadRequest();
   }
 
   /** Called every tick. Ends reads that are past their deadline. */
@@ -106,7 +106,7 @@ export class ReadRequests {
       return false;
     };
     this.#filterReads(keep);
-    this.#schedule();
+    this.#scheduleReadRequest();
   }
 
   remove(waiter: ReadWaiter): boolean {
@@ -152,7 +152,7 @@ export class ReadRequests {
     for (const waiter of waiters) waiter.onReady();
   }
 
-  #schedule(): void {
+  #scheduleReadRequest(): void {
     if (this.#isScheduled || this.#ask === undefined || this.#gathering.length === 0) return;
     this.#isScheduled = true;
     queueMicrotask(() => {

@@ -88,15 +88,16 @@ export class AbandonRule {
       return "all of its voters were in-memory and have exited, so the group restarts empty";
     if (this.#isPermanentlyLeaderless(raftNode))
       return "the voters that this observer followed were in-memory and have exited";
-    if (this.#isEmpty(raftNode)) return "its log is empty, and so are the logs of all reachable members of its group";
+    if (this.#isStrandedEmptyLearner(raftNode))
+      return "its log is empty, and so are the logs of all reachable members of its group";
     if (this.#incarnationOfInitialMember(raftNode) !== undefined)
       return "the group was still empty when the member that formed it abandoned it";
-    if (this.#isGone(raftNode)) return "the incarnation that this observer followed no longer exists";
+    if (this.#isObservedGroupGone(raftNode)) return "the incarnation that this observer followed no longer exists";
     if (this.#isSuperseded(raftNode)) return "its restored state never served, and the group has formed without it";
     if (raftNode.role !== "voter") return undefined;
     if (raftNode.isOpen)
-      return this.#isLeft(raftNode) ? "the other voters left before any command was written" : undefined;
-    return this.#isStuck(raftNode) ? "its group did not finish forming in time" : undefined;
+      return this.#haveOtherVotersLeft(raftNode) ? "the other voters left before any command was written" : undefined;
+    return this.#hasOpeningTimedOut(raftNode) ? "its group did not finish forming in time" : undefined;
   }
 
   /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */
@@ -125,7 +126,7 @@ export class AbandonRule {
     const others = raftNode.voters.filter((voter) => voter !== raftNode.self);
     if (
       others.length === 0 ||
-      !others.every((voter) => this.#isLost(voter)) ||
+      !others.every((voter) => this.#isVoterLost(voter)) ||
       !this.#isLeaderlessFor(timing.removeDeadAfterMs)
     )
       return false;
@@ -144,7 +145,7 @@ export class AbandonRule {
       return false;
     const { lost, directory } = this.#o;
     const hasExited = (voter: MemberId): boolean =>
-      this.#isLost(voter) || (!lost.hasMet(voter) && directory.get(peerOf(voter)) === undefined);
+      this.#isVoterLost(voter) || (!lost.hasMet(voter) && directory.get(peerOf(voter)) === undefined);
     if (lost.all.length === 0 || voters.filter(hasExited).length * 2 < voters.length || this.#seesVoter(raftNode))
       return false;
     return this.#seesNewMember(incarnation);
@@ -156,7 +157,7 @@ export class AbandonRule {
     return this.#o.others().some(isNew);
   }
 
-  #isLost(voter: MemberId): boolean {
+  #isVoterLost(voter: MemberId): boolean {
     return this.#o.lost.has(voter) && this.#o.context.bonds.get(peerOf(voter))?.member !== voter;
   }
 
@@ -166,7 +167,7 @@ export class AbandonRule {
   }
 
   /** True for a learner that has no entries and cannot get any. It must not prevent others from forming the group. */
-  #isEmpty(raftNode: RaftNode): boolean {
+  #isStrandedEmptyLearner(raftNode: RaftNode): boolean {
     if (this.#o.context.isObserver || raftNode.role === "voter" || raftNode.leader !== undefined) return false;
     if (raftNode.driver.raft.last.index > 0 || !this.isLeaderlessForLong) return false;
     if (this.#awaitsRestoredState(raftNode)) return false;
@@ -195,7 +196,7 @@ export class AbandonRule {
     return isOpen && incarnation !== raftNode.incarnation ? incarnation : undefined;
   }
 
-  #isGone(raftNode: RaftNode): boolean {
+  #isObservedGroupGone(raftNode: RaftNode): boolean {
     const { isObserver, timing } = this.#o.context;
     if (!isObserver || raftNode.role === "voter") return false;
     return (
@@ -217,12 +218,12 @@ export class AbandonRule {
   }
 
   /** True if all other voters left an open incarnation that holds no command. */
-  #isLeft(raftNode: RaftNode): boolean {
+  #haveOtherVotersLeft(raftNode: RaftNode): boolean {
     return raftNode.voters.length > 1 && !raftNode.hasCommands && haveOthersLeft(raftNode, this.#o.others());
   }
 
   /** True if an incarnation did not open in time. */
-  #isStuck(raftNode: RaftNode): boolean {
+  #hasOpeningTimedOut(raftNode: RaftNode): boolean {
     const sinceUs = raftNode.isLeader ? this.#boundUs : (this.#leaderlessSinceUs ?? this.#nowUs());
     return shouldSetAside({
       incarnation: raftNode.incarnation,

@@ -166,7 +166,7 @@ export class GroupFormation {
     if (source !== undefined) this.#imported = await readImport(context, storage, source);
     if (storage.incarnation === undefined) {
       this.#storage = storage;
-      this.#followBackup(storage);
+      this.#watchPendingBackup(storage);
       return this.evaluate();
     }
     // No other member may know of the restored state yet, and they would form an empty group while it loads.
@@ -176,12 +176,12 @@ export class GroupFormation {
       return this.#startWithEmptyStore(storage);
     // The store counts only once its log is read. Before that it would look free, and its vote would be forgotten.
     const stored = await loadStore(storage, this.#o.context);
-    if (this.restore.isWaiting) await this.#settleBackup(storage, stored);
+    if (this.restore.isWaiting) await this.#handleLeftoverBackup(storage, stored);
     this.#storage = storage;
     this.#startRaftNode(storage.incarnation, stored);
   }
 
-  #followBackup(storage: Storage): void {
+  #watchPendingBackup(storage: Storage): void {
     const { context } = this.#o;
     const onBackup = (): void => {
       context.onChange();
@@ -191,7 +191,7 @@ export class GroupFormation {
   }
 
   /** Deals with a backup that the process finds next to a bound store. */
-  async #settleBackup(storage: Storage, { snapshot }: StoreContent): Promise<void> {
+  async #handleLeftoverBackup(storage: Storage, { snapshot }: StoreContent): Promise<void> {
     const self = memberId(this.#o.context.selfId, storage.storeId);
     if (isImported(storage) && snapshot?.mark.voters.includes(self) === true) await this.restore.end("restored");
     else if (startsWithState(storage.incarnation)) this.restore.keep(false);
@@ -228,7 +228,7 @@ export class GroupFormation {
   evaluate(): void {
     if (this.#storage === undefined || this.#isBusy || this.#o.context.scope.isClosed) return;
     this.merging.update();
-    if (this.#imported !== undefined && this.#refuseImport()) return;
+    if (this.#imported !== undefined && this.#rejectImportIfNonVoter()) return;
     const offered = this.#held;
     this.#held = undefined;
     if (offered !== undefined) this.#considerGenesis(offered, true);
@@ -238,7 +238,7 @@ export class GroupFormation {
   }
 
   /** Stops a member that should form the group from an export but may not vote. @returns true if it stopped */
-  #refuseImport(): boolean {
+  #rejectImportIfNonVoter(): boolean {
     const { roles, selfId, onStop } = this.#o.context;
     const verdict = roles.verdictOf("vote", selfId);
     if (verdict.type === "refused") onStop(notAllowed("form this group from an export", verdict.reason));
@@ -261,7 +261,7 @@ export class GroupFormation {
       const genesis = raftNode.driver.raft.entry(1);
       const isNamed = raftNode.voters.includes(bond.member) && bond.status.role === "free";
       if (isNamed && genesis !== undefined) bond.send({ type: "genesis", entry: genesis });
-      this.#campaignWhenAllHold(raftNode);
+      this.#campaignWhenVotersReady(raftNode);
     }
     this.evaluate();
   }
@@ -391,7 +391,7 @@ export class GroupFormation {
   #runStep(step: FormationStep): void {
     this.#timer?.cancel();
     if (step.type !== "found") this.#formationSinceUs = undefined;
-    if (step.type === "undecided") this.#report(step.incarnations);
+    if (step.type === "undecided") this.#warnOfTwoGroups(step.incarnations);
     if (step.type === "wait" || step.type === "undecided" || this.#storage === undefined) return;
     if (step.type === "follow" && this.#imported !== undefined)
       return this.#o.context.onStop(snapshotRefused("group-exists"));
@@ -423,7 +423,7 @@ export class GroupFormation {
   }
 
   /** Warns once for the same incarnations. */
-  #report(incarnations: readonly IncarnationId[]): void {
+  #warnOfTwoGroups(incarnations: readonly IncarnationId[]): void {
     if (this.#undecided === incarnations.join()) return;
     this.#undecided = incarnations.join();
     const { logger, name } = this.#o.context;
@@ -523,12 +523,12 @@ export class GroupFormation {
     this.#isBindingRestored = false;
     this.#isFormingAlone = false;
     this.#o.begin(this.#raftNode);
-    this.#campaignWhenAllHold(this.#raftNode);
+    this.#campaignWhenVotersReady(this.#raftNode);
     for (const bond of this.#o.context.bonds.all) this.onBondChange(bond);
   }
 
   /** Starts a new group's first election as soon as all voters can respond, without waiting for an election timeout. */
-  #campaignWhenAllHold(raftNode: RaftNode): void {
+  #campaignWhenVotersReady(raftNode: RaftNode): void {
     if (!this.#formedHere || this.#hasCampaigned || raftNode.role !== "voter" || raftNode.leader !== undefined) return;
     const holders = this.#otherMembers().filter(
       ({ status }) => status.incarnation === raftNode.incarnation && status.role === "voter",
@@ -594,7 +594,7 @@ export class GroupFormation {
       this.#raftNode = undefined;
       this.#formedHere = false;
       this.#o.end(storage, false);
-      if (next === undefined && wasKept) this.#followBackup(storage);
+      if (next === undefined && wasKept) this.#watchPendingBackup(storage);
       if (next !== undefined && stored !== undefined) this.#startRaftNode(next, stored);
     });
   }

@@ -88,7 +88,7 @@ export class Merging {
     this.#refreshIncarnations();
     const raftNode = this.#o.raftNode();
     const asked = this.#asked;
-    if (asked !== undefined && !this.#isPending(asked, raftNode)) this.#stop();
+    if (asked !== undefined && !this.#isRequestStillValid(asked, raftNode)) this.#cancelMerge();
     if (raftNode === undefined || this.#nowUs() < this.#notBeforeUs) return;
     const current = this.#asked?.bond;
     if (current !== undefined && current.status.leader === current.peer) return;
@@ -103,7 +103,7 @@ export class Merging {
     // A member that never leads does not ask.
     if (raftNode === undefined || !isLone(raftNode) || this.#o.context.timing.neverLeads === true) return false;
     if (incarnation === undefined || incarnation === raftNode.incarnation) return false;
-    if (isReleased(this.#o.context.bonds.get(peer)) || this.#open.length > 1) return false;
+    if (isReleased(this.#o.context.bonds.get(peer)) || this.#soleOpenIncarnation.length > 1) return false;
     if (!isOpen && leader === peer && outranks(raftNode, { incarnation, isOpen })) return true;
     return !this.#isSeenFor(incarnation, PROVISIONAL_GRACE_MS);
   }
@@ -132,7 +132,7 @@ export class Merging {
     if (!raftNode.duties.hasRoom) return;
     if (answer === "refuse")
       return void bond.send({ type: "merge-reply", request, term: raftNode.term, isTaken: false });
-    this.#stop();
+    this.#cancelMerge();
     this.#notBeforeUs = this.#nowUs() + TAKING_MS * 1_000;
     // An incarnation with several initial members opens once all of them hold its first entry.
     if (answer === "open" && isLone(raftNode)) raftNode.duties.wantOpen();
@@ -147,7 +147,8 @@ export class Merging {
 
   onReply(bond: Bond, { request, term, isTaken }: Reply): void {
     const asked = this.#asked;
-    if (asked?.bond !== bond || asked.request !== request || !this.#isPending(asked, this.#o.raftNode())) return;
+    if (asked?.bond !== bond || asked.request !== request || !this.#isRequestStillValid(asked, this.#o.raftNode()))
+      return;
     if (isTaken && term <= asked.promises.term) return;
     // The other group holds a command, and so it stays. So does this one, if it has answered a read.
     if (!isTaken)
@@ -171,7 +172,7 @@ export class Merging {
     if (asked === undefined) return;
     const { promises, bond, request, sinceUs } = asked;
     const graceMs = promises.isOpen ? OPEN_GRACE_MS : PROVISIONAL_GRACE_MS;
-    if (!this.#isPending(asked, this.#o.raftNode()) || this.#nowUs() - sinceUs > graceMs * 1_000) {
+    if (!this.#isRequestStillValid(asked, this.#o.raftNode()) || this.#nowUs() - sinceUs > graceMs * 1_000) {
       this.#postponeMerge(asked, promises.isOpen ? OPEN_ASK_AGAIN_MS : ASK_AGAIN_MS);
       return;
     }
@@ -183,18 +184,18 @@ export class Merging {
 
   #postponeMerge({ incarnation }: Asked, ms: number): void {
     this.#notAgainUs.set(incarnation, this.#nowUs() + ms * 1_000);
-    this.#stop();
+    this.#cancelMerge();
   }
 
   /** Cancels the request. A later response is ignored. */
-  #stop(): void {
+  #cancelMerge(): void {
     this.#timer?.cancel();
     this.#asked?.raftNode.duties.resume();
     this.#asked = undefined;
   }
 
   /** True if the request still describes this leader, and the other group can still answer. That group has no leader while it moves to a later term. */
-  #isPending({ raftNode, promises, bond, incarnation }: Asked, now: RaftNode | undefined): boolean {
+  #isRequestStillValid({ raftNode, promises, bond, incarnation }: Asked, now: RaftNode | undefined): boolean {
     return (
       raftNode === now &&
       raftNode.isLeader &&
@@ -251,7 +252,7 @@ export class Merging {
   }
 
   /** The incarnation that a newcomer would follow. If there are several, it would follow none. */
-  get #open(): readonly IncarnationId[] {
+  get #soleOpenIncarnation(): readonly IncarnationId[] {
     return openOnes(this.#foreignMembers, [], this.#o.directory.bootstrapPeers);
   }
 

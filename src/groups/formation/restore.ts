@@ -64,7 +64,7 @@ export class Restore {
     if (verdict.type === "refused") {
       const why = `this node may not vote (\`not-allowed\`: ${verdict.reason})`;
       const fix = "run `mosaik restore` on another node, and delete this copy";
-      return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, fix) };
+      return { isRefused: true, text: this.#rejectionText(this.#backup.path, why, fix) };
     }
     const begins = `${this.#groupLabel} will be restored from the backup on this node`;
     const { expect = 1 } = this.#context;
@@ -122,7 +122,7 @@ export class Restore {
     this.#read = undefined;
     this.#refusal = undefined;
     if (isObserver) {
-      this.#refuse(path, "this member never votes", "run `mosaik restore` on another node, and delete this copy");
+      this.#rejectBackup(path, "this member never votes", "run `mosaik restore` on another node, and delete this copy");
       return version;
     }
     try {
@@ -134,7 +134,7 @@ export class Restore {
       if (scope.isClosed || !MosaikError.is(cause)) throw cause;
       const { message, cause: origin } = cause;
       const reason = isError(origin) ? `${message} (${origin.message})` : message;
-      this.#refuse(
+      this.#rejectBackup(
         path,
         reason,
         "run `mosaik restore` with the correct file, or delete this file to start with an empty group",
@@ -157,7 +157,7 @@ export class Restore {
   keep(isSpare: boolean): void {
     this.#round++;
     this.#kept = { isSpare };
-    this.#forget();
+    this.#forgetBackup();
   }
 
   /** The group is serving, so a kept backup is moved aside. */
@@ -225,10 +225,10 @@ export class Restore {
         `this node could not delete ${backup?.path}: ${reason}; delete it manually`,
       );
     }
-    this.#forget();
+    this.#forgetBackup();
   }
 
-  #forget(): void {
+  #forgetBackup(): void {
     this.#backup = undefined;
     this.#read = undefined;
     this.#refusal = undefined;
@@ -238,11 +238,11 @@ export class Restore {
     return `group \`${this.#context.name}\``;
   }
 
-  #refuse(path: string, reason: string, fix: string): void {
-    this.#refusal = this.#refusalOf(path, reason, fix);
+  #rejectBackup(path: string, reason: string, fix: string): void {
+    this.#refusal = this.#rejectionText(path, reason, fix);
   }
 
-  #refusalOf(path: string, reason: string, fix: string): string {
+  #rejectionText(path: string, reason: string, fix: string): string {
     return `${this.#groupLabel} cannot form, because the backup in ${path} cannot be restored: ${reason}; ${fix}`;
   }
 }

@@ -33,36 +33,36 @@ export class AppendedSessions {
   }
 
   /** Not cached, because a rebuilt or fetched state has a different table. */
-  get #applied(): SessionTable {
+  get #appliedSessions(): SessionTable {
     return this.#replica.sessions;
   }
 
   /** The number of sessions that are open once the whole log is applied. */
   get size(): number {
     this.#forgetApplied();
-    return this.#applied.size + this.#openings.size - this.#ended.size;
+    return this.#appliedSessions.size + this.#openings.size - this.#ended.size;
   }
 
   /** Finds a session that is open, or will be once its opening commits. */
   indexOf(key: string): SessionIndex | undefined {
-    const session = this.#applied.indexOf(key) ?? this.#keys.get(key);
+    const session = this.#appliedSessions.indexOf(key) ?? this.#keys.get(key);
     return session === undefined || this.#ended.has(session) ? undefined : session;
   }
 
   ownerOf(session: SessionIndex): PeerId | undefined {
-    return this.#applied.ownerOf(session) ?? this.#openings.get(session)?.owner;
+    return this.#appliedSessions.ownerOf(session) ?? this.#openings.get(session)?.owner;
   }
 
   /** The sessions of a peer that are open once the whole log is applied. */
   ownedBy(owner: PeerId): readonly SessionIndex[] {
-    const all = [...this.#applied.open.keys(), ...this.#openings.keys()];
+    const all = [...this.#appliedSessions.open.keys(), ...this.#openings.keys()];
     return all.filter((session) => this.ownerOf(session) === owner && this.lastOf(session) !== undefined);
   }
 
   /** The number of the session's last batch in the log. Undefined if the session is unknown or has ended. */
   lastOf(session: SessionIndex): number | undefined {
     if (this.#ended.size > 0 && this.#ended.has(session)) return undefined;
-    const applied = this.#applied.lastOf(session);
+    const applied = this.#appliedSessions.lastOf(session);
     const appended = this.#last.get(session);
     if (appended === undefined) return applied;
     return applied === undefined ? appended : Math.max(applied, appended);
@@ -102,12 +102,12 @@ export class AppendedSessions {
   /** Forgets openings and ends that the applied table knows by now. */
   #forgetApplied(): void {
     for (const session of [...this.#openings.keys()]) {
-      if (!this.#applied.open.has(session) && !this.#applied.ended.has(session)) continue;
+      if (!this.#appliedSessions.open.has(session) && !this.#appliedSessions.ended.has(session)) continue;
       this.#keys.delete((this.#openings.get(session) as Opening).key);
       this.#openings.delete(session);
     }
     for (const session of [...this.#ended]) {
-      if (this.#openings.has(session) || this.#applied.open.has(session)) continue;
+      if (this.#openings.has(session) || this.#appliedSessions.open.has(session)) continue;
       this.#ended.delete(session);
     }
   }

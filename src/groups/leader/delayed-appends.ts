@@ -70,21 +70,21 @@ export class DelayedAppends {
     this.#isCommitUrgent = !isPrivate || nowUs > this.#busyUntilUs;
     this.#busyUntilUs = isPrivate ? nowUs + BUSY_GAP_US : Number.NEGATIVE_INFINITY;
     this.#position = replica.position;
-    if (isPrivate) this.#noteSlow();
+    if (isPrivate) this.#updateSlowMembers();
   }
 
   /** Sends the messages of a step, except for the appends that can wait. */
   send(envelopes: readonly Envelope[]): void {
     if (this.#o.raft.role !== "leader" && this.#delayed.size === 0) return this.#o.send(envelopes);
-    const needed = this.#neededBy(envelopes);
+    const needed = this.#urgentRecipients(envelopes);
     this.#waiting = [];
     this.#isCommitUrgent = false;
     const due: Envelope[] = [];
     for (const envelope of envelopes) {
       const { to, message } = envelope;
       if (message.type === "append") this.#round = message.round;
-      if (needed?.includes(to) === false && this.#delay(envelope)) continue;
-      due.push(...this.#take(to), envelope);
+      if (needed?.includes(to) === false && this.#tryDelayAppend(envelope)) continue;
+      due.push(...this.#takeDelayedFor(to), envelope);
     }
     if (due.length > 0) this.#o.send(due);
     if (this.#delayed.size > 0) this.#timer ??= this.#o.env.after(DELAY_MS, () => this.#releaseAll());
@@ -93,7 +93,7 @@ export class DelayedAppends {
 
   /** Sends the delayed appends to a member, because it now waits for the commit index. */
   release(member: MemberId): void {
-    const envelopes = this.#take(member);
+    const envelopes = this.#takeDelayedFor(member);
     if (envelopes.length > 0) this.#o.send(envelopes);
     if (this.#delayed.size === 0) this.stop();
   }
@@ -106,7 +106,7 @@ export class DelayedAppends {
     this.#timer = undefined;
   }
 
-  #noteSlow(): void {
+  #updateSlowMembers(): void {
     const { raft } = this.#o;
     this.#isOwnDiskSlow = raft.durable < raft.commit;
     for (const member of this.#slow) if (!raft.voters.includes(member)) this.#slow.delete(member);
@@ -117,7 +117,7 @@ export class DelayedAppends {
   }
 
   /** @returns false if the message must be sent now */
-  #delay(envelope: Envelope): boolean {
+  #tryDelayAppend(envelope: Envelope): boolean {
     const { to, message } = envelope;
     if (message.type !== "append") return false;
     const delayed = this.#delayed.get(to) ?? { envelopes: [], bytes: 0 };
@@ -128,7 +128,7 @@ export class DelayedAppends {
     return true;
   }
 
-  #take(member: MemberId): readonly Envelope[] {
+  #takeDelayedFor(member: MemberId): readonly Envelope[] {
     const envelopes = this.#delayed.get(member)?.envelopes ?? [];
     this.#delayed.delete(member);
     return envelopes;
@@ -139,7 +139,7 @@ export class DelayedAppends {
   }
 
   /** The members that must get this step's appends now. Undefined if all must. */
-  #neededBy(envelopes: readonly Envelope[]): readonly MemberId[] | undefined {
+  #urgentRecipients(envelopes: readonly Envelope[]): readonly MemberId[] | undefined {
     const { env, raft } = this.#o;
     if (this.#isCommitUrgent || raft.role !== "leader" || raft.isHandingOver) return undefined;
     if (env.clock.monotonicUs() > this.#busyUntilUs) return undefined;

@@ -34,7 +34,7 @@ export class GroupClock {
 
   /** Milliseconds since 1970, or 0 before any time is known. It goes back if a later leader turns out to be behind. */
   get nowMs(): number {
-    return this.#wholeMs(this.#readings.get(this.#term));
+    return this.#groupTimeMsOf(this.#readings.get(this.#term));
   }
 
   /** The stamp that `nowMs` counts from. */
@@ -67,10 +67,10 @@ export class GroupClock {
   lead(last: Stamp): () => number {
     this.follow(last);
     const start = this.#readings.get(last.term);
-    return () => this.#wholeMs(start);
+    return () => this.#groupTimeMsOf(start);
   }
 
-  #wholeMs(reading: Reading | undefined): number {
+  #groupTimeMsOf(reading: Reading | undefined): number {
     return reading === undefined ? 0 : Math.min(Math.floor(timeAt(reading, this.#monotonicUs())), TIME_MS_MAX);
   }
 }

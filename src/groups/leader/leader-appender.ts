@@ -243,10 +243,10 @@ export class LeaderAppender {
       this.#nextAgreed = undefined;
     }
     if (!this.#isServing) return drafts;
-    if (this.#queue.count > 0) this.#draftRuns(firstIndex, drafts);
+    if (this.#queue.count > 0) this.#draftCommandEntries(firstIndex, drafts);
     // Session ends come after those sessions' last commands, and before new sessions take their slots.
     this.#draftSessionEnds(drafts);
-    this.#draftSessions(firstIndex, drafts);
+    this.#draftSessionOpenings(firstIndex, drafts);
     return drafts;
   }
 
@@ -269,7 +269,7 @@ export class LeaderAppender {
     for (const session of sessions) this.#sessions.end(session);
   }
 
-  #draftSessions(firstIndex: Index, drafts: Draft[]): void {
+  #draftSessionOpenings(firstIndex: Index, drafts: Draft[]): void {
     for (const [key, owner] of this.#sessionsToOpen) {
       if (this.#sessions.indexOf(key) !== undefined) continue;
       this.#sessions.begin(firstIndex + drafts.length, key, owner);
@@ -279,7 +279,7 @@ export class LeaderAppender {
   }
 
   /** Creates an entry for each run of batches, up to the limit on uncommitted bytes. */
-  #draftRuns(firstIndex: Index, drafts: Draft[]): void {
+  #draftCommandEntries(firstIndex: Index, drafts: Draft[]): void {
     const { timeMs } = this;
     for (const { session, batches } of this.#queue.take(this.#appendableBytes)) {
       const number = (this.#sessions.lastOf(session) ?? Number.NaN) + 1;

@@ -159,7 +159,7 @@ export class LeaderDuties {
     const isSettled = configurationIndex <= commit && raft.termAt(commit) === raft.term;
     const change = this.#voterManager.tick(count, this.#groupView());
     this.#announceVacancies(raft.term, this.#voterManager);
-    if (isSettled) this.#release(raft.voters);
+    if (isSettled) this.#releaseLeavingMembers(raft.voters);
     if (change !== undefined && isSettled && this.#mayAppend)
       this.#changeVoters(count, change, this.#appender, this.#voterManager);
     this.#graceTicks -= count;
@@ -305,7 +305,8 @@ export class LeaderDuties {
     if (configurationIndex > commit || !this.#canTakeOver(to)) return false;
     // The connection to a frozen voter stays open for several seconds.
     if (progress.some(({ silentTicks }) => silentTicks > 2 * ticks(context.timing.heartbeatIntervalMs))) return false;
-    if (this.#chooseSuccessor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
+    if (this.#chooseSuccessor(to.peer) !== to.member || this.#reluctanceToLead(to.member) !== Reluctance.none)
+      return false;
     if (context.compatibility.canApplyLog(to) !== true) return false;
     driver.enqueue({ type: "transfer", to: to.member });
     return true;
@@ -440,7 +441,7 @@ export class LeaderDuties {
   }
 
   /** Notifies members that asked to leave that they are no longer voters. Repeated each tick until the connection closes. */
-  #release(voters: readonly MemberId[]): void {
+  #releaseLeavingMembers(voters: readonly MemberId[]): void {
     const { incarnation, context } = this.#o;
     for (const bond of context.bonds.all) {
       const isGone = bond.status.isLeaving && bond.status.incarnation === incarnation && !voters.includes(bond.member);
@@ -454,7 +455,7 @@ export class LeaderDuties {
     if (driver.raft.isHandingOver) return;
     if (driver.refusal === undefined && !(driver.isDiskBehind && this.#canElectWithoutSelf())) return;
     const target = this.#chooseSuccessor();
-    if (target !== undefined && this.#reluctance(target) < Reluctance.full) {
+    if (target !== undefined && this.#reluctanceToLead(target) < Reluctance.full) {
       driver.enqueue({ type: "transfer", to: target });
     }
   }
@@ -484,7 +485,7 @@ export class LeaderDuties {
     const isUnfit = context.roles.refuses("vote", context.selfId);
     if (!(isReluctant || isUnfit) || this.#appender?.isServing !== true) return;
     const target = this.#chooseSuccessor();
-    if (target !== undefined && this.#reluctance(target) < (isUnfit ? Reluctance.unfit : Reluctance.reluctant)) {
+    if (target !== undefined && this.#reluctanceToLead(target) < (isUnfit ? Reluctance.unfit : Reluctance.reluctant)) {
       this.#o.driver.enqueue({ type: "transfer", to: target });
     }
   }
@@ -499,7 +500,7 @@ export class LeaderDuties {
         to === undefined ? this.#bondOf(member)?.status.isLeaving === false : peerOf(member) === to,
       )
       .filter(({ member }) => to === undefined || !this.#o.context.roles.refuses("vote", peerOf(member)))
-      .sort((a, b) => this.#reluctance(a.member) - this.#reluctance(b.member) || b.match - a.match);
+      .sort((a, b) => this.#reluctanceToLead(a.member) - this.#reluctanceToLead(b.member) || b.match - a.match);
     return candidates[0]?.member;
   }
 
@@ -512,7 +513,7 @@ export class LeaderDuties {
     return raft.progress().some((follower) => follower.member === member && follower.match >= raft.commit);
   }
 
-  #reluctance(member: MemberId): number {
+  #reluctanceToLead(member: MemberId): number {
     const status = this.#bondOf(member)?.status;
     if (status?.isFull === true) return Reluctance.full;
     if (status?.isUnfit === true || !this.#o.context.roles.admits("vote", peerOf(member))) return Reluctance.unfit;

@@ -59,7 +59,7 @@ export class LeaderSpreader {
   delete(member: Spreadable): void {
     this.#members.delete(member);
     if (this.#transfer?.member === member) this.#transfer = undefined;
-    if (this.#members.size < 2) this.#cancel();
+    if (this.#members.size < 2) this.#cancelTimer();
     else this.wake();
   }
 
@@ -72,7 +72,7 @@ export class LeaderSpreader {
   drain(): void {
     if (this.#members.size < 2) return;
     this.#isDraining = true;
-    this.#cancel();
+    this.#cancelTimer();
     for (const member of this.#members) member.announce();
   }
 
@@ -80,20 +80,20 @@ export class LeaderSpreader {
     return this.#env.clock.monotonicMs();
   }
 
-  #cancel(): void {
+  #cancelTimer(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
   #scheduleCheck(delayMs: number): void {
     if (this.#members.size < 2 || this.#isDraining) return;
-    this.#cancel();
+    this.#cancelTimer();
     this.#timer = this.#env.after(delayMs, () => this.#rebalance());
   }
 
   #rebalance(): void {
     this.#timer = undefined;
-    if (this.#transfer !== undefined && !this.#finish(this.#transfer)) return this.#scheduleCheck(PACE_MS);
+    if (this.#transfer !== undefined && !this.#tryFinishTransfer(this.#transfer)) return this.#scheduleCheck(PACE_MS);
     const groups = [...this.#members].flatMap((member) => {
       const placement = member.placement();
       return placement === undefined ? [] : [{ ...placement, member }];
@@ -110,7 +110,7 @@ export class LeaderSpreader {
   }
 
   /** Records the outcome of a transfer. @returns false while it is still in flight */
-  #finish({ member, to, startMs }: Transfer): boolean {
+  #tryFinishTransfer({ member, to, startMs }: Transfer): boolean {
     const leader = member.settledLeader;
     if (leader === undefined && this.#nowMs - startMs < BACKOFF_MS) return false;
     this.#transfer = undefined;

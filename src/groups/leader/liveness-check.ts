@@ -40,7 +40,7 @@ export class LivenessCheck {
    */
   ask(count: number, change: MembershipChange): Answer {
     const call = this.#call;
-    if (call === undefined || !isSame(call.change, change)) return this.#begin(change);
+    if (call === undefined || !isSame(call.change, change)) return this.#startCheck(change);
     const { voters, newcomer } = change;
     const isNewcomerThere = newcomer === undefined || call.answered.has(newcomer);
     const there = voters.filter((voter) => voter === this.#self || call.answered.has(voter));
@@ -58,7 +58,7 @@ export class LivenessCheck {
     if (request === this.#call?.request) this.#call.answered.add(bond.member);
   }
 
-  #begin(change: MembershipChange): Answer {
+  #startCheck(change: MembershipChange): Answer {
     const request = ++this.#requests;
     this.#call = { change, request, answered: new Set(), ticks: 0 };
     const asked = new Set([...change.voters, ...(change.newcomer === undefined ? [] : [change.newcomer])]);

@@ -34,15 +34,15 @@ export class RestoreGate {
    * observers, because members fetch snapshots from them.
    */
   get isPassed(): boolean {
-    return !this.#isHeld() && this.#isPassed;
+    return !this.#isWaitingForVoters() && this.#isPassed;
   }
 
   /** The number of voters that the group needs before it serves. Undefined if it waits for none. */
   get votersNeeded(): number | undefined {
-    return this.#o.expect !== undefined && this.#isHeld() ? this.#expect : undefined;
+    return this.#o.expect !== undefined && this.#isWaitingForVoters() ? this.#expect : undefined;
   }
 
-  #isHeld(): boolean {
+  #isWaitingForVoters(): boolean {
     if (this.#isPassed) return false;
     const { raft, replica } = this.#o;
     const expect = this.#expect;

@@ -103,7 +103,7 @@ export class SpreadMember implements Spreadable {
     const isHeld = this.#holds > 0 || node.duties.chosen.isChosen || this.#c.timing.spreadLeaders === false;
     const mayMove = node.driver.isLeader && !isHeld;
     this.#isNeededHere = mayMove && !this.#allReachVoters;
-    const bonds = mayMove && !this.#isNeededHere ? this.#otherVoters(node) : [];
+    const bonds = mayMove && !this.#isNeededHere ? this.#bondsToOtherVoters(node) : [];
     const candidates = bonds.filter(isWilling).map(({ peer }) => peer);
     return { id: this.#c.groupId, leader: node.leader, voters: node.voters.map(peerOf), candidates };
   }
@@ -113,7 +113,7 @@ export class SpreadMember implements Spreadable {
     const node = this.#raftNode();
     if (node === undefined || !node.duties.isServing || !node.duties.mayLead) return false;
     const nowUs = env.clock.monotonicUs();
-    const bonds = this.#otherVoters(node);
+    const bonds = this.#bondsToOtherVoters(node);
     const target = bonds.find(({ peer }) => peer === to);
     const isStable = (bond: Bond): boolean => nowUs - (this.#reachesSinceUs.get(bond) ?? nowUs) >= STABLE_MS * 1_000;
     if (target === undefined || !bonds.every(isStable)) return false;
@@ -132,7 +132,7 @@ export class SpreadMember implements Spreadable {
   }
 
   /** The connections to all other voters. Empty if one is missing, because a degraded group should keep the leader that works. */
-  #otherVoters({ voters }: SpreadNode): Bond[] {
+  #bondsToOtherVoters({ voters }: SpreadNode): Bond[] {
     const { bonds, selfId } = this.#c;
     const others: Bond[] = [];
     for (const voter of voters) {

@@ -103,7 +103,7 @@ export class VoterManager {
   tick(count: number, view: GroupView): MembershipChange | undefined {
     this.#ticks += count;
     this.#trackReports(count, view);
-    this.#countGone(count, view);
+    this.#countDisconnectedTicks(count, view);
     this.#leaving = this.#leavingVoters(view);
     const readers = this.#caughtUpLearners(view);
     this.#countReachableTicks(count, readers);
@@ -197,8 +197,8 @@ export class VoterManager {
    */
   #findVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
     const { voters, maxVoters, roles } = view;
-    const isMissing = isAnyUnfit || this.#isAnyMissing(view);
-    const spares = readers.filter((member) => this.#isReady(member));
+    const isMissing = isAnyUnfit || this.#isAnyVoterMissing(view);
+    const spares = readers.filter((member) => this.#isReadyForPromotion(member));
     const hasRoomFor = (more: number): boolean => voters.length < votersTarget(voters.length + more, maxVoters);
     // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
     // later, hence one heartbeat less.
@@ -221,7 +221,7 @@ export class VoterManager {
    * True if a voter is missing. Right after an election, all count as missing until each has had time to answer. Raft counts the current ticks later, so that
    * time is one heartbeat longer.
    */
-  #isAnyMissing({ progress, others, isLeaving }: GroupView): boolean {
+  #isAnyVoterMissing({ progress, others, isLeaving }: GroupView): boolean {
     const { heartbeatTicks } = this.#timing;
     const ticksMax = MISSED_HEARTBEATS * heartbeatTicks;
     const isThere = ({ member, silentTicks }: ProgressStatus): boolean =>
@@ -229,7 +229,7 @@ export class VoterManager {
     return isLeaving || this.#ticks <= ticksMax + heartbeatTicks || !progress.every(isThere);
   }
 
-  #countGone(count: number, { progress, others, isVolatile }: GroupView): void {
+  #countDisconnectedTicks(count: number, { progress, others, isVolatile }: GroupView): void {
     const gone = progress
       .map(({ member }) => member)
       .filter((member) => isVolatile(member) && !others.some(({ peer }) => peer === peerOf(member)));
@@ -301,11 +301,11 @@ export class VoterManager {
     { votersNeeded, others, incarnation }: GroupView,
     readers: readonly MemberId[],
   ): readonly MemberId[] {
-    if (votersNeeded === undefined) return readers.filter((member) => this.#isReady(member));
+    if (votersNeeded === undefined) return readers.filter((member) => this.#isReadyForPromotion(member));
     return others.some(({ status }) => status.isServing && status.incarnation !== incarnation) ? [] : readers;
   }
 
-  #isReady(member: MemberId): boolean {
+  #isReadyForPromotion(member: MemberId): boolean {
     const penalty = 2 ** Math.min(this.#removals.get(peerOf(member)) ?? 0, 10);
     if (penalty === 1 && this.#successors.has(member)) return true;
     return (this.#reachableTicks.get(member) ?? 0) >= this.#timing.promoteAfterTicks * penalty;

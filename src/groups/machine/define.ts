@@ -212,7 +212,7 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
     const overlay = new Overlay(stepsMax);
     let isSuspect: boolean;
     try {
-      this.#applyTo(overlay.view(this.#state), command, context);
+      this.#applyToTrialState(overlay.view(this.#state), command, context);
       isSuspect = isWatched && overlay.unstorableIn(this.#state) !== undefined;
     } catch (cause) {
       isSuspect = hasThrown && !isRejection(cause);
@@ -225,7 +225,7 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
     if (!isSurelyPlain(this.#state)) return undefined;
     const copy = copyOf(this.#state);
     try {
-      this.#applyTo(copy, command, context);
+      this.#applyToTrialState(copy, command, context);
     } catch (cause) {
       return isRejection(cause) ? undefined : { cause, isThrown: true };
     }
@@ -234,7 +234,7 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
   }
 
   /** Runs a command on a stand-in for the state. It gets a copy of its input, which the real run still needs. */
-  #applyTo(state: unknown, { name, input }: NamedCommand, context: ApplyContext): void {
+  #applyToTrialState(state: unknown, { name, input }: NamedCommand, context: ApplyContext): void {
     checkNotPromise("commands", this.#handlers.commands.get(name)?.(state, copyOf(input), context), name);
   }
 

@@ -46,7 +46,7 @@ export class DeployReadiness {
     this.#offlineSinceUs = isOnline ? undefined : (this.#offlineSinceUs ?? this.#nowUs());
     if (this.#isReached || raftNode === undefined || !isOnline) return;
     this.#onlineSinceUs ??= this.#nowUs();
-    this.#isReached = this.#c.isObserver || raftNode.isLeader || !this.#isVacant(raftNode);
+    this.#isReached = this.#c.isObserver || raftNode.isLeader || !this.#hasVoterVacancy(raftNode);
   }
 
   /** The store was quarantined, so this is a new member. */
@@ -56,7 +56,7 @@ export class DeployReadiness {
     this.#reported = new WeakMap();
   }
 
-  #isVacant(raftNode: RaftNode): boolean {
+  #hasVoterVacancy(raftNode: RaftNode): boolean {
     if (this.#c.roles.ownVerdict("vote").type === "refused") return false;
     const leader = this.#c.bonds.all.find(({ peer }) => peer === raftNode.leader);
     if (leader?.machine === undefined) return true;
@@ -64,11 +64,11 @@ export class DeployReadiness {
       const reported = this.#reported.get(leader);
       return reported?.term !== raftNode.term || reported.isVacant;
     }
-    return this.#seemsVacant(raftNode);
+    return this.#guessVoterVacancy(raftNode);
   }
 
   /** A 0.1.0 leader reports nothing, so this member relies on its own connections, for as long as such a leader may need. */
-  #seemsVacant({ voters, incarnation, role }: RaftNode): boolean {
+  #guessVoterVacancy({ voters, incarnation, role }: RaftNode): boolean {
     if (role === "voter") return false;
     const waitedMs = (this.#nowUs() - (this.#onlineSinceUs ?? 0)) / 1_000;
     if (waitedMs > this.#c.timing.removeDeadAfterMs + REPLACE_MS) return false;

@@ -52,7 +52,7 @@ export class Health {
   constructor(options: HealthOptions) {
     this.#o = options;
     this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
-    this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
+    this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#peerDisplayName(peer) });
     this.#pair = new PairWarning(options);
     // A previous member that failed may have left problems behind.
     options.problems.forget();
@@ -88,12 +88,12 @@ export class Health {
   /** The reason why this member is not online. */
   get offline(): OfflineReason {
     const { group, expect, groupId, directory, isObserver, roles } = this.#o;
-    const unanswered = this.#unansweredByStore;
+    const unanswered = this.#storeHangReason;
     if (unanswered !== undefined && this.#o.member.raftNode === undefined) return { code: "waiting", text: unanswered };
-    if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuck };
-    const withoutCandidate = this.#withoutCandidate;
+    if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuckText };
+    const withoutCandidate = this.#noCandidateAdvice;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
-    const restoring = this.#o.member.raftNode === undefined ? this.#restoreWaitReason : this.#awaitingVoters;
+    const restoring = this.#o.member.raftNode === undefined ? this.#restoreWaitReason : this.#voterWaitReason;
     if (restoring !== undefined) return restoring;
     // Do not advise a member that is denied access to recover the group.
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
@@ -148,7 +148,7 @@ export class Health {
     this.#pair.refresh(isOffline || state === undefined ? undefined : this.#o.member.raftNode);
     this.#reportSplitBrain();
     this.#reportDiskProblem();
-    const unanswered = this.#unansweredByStore;
+    const unanswered = this.#storeHangReason;
     if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
     else problems.end("waiting", "store");
     // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
@@ -158,7 +158,7 @@ export class Health {
 
   #reportDiskProblem(): void {
     const { problems, group, diskSpace, member } = this.#o;
-    if (member.raftNode?.driver.isDiskStuck === true) problems.begin("storage-stuck", "", this.#diskStuck);
+    if (member.raftNode?.driver.isDiskStuck === true) problems.begin("storage-stuck", "", this.#diskStuckText);
     else problems.end("storage-stuck", "");
     const { refusal } = diskSpace;
     if (refusal === undefined) return problems.end("storage-full", "");
@@ -169,7 +169,7 @@ export class Health {
     problems.begin("storage-full", "", text, { fields: { cause } });
   }
 
-  get #diskStuck(): string {
+  get #diskStuckText(): string {
     return `this node's disk is not responding to the writes of group \`${this.#o.group}\`: check the disk, or move the node to a different host`;
   }
 
@@ -192,7 +192,7 @@ export class Health {
     this.#recordConnectedVoters();
     const { logger, group, selfId, events } = this.#o;
     events?.add({ type: "leader", group, leader, term });
-    const who = leader === selfId ? "this node" : this.#describe(leader);
+    const who = leader === selfId ? "this node" : this.#peerDisplayName(leader);
     logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
   }
 
@@ -203,7 +203,7 @@ export class Health {
     const self = this.#selfStatus();
     const other = this.#o.bonds.all.find((bond) => restoresBefore(bond, self));
     if (other === undefined) return here && { code: "waiting", text: here.text };
-    const who = this.#describe(other.peer);
+    const who = this.#peerDisplayName(other.peer);
     return {
       code: "waiting",
       text: `group \`${this.#o.group}\` is waiting for ${who} to restore a backup: if this persists, check that node's problems`,
@@ -211,13 +211,13 @@ export class Health {
   }
 
   /** The reason to wait if the group was restored, and still lacks some of its first voters. */
-  get #awaitingVoters(): OfflineReason | undefined {
+  get #voterWaitReason(): OfflineReason | undefined {
     const { group, bonds, roles } = this.#o;
     const raftNode = this.#o.member.raftNode;
     const needed = raftNode?.duties.restoreGate.votersNeeded;
     if (raftNode === undefined || needed === undefined || !this.#hasMajority) return undefined;
     const members = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
-    const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#describe(peer));
+    const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#peerDisplayName(peer));
     const absent = needed - 1 - members.length;
     if (absent > 0) awaited.push(`${absent} more to start`);
     const text = `group \`${group}\` was restored from a backup, and will serve once ${needed} voters have the state (\`expect\`)`;
@@ -241,7 +241,7 @@ export class Health {
     return this.votersConnected * 2 > this.voterCount;
   }
 
-  get #unansweredByStore(): string | undefined {
+  get #storeHangReason(): string | undefined {
     const method = this.#o.customCalls?.unanswered;
     if (method === undefined) return undefined;
     const text = `the store of group \`${this.#o.group}\` is not responding to \`${method}\``;
@@ -267,7 +267,7 @@ export class Health {
     const missing = this.#missingVoters;
     for (const peer of silent) {
       this.#lost.set(peer, true);
-      const text = voterLost(group, this.voterCount, missing, this.#missingVoter(peer));
+      const text = voterLost(group, this.voterCount, missing, this.#missingVoterInfo(peer));
       problems.begin("voter-lost", peer, text, { quietMs: this.#logDelayMsOf([peer]) });
     }
   }
@@ -296,7 +296,7 @@ export class Health {
     for (const theirs of rivals) {
       this.#rivals.add(theirs);
       const there = bonds.all.find(({ status }) => status.incarnation === theirs);
-      const who = there === undefined ? "elsewhere" : `on ${this.#describe(there.peer)}`;
+      const who = there === undefined ? "elsewhere" : `on ${this.#peerDisplayName(there.peer)}`;
       const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
       const fix = "choose an incarnation to drop, then rejoin its members with `discard` set to that incarnation's ID";
       problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
@@ -310,18 +310,18 @@ export class Health {
     for (const peer of this.#closed.keys()) if (!all.some((voter) => peerOf(voter) === peer)) this.#closed.delete(peer);
     for (const voter of all) {
       const peer = peerOf(voter);
-      if (this.#isSeen(voter)) this.#closed.delete(peer);
+      if (this.#isVoterReachable(voter)) this.#closed.delete(peer);
       const entry = directory.get(peer);
-      if (entry === undefined || (!this.#isSeen(voter) && knownVoters.get(peer) !== undefined)) continue;
+      if (entry === undefined || (!this.#isVoterReachable(voter) && knownVoters.get(peer) !== undefined)) continue;
       knownVoters.heard(peer, entry, env.clock.wallMs());
     }
   }
 
   /** The advice if a majority is connected, but all of it joined with `leadership: "never"`. */
-  get #withoutCandidate(): string | undefined {
+  get #noCandidateAdvice(): string | undefined {
     const { group, timing, bonds } = this.#o;
     const raftNode = this.#o.member.raftNode;
-    const here = (raftNode?.voters ?? []).filter((voter) => this.#isSeen(voter));
+    const here = (raftNode?.voters ?? []).filter((voter) => this.#isVoterReachable(voter));
     const mayLead = (voter: MemberId): boolean =>
       voter === raftNode?.self ? timing.neverLeads !== true : bonds.get(peerOf(voter))?.status.neverLeads !== true;
     if (here.length * 2 <= this.voterCount || here.some(mayLead)) return undefined;
@@ -335,15 +335,15 @@ export class Health {
   }
 
   get #unreachableVoters(): readonly MemberId[] {
-    return (this.#o.member.raftNode?.voters ?? []).filter((voter) => !this.#isSeen(voter));
+    return (this.#o.member.raftNode?.voters ?? []).filter((voter) => !this.#isVoterReachable(voter));
   }
 
   get #missingVoters(): readonly MissingVoter[] {
-    return this.#unreachableVoters.map((voter) => this.#missingVoter(peerOf(voter)));
+    return this.#unreachableVoters.map((voter) => this.#missingVoterInfo(peerOf(voter)));
   }
 
   /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
-  #isSeen(voter: MemberId): boolean {
+  #isVoterReachable(voter: MemberId): boolean {
     const { bonds, directory, isObserver } = this.#o;
     if (voter === this.#o.member.raftNode?.self) return true;
     if (bonds.get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
@@ -354,11 +354,11 @@ export class Health {
     return { peer: this.#o.selfId, status: this.#o.member.status() };
   }
 
-  #missingVoter(peer: PeerId): MissingVoter {
-    return { who: this.#describe(peer), heardMs: this.#o.knownVoters.get(peer)?.heardMs };
+  #missingVoterInfo(peer: PeerId): MissingVoter {
+    return { who: this.#peerDisplayName(peer), heardMs: this.#o.knownVoters.get(peer)?.heardMs };
   }
 
-  #describe(peer: PeerId): string {
+  #peerDisplayName(peer: PeerId): string {
     return describePeer(peer, this.#o.directory.get(peer) ?? this.#o.knownVoters.get(peer));
   }
 }

@@ -39,10 +39,10 @@ export class LeaderRoute {
 
   /** Accepts a reply if it comes from the member that was asked. */
   onFrame(bond: Bond, frame: BondFrame): void {
-    if (bond === this.#to) this.#onAnswer(frame);
+    if (bond === this.#to) this.#onLeaderReply(frame);
   }
 
-  #onAnswer(frame: BondFrame): void {
+  #onLeaderReply(frame: BondFrame): void {
     if (frame.type === "commands-refused") this.#proposer.onRefused(frame.session, frame.expected);
     else if (frame.type === "commands-unsupported")
       this.#proposer.onUnsupported(frame.session, frame.number, frame.members);
@@ -72,7 +72,7 @@ export class LeaderRoute {
         if (!this.#mayWrite(raftNode, batches)) return false;
         const answer = raftNode.commands.fromSelf(session, batches);
         // The proposer is still sending, so the reply is deferred.
-        if (answer !== undefined) queueMicrotask(() => this.#onAnswer(answer));
+        if (answer !== undefined) queueMicrotask(() => this.#onLeaderReply(answer));
         return answer === undefined;
       },
     });
@@ -81,7 +81,7 @@ export class LeaderRoute {
   /** Applies the leader's write check to this node itself. The rule may have changed since the call started. */
   #mayWrite(raftNode: RaftNode, batches?: readonly NumberedBatch[]): boolean {
     const verdict = raftNode.authors.authorize(this.#selfId, batches);
-    if (typeof verdict === "object") queueMicrotask(() => this.#onAnswer(verdict));
+    if (typeof verdict === "object") queueMicrotask(() => this.#onLeaderReply(verdict));
     return verdict === "allowed";
   }
 

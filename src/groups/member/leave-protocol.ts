@@ -176,14 +176,14 @@ export class LeaveProtocol {
    */
   async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     this.#startLeaving();
-    if (!this.#hasRole) return;
+    if (!this.#mayBeVoter) return;
     try {
       if ((await waitWithin(this.#o, timeoutMs, signal, () => this.#hasLeft())) !== undefined) return;
     } catch (error) {
       this.stay();
       throw error;
     }
-    const isLast = this.#isLast();
+    const isLast = this.#isLastVoter();
     this.stay();
     throw isLast
       ? mosaikError("last-voter", "cannot leave, because no other member can take over the group")
@@ -197,15 +197,15 @@ export class LeaveProtocol {
    */
   async leaveQuietly(timeoutMs: number, neededMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
-    if (!this.#hasRole || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
+    if (!this.#mayBeVoter || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
     this.#startLeaving();
     // A member that disappeared without notice still counts, because only its link may be broken.
     const seen = new Map<MemberId, MemberStatus>();
     const isDone = (): true | undefined => {
       for (const { member, status } of this.#o.bonds.all) seen.set(member, status);
-      return this.#isLast() ? true : this.#hasLeft();
+      return this.#isLastVoter() ? true : this.#hasLeft();
     };
-    const isOver = (): true | undefined => isDone() ?? (this.#isNeeded(seen) ? undefined : true);
+    const isOver = (): true | undefined => isDone() ?? (this.#isNeededForQuorum(seen) ? undefined : true);
     await waitWithin(this.#o, timeoutMs, undefined, isDone)
       .then((done) => done ?? waitWithin(this.#o, neededMs, undefined, isOver))
       .catch(() => undefined);
@@ -215,7 +215,7 @@ export class LeaveProtocol {
    * True if the group has a quorum now, would lose it without the leaving members, and could still replace them. This
    * member counts as a voter, because it may have just been promoted.
    */
-  #isNeeded(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
+  #isNeededForQuorum(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
     const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined) return false;
     const reachable = [...seen].filter(([, { incarnation }]) => incarnation === raftNode.incarnation);
@@ -228,7 +228,7 @@ export class LeaveProtocol {
   }
 
   /** True if this member may be a voter. A learner may have been promoted without knowing it yet. */
-  get #hasRole(): boolean {
+  get #mayBeVoter(): boolean {
     if (this.#o.formation.isSucceeding) return true;
     const raftNode = this.#o.member.raftNode;
     return raftNode?.role === "voter" || (!this.#o.isObserver && raftNode?.leader !== undefined);
@@ -263,7 +263,7 @@ export class LeaveProtocol {
   }
 
   /** True for the only voter if no connected member could take over. */
-  #isLast(): boolean {
+  #isLastVoter(): boolean {
     const raftNode = this.#o.formation.isSucceeding ? undefined : this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.voters.some((voter) => peerOf(voter) !== this.#o.selfId)) return false;
     return !this.#o.bonds.all.some(

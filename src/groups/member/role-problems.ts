@@ -45,7 +45,7 @@ export class RoleProblems {
   get barrier(): string | undefined {
     const { roles, selfId, group, bonds, describe } = this.#o;
     const own = roles.verdictOf("member", selfId);
-    if (own.type === "refused") return this.#notAdmitted(own.reason);
+    if (own.type === "refused") return this.#notAdmittedText(own.reason);
     const [first] = bonds.keptApart;
     return first && whyApart(first, describe(first.peer), group);
   }
@@ -56,7 +56,7 @@ export class RoleProblems {
     if (roles.bits === 0 && !this.#hadRules) return;
     this.#hadRules = roles.bits !== 0;
     const own = roles.ownVerdict("member");
-    if (own.type === "refused") problems.begin("refused", selfId, this.#notAdmitted(own.reason), QUIET);
+    if (own.type === "refused") problems.begin("refused", selfId, this.#notAdmittedText(own.reason), QUIET);
     else problems.end("refused", selfId);
     const [unfit, lax] = [new Map(this.#ineligibleVoterProblems()), new Map(this.#laxVoterProblems())];
     for (const peer of this.#named) {
@@ -68,7 +68,7 @@ export class RoleProblems {
     this.#named = [...unfit.keys(), ...lax.keys()];
   }
 
-  #notAdmitted(reason: string): string {
+  #notAdmittedText(reason: string): string {
     return `\`require\` of group \`${this.#o.group}\` does not admit this node (${reason}): give it the ticket or tags that the rule requires`;
   }
 

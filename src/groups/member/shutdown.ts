@@ -78,11 +78,11 @@ export class Shutdown {
   /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
   leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     this.#rejoined.clear();
-    const leave = (): Promise<void> => this.#leave(timeoutMs, signal);
+    const leave = (): Promise<void> => this.#leaveAndShutDown(timeoutMs, signal);
     return this.#o.aroundLeave?.(leave, signal) ?? leave();
   }
 
-  async #leave(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #leaveAndShutDown(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     await this.#o.leaveProtocol.leave(timeoutMs, signal);
     if (this.#rejoined.size > 0 && this.#closing === undefined) return this.#o.leaveProtocol.stay();
     this.#closing ??= this.#shutDown(undefined, async () => this.#o.storage()?.setAside("the member left"));
@@ -91,7 +91,7 @@ export class Shutdown {
 
   /** Transfers leadership and closes. Further calls return the same promise. */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.#closeGracefully();
     return this.#closing;
   }
 
@@ -108,7 +108,7 @@ export class Shutdown {
     this.#closing = this.#shutDown(error);
   }
 
-  async #close(): Promise<void> {
+  async #closeGracefully(): Promise<void> {
     // The group expects a durable member to return. An in-memory member never votes again, so it leaves.
     if (this.#o.isDurable) await this.handOver();
     else await this.#o.leaveProtocol.leaveQuietly(CLOSE_LEAVE_TIMEOUT_MS, CLOSE_NEEDED_TIMEOUT_MS);
@@ -123,7 +123,7 @@ export class Shutdown {
     const stopping = scope.close(cause ?? mosaikError("closed", "the group was closed"));
     const hasStopped = await endsWithin(env, LIMITS.closeDiskWaitMs, stopping);
     await bonds.close();
-    const releasing = stopping.then(() => this.#release(beforeClose));
+    const releasing = stopping.then(() => this.#closeStore(beforeClose));
     if (!hasStopped || !(await endsWithin(env, LIMITS.closeDiskWaitMs, releasing))) {
       const message = "the disk is not responding, so the group's store stays open until it does or the process exits";
       logger.warn({ group: name }, message);
@@ -131,7 +131,7 @@ export class Shutdown {
     this.#resolveClosed(cause);
   }
 
-  async #release(beforeClose: (() => Promise<void>) | undefined): Promise<void> {
+  async #closeStore(beforeClose: (() => Promise<void>) | undefined): Promise<void> {
     const { name, logger, storage } = this.#o;
     await beforeClose?.().catch((refusal) =>
       logger.warn(

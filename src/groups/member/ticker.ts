@@ -100,7 +100,8 @@ export class Ticker implements Activity {
   wake(): void {
     // After a `markActive`, the duties are still behind until the next tick.
     const behindTicks = this.#dutyTicks + (this.#isAsleep ? this.#uncountedTicks : 0);
-    if (behindTicks > this.#heartbeatTicks) this.#run(this.#isAsleep ? this.#countElapsedTicks() : 0, true);
+    if (behindTicks > this.#heartbeatTicks)
+      this.#runTicksAndDuties(this.#isAsleep ? this.#countElapsedTicks() : 0, true);
     this.markActive();
   }
 
@@ -113,7 +114,7 @@ export class Ticker implements Activity {
   catchUp(): void {
     if (!this.#isAsleep) return;
     const count = this.#countElapsedTicks();
-    if (count > 0) this.#run(count, this.#countedMs >= this.#nextDutiesMs);
+    if (count > 0) this.#runTicksAndDuties(count, this.#countedMs >= this.#nextDutiesMs);
   }
 
   /** Moves the timer of a sleeping member, because a deadline may have changed. */
@@ -221,7 +222,7 @@ export class Ticker implements Activity {
     // A timer may fire slightly early.
     this.#countedMs = Math.max(this.#nowMs, this.#dueMs);
     const isDue = this.#countedMs >= this.#nextDutiesMs || this.#o.member.raftNode?.hasSilentFollower === true;
-    this.#run(count, !this.#isAsleep || isDue);
+    this.#runTicksAndDuties(count, !this.#isAsleep || isDue);
     this.#scheduleTick();
   }
 
@@ -237,7 +238,7 @@ export class Ticker implements Activity {
     this.#o.member.raftNode?.tickRaft(count);
   }
 
-  #run(count: number, hasDuties: boolean): void {
+  #runTicksAndDuties(count: number, hasDuties: boolean): void {
     if (this.#o.scope.isClosed) return;
     this.#quietTicks += count;
     try {

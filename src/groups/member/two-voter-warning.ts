@@ -36,7 +36,8 @@ export class PairWarning {
   refresh(raftNode: RaftNode | undefined): void {
     const { env, logger, group, expect } = this.#c;
     const nowUs = env.clock.monotonicUs();
-    this.#sinceUs = raftNode !== undefined && this.#isPair(raftNode) ? (this.#sinceUs ?? nowUs) : undefined;
+    this.#sinceUs =
+      raftNode !== undefined && this.#hasTwoEligibleMembers(raftNode) ? (this.#sinceUs ?? nowUs) : undefined;
     const isSettled = this.#sinceUs !== undefined && nowUs - this.#sinceUs >= SETTLED_US;
     this.#isSettled = isSettled;
     this.#isDue = isSettled || (this.#sinceUs !== undefined && expect === 2);
@@ -46,7 +47,7 @@ export class PairWarning {
   }
 
   /** The leader keeps the number of voters odd if it can, so the second member may be a learner. */
-  #isPair({ voters, incarnation }: RaftNode): boolean {
+  #hasTwoEligibleMembers({ voters, incarnation }: RaftNode): boolean {
     const { bonds, roles, maxVoters, isObserver } = this.#c;
     if (isObserver || voters.length > 2 || (voters.length === 1 && maxVoters < 3)) return false;
     const others = bonds.all.filter(

@@ -58,7 +58,7 @@ export class BondSecrets {
 
   /** Called after the first frame is sent on a new connection. The secrets may have changed during the handshake. */
   onOpen(bond: Bond): void {
-    if (this.all.length > 1 || this.#wereReplaced) this.#renew(bond);
+    if (this.all.length > 1 || this.#wereReplaced) this.#resendProofs(bond);
   }
 
   onProofs(bond: Bond, proofs: Uint8Array): void {
@@ -73,22 +73,22 @@ export class BondSecrets {
   replace(secrets: readonly Secret[]): void {
     this.proofs.replace(secrets);
     this.#wereReplaced = true;
-    for (const bond of this.#held.keys()) this.#renew(bond);
+    for (const bond of this.#held.keys()) this.#resendProofs(bond);
   }
 
-  #renew(bond: Bond): void {
+  #resendProofs(bond: Bond): void {
     const { link } = bond;
     if (!link.isOpen) return;
     const proofs = this.proofs.proveAll(this.exported(link, link.isInitiator ? "dial" : "accept"));
     bond.send({ type: "secret-proofs", proofs });
-    if (!this.#isOutdated(bond)) return;
+    if (!this.#lacksCurrentSecret(bond)) return;
     this.#o.scope.after(CUT_AFTER_MS, () => {
-      if (this.#isOutdated(bond))
+      if (this.#lacksCurrentSecret(bond))
         void bond.close(CLOSE.groupInvalidProof, "the group secret used for this connection is no longer accepted");
     });
   }
 
-  #isOutdated(bond: Bond): boolean {
+  #lacksCurrentSecret(bond: Bond): boolean {
     const held = this.#held.get(bond);
     return held !== undefined && bond.link.isOpen && !this.all.some((secret) => held.proves(secret));
   }

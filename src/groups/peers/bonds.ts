@@ -218,13 +218,13 @@ export class Bonds {
   probe(peer: PeerId, lastAddresses: readonly string[]): void {
     if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
       return;
-    this.#startAttempt(peer, 0, { ...FIRST_DIAL, lastAddresses });
+    this.#startDialAttempt(peer, 0, { ...FIRST_DIAL, lastAddresses });
   }
 
   /** Called when a peer has become directly reachable. A relayed connection to it keeps working until the new one replaces it. */
   moveToDirect(peer: PeerId): void {
     if (this.#isClosed || this.#bonds.get(peer)?.link.relay === undefined || this.#attempts.has(peer)) return;
-    this.#startAttempt(peer, this.#headStartMs(peer), { ...FIRST_DIAL, isMove: true });
+    this.#startDialAttempt(peer, this.#headStartMs(peer), { ...FIRST_DIAL, isMove: true });
   }
 
   /** Accepts or rejects an incoming link. The peer has already proved that it belongs to the network. @throws DecodeError */
@@ -328,7 +328,7 @@ export class Bonds {
   #updateObserverPeers(knownPeers: ObserverPeers): void {
     const superfluous = knownPeers.nextToClose();
     if (superfluous !== undefined) void superfluous.close(CLOSE.success, "no longer needed");
-    for (let peer = knownPeers.next(); peer !== undefined; peer = knownPeers.next()) this.#startAttempt(peer, 0);
+    for (let peer = knownPeers.next(); peer !== undefined; peer = knownPeers.next()) this.#startDialAttempt(peer, 0);
   }
 
   /**
@@ -344,9 +344,9 @@ export class Bonds {
     return this.all.filter(({ status }) => !status.isEligible).length >= max;
   }
 
-  #startAttempt(peer: PeerId, delayMs: number, attempt: DialState = { ...FIRST_DIAL }): void {
+  #startDialAttempt(peer: PeerId, delayMs: number, attempt: DialState = { ...FIRST_DIAL }): void {
     this.#attempts.set(peer, attempt);
-    this.#setTimer(peer, attempt, delayMs);
+    this.#setDialTimer(peer, attempt, delayMs);
   }
 
   #scheduleDial(peer: PeerId, atOnce: boolean): void {
@@ -354,47 +354,47 @@ export class Bonds {
     const attempt = this.#attempts.get(peer);
     if (attempt === undefined) {
       if (this.#attempts.size + this.#bonds.size >= LIMITS.bondsMax) return;
-      this.#startAttempt(peer, this.#headStartMs(peer));
+      this.#startDialAttempt(peer, this.#headStartMs(peer));
     } else if (atOnce && attempt.controller === undefined && attempt.failures + attempt.absences > 0) {
       attempt.failures = 0;
       attempt.absences = 0;
-      this.#setTimer(peer, attempt, this.#headStartMs(peer));
+      this.#setDialTimer(peer, attempt, this.#headStartMs(peer));
     }
   }
 
   /** Stops dialling a peer that just opened a link for another group, because it will open one for this group too. */
   #awaitPeerDial(peer: PeerId): void {
     const attempt = this.#attempts.get(peer);
-    if (attempt === undefined || !this.#isDialling(peer)) return;
+    if (attempt === undefined || !this.#isPeerDiallingUs(peer)) return;
     attempt.controller?.abort();
     attempt.controller = undefined;
-    this.#setTimer(peer, attempt, DIALLING_WAITS_MS);
+    this.#setDialTimer(peer, attempt, DIALLING_WAITS_MS);
   }
 
   /** How long the peer gets to dial first. */
   #headStartMs(peer: PeerId): number {
     if (this.#o.selfId < peer) return 0;
-    return this.#isDialling(peer) ? DIALLING_WAITS_MS : HIGHER_ID_WAITS_MS;
+    return this.#isPeerDiallingUs(peer) ? DIALLING_WAITS_MS : HIGHER_ID_WAITS_MS;
   }
 
   /**
    * True while the peer is opening its links to this node one by one and will get to this group. False for an observer, which chooses whom to dial, and for a
    * previously connected peer, which may not know yet that its link is dead.
    */
-  #isDialling(peer: PeerId): boolean {
+  #isPeerDiallingUs(peer: PeerId): boolean {
     const { selfId, isObserver, sharedLinks, directory, group, env } = this.#o;
     if (selfId < peer || isObserver || this.#bondedBefore.has(peer)) return false;
     if (directory.get(peer)?.groups.includes(group) !== true) return false;
     return env.clock.monotonicUs() - sharedLinks.lastDialledUs(peer) < DIALLING_WAITS_MS * 1_000;
   }
 
-  #setTimer(peer: PeerId, attempt: DialState, delayMs: number): void {
+  #setDialTimer(peer: PeerId, attempt: DialState, delayMs: number): void {
     attempt.timer?.cancel();
-    attempt.timer = this.#o.scope.after(delayMs, () => this.#o.scope.spawn(() => this.#dial(peer, attempt)));
+    attempt.timer = this.#o.scope.after(delayMs, () => this.#o.scope.spawn(() => this.#dialPeer(peer, attempt)));
   }
 
-  async #dial(peer: PeerId, attempt: DialState): Promise<void> {
-    if (this.#isDialling(peer)) return this.#setTimer(peer, attempt, DIALLING_WAITS_MS);
+  async #dialPeer(peer: PeerId, attempt: DialState): Promise<void> {
+    if (this.#isPeerDiallingUs(peer)) return this.#setDialTimer(peer, attempt, DIALLING_WAITS_MS);
     const { lastAddresses } = attempt;
     const entry = this.#o.directory.get(peer) ?? (lastAddresses && { addresses: lastAddresses, groups: [] });
     if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
@@ -434,7 +434,7 @@ export class Bonds {
         error instanceof LinkRefused && dialled && this.#handshake.canRetryProof(dialled, error.close);
       attempt.mayBeRelayed =
         error instanceof DialError && (!knewOfRelays || this.#mayReachSoon(peer, attempt, startUs, error));
-      if (canRetryProof === true) this.#setTimer(peer, attempt, 0);
+      if (canRetryProof === true) this.#setDialTimer(peer, attempt, 0);
       else if (attempt.isMove === true && this.#bonds.has(peer)) this.#attempts.delete(peer);
       else this.#onDialFailed(peer, attempt, error);
     }
@@ -492,7 +492,7 @@ export class Bonds {
   }
 
   #backOff(peer: PeerId, attempt: DialState, failures: number, bounds = RETRY_MS): void {
-    this.#setTimer(peer, attempt, backoffMs(failures, bounds, this.#o.env.random));
+    this.#setDialTimer(peer, attempt, backoffMs(failures, bounds, this.#o.env.random));
   }
 
   #onRefused(peer: PeerId, close: LinkClose): void {

@@ -44,7 +44,7 @@ export class FormationBlockers {
     );
     const heard = new Set(this.#recentPeers(this.#heardUs));
     return [
-      ...this.#withOtherSignature(isAdvertised),
+      ...this.#membersWithOtherSignature(isAdvertised),
       ...this.#recentPeers(this.#refusingUs).map((peer): RejectedMember => ({ peer, why: "refusing" })),
       ...strays.map((peer): RejectedMember => ({ peer, why: "refusing", isStray: true })),
       ...this.#recentPeers(this.#servingUs).map((peer): RejectedMember => ({ peer, why: "serving" })),
@@ -78,7 +78,7 @@ export class FormationBlockers {
     this.#heardUs.delete(peer);
   }
 
-  #withOtherSignature(isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
+  #membersWithOtherSignature(isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
     const apart: RejectedMember[] = [];
     for (const [peer, { atUs, text, isStray }] of this.#signatures) {
       if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#signatures.delete(peer);

@@ -57,7 +57,7 @@ export class GroupRoles {
     this.isUpkeep = options.isUpkeep;
     this.#rule = options.rule;
     this.#bits = bitsOf(options.rule);
-    for (const role of GROUP_ROLES) if (this.has(role)) this.#open(role, options.rule[role]);
+    for (const role of GROUP_ROLES) if (this.has(role)) this.#watchRoleRule(role, options.rule[role]);
   }
 
   get rule(): CheckedRule {
@@ -135,7 +135,7 @@ export class GroupRoles {
     this.#bits = bitsOf(rule);
     const watched = GROUP_ROLES.filter((role) => this.has(role) || this.#watches[role] !== undefined);
     await Promise.all(
-      watched.map((role) => (this.#watches[role] ?? this.#open(role, {})).replace(rule[role], holders[role])),
+      watched.map((role) => (this.#watches[role] ?? this.#watchRoleRule(role, {})).replace(rule[role], holders[role])),
     );
   }
 
@@ -144,7 +144,7 @@ export class GroupRoles {
     for (const watch of Object.values(this.#watches)) watch.close();
   }
 
-  #open(role: GroupRole, rule: CheckedRule[GroupRole]): RuleWatch {
+  #watchRoleRule(role: GroupRole, rule: CheckedRule[GroupRole]): RuleWatch {
     const { directory, problems, name, onChange } = this.#o;
     const watch = directory.watch({ rule, subject: `${OPTIONS[role]} of group \`${name}\``, problems, onChange });
     this.#watches[role] = watch;

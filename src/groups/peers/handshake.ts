@@ -112,14 +112,15 @@ export class BondHandshake {
       this.report(peer, CLOSE.groupStaleStore, doubt);
       return { refuse: CLOSE.groupStaleStore, reason: doubt };
     }
-    const reason = this.#o.refusalOf(peer, hello.machine.version) ?? this.#differenceFrom(hello.machine, sections);
+    const reason =
+      this.#o.refusalOf(peer, hello.machine.version) ?? this.#stateMachineMismatch(hello.machine, sections);
     if (reason === undefined) return undefined;
     this.report(peer, CLOSE.groupMismatch, reason);
     return { refuse: CLOSE.groupMismatch, reason };
   }
 
   /** How the peer's state machine conflicts with this one. Different versions may have different signatures. */
-  #differenceFrom(other: BondHello["machine"], sections: HelloSections | undefined): string | undefined {
+  #stateMachineMismatch(other: BondHello["machine"], sections: HelloSections | undefined): string | undefined {
     const { name, codec, version } = this.#o.machine;
     if (other.name !== name || other.codec !== codec)
       return `state machines differ: \`${name}\` with codec \`${codec}\` on one node, \`${other.name}\` with codec \`${other.codec}\` on the other`;

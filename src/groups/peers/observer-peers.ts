@@ -85,7 +85,11 @@ export class ObserverPeers {
     const trying = this.#o.trying();
     const isKnown = (peer: PeerId): boolean => trying.has(peer) || bonds.some((bond) => bond.peer === peer);
     const leader = this.#needsLeaderLink ? this.#leader?.peer : undefined;
-    if (leader !== undefined && !isKnown(leader) && (this.#isFree(leader) || this.#failedPeers.get(leader)?.mayVisit)) {
+    if (
+      leader !== undefined &&
+      !isKnown(leader) &&
+      (this.#isBackoffOver(leader) || this.#failedPeers.get(leader)?.mayVisit)
+    ) {
       this.#visited = leader;
       return leader;
     }
@@ -97,12 +101,12 @@ export class ObserverPeers {
     const leaderHere = bonds.some(({ peer }) => peer === own.leader);
     if (chosen >= WANTED_MAX || (chosen >= WANTED && hasWay && !(needsVoter && leaderHere))) return undefined;
     const isOpenTo = (peer: PeerId): boolean =>
-      peer !== own.leader && peer !== this.#o.selfId && !isKnown(peer) && this.#isFree(peer);
-    const members = this.#idsIn(this.#o.group).filter(isOpenTo);
+      peer !== own.leader && peer !== this.#o.selfId && !isKnown(peer) && this.#isBackoffOver(peer);
+    const members = this.#admittedPeersIn(this.#o.group).filter(isOpenTo);
     const isAsking = [...trying].some((peer) => this.#isMember(peer));
     if (needsVoter && !isAsking && members.length > 0) return this.#pickRandom(members);
     if (chosen >= WANTED && hasWay) return undefined;
-    const all = [...members, ...this.#idsIn(observersOf(this.#o.group)).filter(isOpenTo)];
+    const all = [...members, ...this.#admittedPeersIn(observersOf(this.#o.group)).filter(isOpenTo)];
     return this.#pickRandom(all);
   }
 
@@ -127,7 +131,7 @@ export class ObserverPeers {
     return this.#leader !== undefined && this.#nowUs() - this.#leader.wantedUs <= IDLE_US;
   }
 
-  #isFree(peer: PeerId): boolean {
+  #isBackoffOver(peer: PeerId): boolean {
     return (this.#failedPeers.get(peer)?.untilUs ?? 0) <= this.#nowUs();
   }
 
@@ -139,7 +143,7 @@ export class ObserverPeers {
     return items.length > 0 ? items[this.#o.env.random.below(items.length)] : undefined;
   }
 
-  #idsIn(group: UniqueId): PeerId[] {
+  #admittedPeersIn(group: UniqueId): PeerId[] {
     const { directory, isAdmitted = () => true } = this.#o;
     return directory
       .inGroup(group)

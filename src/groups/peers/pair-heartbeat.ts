@@ -76,7 +76,7 @@ export class PairHeartbeat {
   /** Asks the peer's member to hibernate. If it declines, `sleeper` is woken. */
   offer(offer: SeatOffer, sleeper: Sleeper): Seat {
     const offeredMs = this.#nowMs;
-    this.#countInterval(sleeper, 1);
+    this.#trackBeatInterval(sleeper, 1);
     const rest = this.#rest;
     const seat = rest.offer(offer, sleeper);
     if (!this.#hasNewOffers) this.#setTimer(0);
@@ -87,7 +87,7 @@ export class PairHeartbeat {
       confirmedMs: () => rest.confirmedMs(seat),
       end: () => {
         rest.release(seat);
-        this.#countInterval(sleeper, -1);
+        this.#trackBeatInterval(sleeper, -1);
       },
     };
   }
@@ -98,7 +98,7 @@ export class PairHeartbeat {
     this.#isReplyDue = false;
     if (frame.wantsReply) {
       this.#bond = bond;
-      this.#send(nowMs, false);
+      this.#sendBeat(nowMs, false);
     }
     // A reply can carry an offer too, and its seat needs a timer to notice silence.
     if (this.#timer === undefined || (frame.wantsReply && !this.#hasNewOffers)) this.#scheduleNextBeat(nowMs);
@@ -120,18 +120,18 @@ export class PairHeartbeat {
 
   #followedSeat(seat: number, sleeper: Sleeper): Seat {
     const offeredMs = this.#nowMs;
-    this.#countInterval(sleeper, 1);
+    this.#trackBeatInterval(sleeper, 1);
     return {
       heardMs: () => Math.max(offeredMs, this.#rest.session.heardMs),
       confirmedMs: () => Number.NEGATIVE_INFINITY,
       end: () => {
         this.#rest.leave(seat);
-        this.#countInterval(sleeper, -1);
+        this.#trackBeatInterval(sleeper, -1);
       },
     };
   }
 
-  #countInterval({ intervalMs }: Sleeper, change: 1 | -1): void {
+  #trackBeatInterval({ intervalMs }: Sleeper, change: 1 | -1): void {
     const intervals = this.#intervals;
     const graceMs = this.#nowMs + SILENT_BEATS * intervalMs;
     if (intervals.size === 0) this.#graceMs = graceMs;
@@ -150,12 +150,12 @@ export class PairHeartbeat {
     this.#hasNewOffers = false;
     if (!this.#rest.needsBeats) return;
     if (nowMs + EARLY_MS >= this.#timeoutAtMs) return this.#rest.reset();
-    this.#send(nowMs, true, isRetry ? this.#bond : undefined);
+    this.#sendBeat(nowMs, true, isRetry ? this.#bond : undefined);
     this.#isReplyDue = true;
     this.#scheduleNextBeat(nowMs);
   }
 
-  #send(nowMs: number, wantsReply: boolean, failed?: Bond): void {
+  #sendBeat(nowMs: number, wantsReply: boolean, failed?: Bond): void {
     if (this.#rest.session.changes.length > LIMITS.seatChangesMax) return this.#rest.reset();
     const { from, to, number, echo, changes } = this.#rest.beat(nowMs);
     this.#bond = this.#o.pickBond(this.#bond, failed);

@@ -40,15 +40,15 @@ export class CommandsInDoubt {
 
   /** Decodes the latest of these commands from the log. */
   read(places: readonly CommandPlace[]): CommandInDoubt[] {
-    return places.slice(-KEPT_MAX).flatMap((place) => this.#read(place) ?? []);
+    return places.slice(-KEPT_MAX).flatMap((place) => this.#readCommandFromLog(place) ?? []);
   }
 
   /** @param commands - from this log, or from the one that a recovery replaced */
   report(commands: readonly CommandInDoubt[]): void {
-    for (const command of commands) this.#keep(command);
+    for (const command of commands) this.#storeCommand(command);
   }
 
-  #keep(command: CommandInDoubt): void {
+  #storeCommand(command: CommandInDoubt): void {
     if (this.kept.some(({ index, ordinal }) => index === command.index && ordinal === command.ordinal)) return;
     Object.defineProperty(command, "input", { enumerable: false });
     if (this.kept.push(command) > KEPT_MAX) this.kept.shift();
@@ -59,7 +59,7 @@ export class CommandsInDoubt {
   }
 
   /** Undefined if the entry is compacted, or if this build cannot decode it. */
-  #read({ index, ordinal }: CommandPlace): CommandInDoubt | undefined {
+  #readCommandFromLog({ index, ordinal }: CommandPlace): CommandInDoubt | undefined {
     const [entry] = index > this.#log.base.index ? this.#log.entriesFrom(index, index, Number.MAX_SAFE_INTEGER) : [];
     if (entry?.kind !== ENTRY_COMMANDS) return undefined;
     const { timeMs, batches } = decodeRun(entry.data);

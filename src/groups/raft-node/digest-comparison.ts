@@ -130,13 +130,14 @@ export class DigestComparison {
         const own = this.#own.at(digest);
         if (own === undefined && !this.#own.isPast(digest)) break;
         left--;
-        if (own !== undefined && own.digest !== digest.digest && !this.#isQuiet(report, own)) this.#recordMismatch(own);
+        if (own !== undefined && own.digest !== digest.digest && !this.#isReportMuted(report, own))
+          this.#recordMismatch(own);
       }
       report.compared = report.digests.count - left;
     }
   }
 
-  #isQuiet({ quietUntilTick }: Report, { isState }: OwnDigest): boolean {
+  #isReportMuted({ quietUntilTick }: Report, { isState }: OwnDigest): boolean {
     if (isState && this.#isStateAwaited) return false;
     return Math.max(quietUntilTick, this.#quietUntilTick) > this.#tick;
   }

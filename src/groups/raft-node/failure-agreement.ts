@@ -113,7 +113,7 @@ export class FailureAgreement {
     this.#effectiveUpTo = options.effectiveUpTo;
     this.#outcomeAnswers = new OutcomeAnswers({ ...options, hadEffect: (place) => this.#hadEffect(place) });
     this.#questions = new OutcomeQuestions({
-      ask: (bond, request, failures) => this.#ask(bond, request, failures),
+      ask: (bond, request, failures) => this.#askForOutcomes(bond, request, failures),
       onAgreed: (failures) => this.#confirmFailures(failures),
       onApplied: (failure) => options.onOverruled(failure),
     });
@@ -134,7 +134,7 @@ export class FailureAgreement {
 
   /** Resolves once the log records all failures up to this entry. Also resolves if the state was replaced, or is no longer used. */
   settled(index: Index): Promise<void> {
-    if (this.#firstOpen > index) return Promise.resolve();
+    if (this.#firstOpenFailureIndex > index) return Promise.resolve();
     return new Promise((resolve) => this.#settling.add({ index, resolve }));
   }
 
@@ -153,7 +153,7 @@ export class FailureAgreement {
   /** Called after the replica received committed entries. It may have applied them already. */
   afterApply(entries: readonly Entry[]): void {
     this.#o.replica.firstApplierTerm = undefined;
-    if (entries.at(-1)?.term === this.#o.driver.raft.term) this.#resume();
+    if (entries.at(-1)?.term === this.#o.driver.raft.term) this.#resumeReplica();
   }
 
   /** Called before messages are sent, because a new leader's first messages may announce what is committed. */
@@ -173,11 +173,11 @@ export class FailureAgreement {
       const failure = { ...command, session, sinceTick: this.#tick, askAtTick: 0 };
       this.#open.set(keyOf(failure), failure);
       heldResults.begin(failure);
-      if (this.#isWrong(failure)) {
+      if (this.#tookEffectElsewhere(failure)) {
         this.#onFaultyBuild(failure);
         continue;
       }
-      if (this.#isFirst(failure)) failures.add(failure, "certain");
+      if (this.#isFirstToApply(failure)) failures.add(failure, "certain");
       if (this.#isLeader && failures.of(failure)?.certainty === "certain") this.#first.push(failure);
     }
   }
@@ -185,18 +185,18 @@ export class FailureAgreement {
   #onApplied(index: Index): void {
     if (index <= this.#effectiveUpTo) return;
     this.#effectiveUpTo = index;
-    const wrong = [...this.#open.values()].find((failure) => this.#isWrong(failure));
+    const wrong = [...this.#open.values()].find((failure) => this.#tookEffectElsewhere(failure));
     if (wrong !== undefined) this.#onFaultyBuild(wrong);
   }
 
   /** True if a command threw here but took effect elsewhere. A command recorded as failed was not run. */
-  #isWrong({ index, thrown }: OpenFailure): boolean {
+  #tookEffectElsewhere({ index, thrown }: OpenFailure): boolean {
     return index <= this.#effectiveUpTo && thrown !== undefined;
   }
 
   #hadEffect(place: CommandPlace): boolean {
     const failure = this.#open.get(keyOf(place));
-    if (failure !== undefined) return this.#isWrong(failure);
+    if (failure !== undefined) return this.#tookEffectElsewhere(failure);
     return place.index <= this.#effectiveUpTo && !this.#o.failures.has(place);
   }
 
@@ -209,9 +209,9 @@ export class FailureAgreement {
   /** A command damaged the state, which is now being rebuilt. The others are notified so that they can avoid the same. */
   onDamage(place: CommandPlace): void {
     const { failures } = this.#o;
-    if (failures.of(place) === undefined || !this.#isFirst(place)) return;
+    if (failures.of(place) === undefined || !this.#isFirstToApply(place)) return;
     failures.add(place, "certain");
-    for (const bond of this.#connectedMembers) this.#send(bond, [place], this.#term, []);
+    for (const bond of this.#connectedMembers) this.#sendFailures(bond, [place], this.#term, []);
   }
 
   /** Called after entries are applied and before the commit is announced, so that the others learn first which commands failed. */
@@ -223,7 +223,7 @@ export class FailureAgreement {
     // A member that is copying another's state knows only that a command took effect.
     if (!this.#o.isSound()) return;
     const due = [...this.#open.values()].filter(({ askAtTick }) => askAtTick <= this.#tick);
-    for (let at = 0; at < due.length; at += PLACES_MAX) this.#askAll(due.slice(at, at + PLACES_MAX));
+    for (let at = 0; at < due.length; at += PLACES_MAX) this.#askVotersAndCallers(due.slice(at, at + PLACES_MAX));
   }
 
   tick(count: number): void {
@@ -233,7 +233,7 @@ export class FailureAgreement {
     this.#questions.tick(count);
     const { position, index } = this.#o.replica;
     if (position !== this.#applied.position) Object.assign(this.#applied, { position, index, tick: this.#tick });
-    if (this.#isAppliedDue) this.#o.driver.wake();
+    if (this.#isAppliedReportDue) this.#o.driver.wake();
   }
 
   /** The state was replaced by one that includes all entries up to this index. */
@@ -243,26 +243,26 @@ export class FailureAgreement {
     this.#o.failures.onRestored(index);
     this.#proceed = undefined;
     this.#o.heldResults.clear();
-    this.#settle();
+    this.#resolveSettledWaiters();
   }
 
   /** Asks all members again. No member has a state in which the command took effect, and the one that reported the effect may be gone permanently. */
   askAgain(): void {
-    for (const failure of this.#open.values()) if (!this.#isWrong(failure)) failure.askAtTick = 0;
+    for (const failure of this.#open.values()) if (!this.#tookEffectElsewhere(failure)) failure.askAtTick = 0;
   }
 
   /** A member connected. It may have forgotten earlier reports. */
   onBond(bond: Bond): void {
     if (!this.#isLeader) return;
     this.#sendKnownFailures(bond, bond.status.index);
-    if (this.#isAsked(bond)) this.#questions.onBond(bond);
+    if (this.#isVoterOrCaller(bond)) this.#questions.onBond(bond);
   }
 
   /** Called before this peer learns that entries after `after`, up to `upTo`, are committed. This member need not be the leader. */
   sendFailures(bond: Bond, after: Index, upTo: Index): void {
     const { failures } = this.#o;
     const doubtful = failures.between(after, upTo).filter((place) => failures.of(place)?.certainty === "doubtful");
-    this.#send(bond, doubtful, 0, []);
+    this.#sendFailures(bond, doubtful, 0, []);
     this.#sendKnownFailures(bond, after, upTo);
   }
 
@@ -310,7 +310,7 @@ export class FailureAgreement {
   }
 
   get hasDrafts(): boolean {
-    return this.#agreed.length > 0 || this.#isAppliedDue;
+    return this.#agreed.length > 0 || this.#isAppliedReportDue;
   }
 
   /** The leader's entries: some record failed commands, and one records how far all others took effect. */
@@ -324,14 +324,14 @@ export class FailureAgreement {
       drafts.push({ kind: ENTRY_NOOP, data: encodeFailures(places) });
     }
     this.#agreed = [];
-    if (this.#isAppliedDue) drafts.push({ kind: ENTRY_NOOP, data: encodeApplied(this.#takeApplied()) });
+    if (this.#isAppliedReportDue) drafts.push({ kind: ENTRY_NOOP, data: encodeApplied(this.#takeAppliedReport()) });
     return drafts;
   }
 
   stop(): void {
     this.#open.clear();
     this.#questions.clear();
-    this.#settle();
+    this.#resolveSettledWaiters();
   }
 
   /** Called before this member stops, so that its log records how far commands took effect. */
@@ -339,24 +339,26 @@ export class FailureAgreement {
     this.#applied.tick = Number.NEGATIVE_INFINITY;
     const { position, index } = this.#o.replica;
     if (position !== this.#applied.position) Object.assign(this.#applied, { position, index });
-    if (this.#isAppliedDue) this.#o.driver.wake();
+    if (this.#isAppliedReportDue) this.#o.driver.wake();
   }
 
-  get #isAppliedDue(): boolean {
+  get #isAppliedReportDue(): boolean {
     const { index, tick, reportedIndex, reportedTick } = this.#applied;
     const isTime = this.#tick - tick >= APPLIED_TICKS.idle || this.#tick - reportedTick >= APPLIED_TICKS.busy;
-    return isTime && this.#isLeader && Math.min(index, this.#firstOpen - 1) > reportedIndex && this.#o.isSound();
+    return (
+      isTime && this.#isLeader && Math.min(index, this.#firstOpenFailureIndex - 1) > reportedIndex && this.#o.isSound()
+    );
   }
 
-  #takeApplied(): Index {
+  #takeAppliedReport(): Index {
     const { replica } = this.#o;
     this.#applied.reportedTick = this.#tick;
-    const index = Math.min(replica.index, this.#firstOpen - 1);
+    const index = Math.min(replica.index, this.#firstOpenFailureIndex - 1);
     this.#applied.reportedIndex = index;
     return index;
   }
 
-  get #firstOpen(): Index {
+  get #firstOpenFailureIndex(): Index {
     for (const { index } of this.#open.values()) return index;
     return Number.POSITIVE_INFINITY;
   }
@@ -367,7 +369,7 @@ export class FailureAgreement {
   }
 
   /** True if no other member can have applied the command, because this leader has only just committed it. */
-  #isFirst({ index }: CommandPlace): boolean {
+  #isFirstToApply({ index }: CommandPlace): boolean {
     const { replica, driver } = this.#o;
     return replica.firstApplierTerm !== undefined && driver.raft.termAt(index) === replica.firstApplierTerm;
   }
@@ -410,11 +412,12 @@ export class FailureAgreement {
     if (first.length === 0) return;
     this.#first = [];
     for (const failure of first) failure.askAtTick = Number.POSITIVE_INFINITY;
-    for (const bond of this.#connectedMembers) this.#send(bond, first, this.#term, this.#errorsFor(bond, first));
-    this.#propose(first);
+    for (const bond of this.#connectedMembers)
+      this.#sendFailures(bond, first, this.#term, this.#errorsFor(bond, first));
+    this.#proposeFailures(first);
   }
 
-  #propose(failures: readonly CommandPlace[]): void {
+  #proposeFailures(failures: readonly CommandPlace[]): void {
     for (const { index, ordinal } of failures) {
       this.#agreed.push({ index, ordinal });
       this.#o.failures.add({ index, ordinal }, "certain");
@@ -426,10 +429,10 @@ export class FailureAgreement {
   #sendKnownFailures(bond: Bond, after: Index, upTo: Index = Number.MAX_SAFE_INTEGER): void {
     const { failures } = this.#o;
     const sure = failures.between(after, upTo).filter((place) => failures.of(place)?.certainty !== "doubtful");
-    this.#send(bond, sure, this.#term, []);
+    this.#sendFailures(bond, sure, this.#term, []);
   }
 
-  #send(bond: Bond, failed: readonly CommandPlace[], certainIn: Term, thrown: readonly ThrownCommand[]): void {
+  #sendFailures(bond: Bond, failed: readonly CommandPlace[], certainIn: Term, thrown: readonly ThrownCommand[]): void {
     const { incarnation } = this.#o;
     const frame = { type: "failures", incarnation, certainIn } as const;
     for (let at = 0; at < failed.length; at += PLACES_MAX) {
@@ -445,14 +448,14 @@ export class FailureAgreement {
     return own.flatMap(thrownOf);
   }
 
-  /** True for voters, and for the callers of open failures. `#askAll` asks the same ones. */
-  #isAsked({ peer, member }: Bond): boolean {
+  /** True for voters, and for the callers of open failures. `#askVotersAndCallers` asks the same ones. */
+  #isVoterOrCaller({ peer, member }: Bond): boolean {
     if (this.#o.driver.raft.voters.includes(member)) return true;
     return [...this.#open.values()].some((failure) => this.#callerOf(failure) === peer);
   }
 
   /** The leader asks the voters and the callers of these commands. */
-  #askAll(failures: readonly OpenFailure[]): void {
+  #askVotersAndCallers(failures: readonly OpenFailure[]): void {
     const { voters } = this.#o.driver.raft;
     const owners = new Set(failures.map((failure) => this.#callerOf(failure)));
     for (const failure of failures) failure.askAtTick = Number.POSITIVE_INFINITY;
@@ -478,9 +481,9 @@ export class FailureAgreement {
     this.#questions.begin(due.slice(0, PLACES_MAX), asked);
   }
 
-  #ask(bond: Bond, request: number, failures: readonly OpenFailure[]): void {
+  #askForOutcomes(bond: Bond, request: number, failures: readonly OpenFailure[]): void {
     const { incarnation, storedLast } = this.#o;
-    this.#send(bond, [], 0, this.#errorsFor(bond, failures));
+    this.#sendFailures(bond, [], 0, this.#errorsFor(bond, failures));
     // A previous process may have applied the command with a different build, so the others must try it themselves.
     const isOurs = failures.every(({ index, thrown }) => index > storedLast || thrown === undefined);
     const leadsIn = this.#isLeader && isOurs ? this.#term : 0;
@@ -493,7 +496,7 @@ export class FailureAgreement {
     const open = failures.filter((failure) => this.#open.has(keyOf(failure)));
     const isReady = (failure: OpenFailure): boolean => !this.#isCallerDisconnected(failure);
     for (const failure of open) if (!isReady(failure)) failure.askAtTick = this.#tick + ANSWER_TICKS;
-    this.#propose(open.filter(isReady));
+    this.#proposeFailures(open.filter(isReady));
   }
 
   #isCallerDisconnected(failure: OpenFailure): boolean {
@@ -529,7 +532,7 @@ export class FailureAgreement {
     if (raft.termAt(raft.commit) !== raft.term) this.#proceed ??= this.#o.hold();
   }
 
-  #resume(): void {
+  #resumeReplica(): void {
     this.#proceed?.();
     this.#proceed = undefined;
   }
@@ -543,13 +546,13 @@ export class FailureAgreement {
     this.#open.delete(key);
     if (failure !== undefined) this.#o.onRecorded(failure);
     heldResults.end(place);
-    this.#settle();
+    this.#resolveSettledWaiters();
     if (hasEffect) this.#o.onDifference(place);
   }
 
-  #settle(): void {
+  #resolveSettledWaiters(): void {
     for (const waiter of this.#settling) {
-      if (this.#firstOpen <= waiter.index) continue;
+      if (this.#firstOpenFailureIndex <= waiter.index) continue;
       this.#settling.delete(waiter);
       waiter.resolve();
     }

@@ -50,7 +50,7 @@ export class Hibernation implements Sleeper {
     const context = this.#c;
     const { driver, self, incarnation } = this.#node;
     if (!driver.isLeader || context.ticker.idleMs < this.#quietMs) return;
-    if (this.#nowMs - this.#wokenMs < this.#quietMs || !this.#isQuiet) return;
+    if (this.#nowMs - this.#wokenMs < this.#quietMs || !this.#mayHibernate) return;
     // No timer watches the lease during hibernation, so silence must wake this leader before the lease ends.
     const leaseLeftMs = (driver.raft.lease?.untilMs ?? 0) - TICK_MS - this.#nowMs;
     if (leaseLeftMs <= SILENT_BEATS * this.intervalMs) return;
@@ -75,7 +75,7 @@ export class Hibernation implements Sleeper {
     const { driver, self, incarnation } = this.#node;
     const { leader, term, last } = driver.raft;
     if (!bond.isOpen || !bond.isBound(offer, self, incarnation) || leader !== bond.member) return undefined;
-    if (term !== offer.last.term || last.index !== offer.last.index || !this.#isQuiet) return undefined;
+    if (term !== offer.last.term || last.index !== offer.last.index || !this.#mayHibernate) return undefined;
     this.#hibernate(new Map([[leader, seatFor(this)]]));
     return this;
   }
@@ -104,7 +104,7 @@ export class Hibernation implements Sleeper {
     this.#c.ticker.onHibernation();
   }
 
-  get #isQuiet(): boolean {
+  get #mayHibernate(): boolean {
     const { driver } = this.#node;
     return !this.isAsleep && driver.isIdle && driver.raft.isQuiet && this.#c.ticker.idleMs > 0 && this.#node.isSteady;
   }

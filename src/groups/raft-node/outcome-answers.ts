@@ -38,12 +38,12 @@ export class OutcomeAnswers {
   }
 
   onAsk(question: Question): void {
-    if (!this.#answer(question) && this.#waiting.length < QUESTIONS_MAX) this.#waiting.push(question);
+    if (!this.#answerIfKnown(question) && this.#waiting.length < QUESTIONS_MAX) this.#waiting.push(question);
   }
 
   /** Entries were applied, or the state was replaced. */
   update(): void {
-    if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter((question) => !this.#answer(question));
+    if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter((question) => !this.#answerIfKnown(question));
   }
 
   onBondDown(bond: Bond): void {
@@ -56,9 +56,9 @@ export class OutcomeAnswers {
    *
    * @returns false if the question has to wait
    */
-  #answer({ bond, request, failed }: Question): boolean {
+  #answerIfKnown({ bond, request, failed }: Question): boolean {
     const applied = failed.filter((place) => this.#tookEffect(place));
-    const isSure = applied.length > 0 || (this.#isSound() && failed.every((place) => this.#isKnown(place)));
+    const isSure = applied.length > 0 || (this.#isSound() && failed.every((place) => this.#isOutcomeKnown(place)));
     if (!isSure) return false;
     bond.send({ type: "outcomes", incarnation: this.#incarnation, request, applied });
     return true;
@@ -68,7 +68,7 @@ export class OutcomeAnswers {
     return (place.index <= this.#replica.effectiveIndex && !this.#failures.has(place)) || this.#hadEffect(place);
   }
 
-  #isKnown(place: CommandPlace): boolean {
+  #isOutcomeKnown(place: CommandPlace): boolean {
     return place.index <= this.#replica.index || this.#failures.has(place);
   }
 }

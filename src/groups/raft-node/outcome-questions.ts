@@ -40,7 +40,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
   begin(failures: readonly F[], asked: readonly Bond[]): void {
     const request = ++this.#lastRequest;
     this.#inFlight.set(request, { failures, waitingFor: new Map() });
-    for (const bond of asked) this.#ask(bond, request);
+    for (const bond of asked) this.#askMember(bond, request);
     this.#finishIfAnswered(request);
   }
 
@@ -55,7 +55,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
 
   /** Asks a member that just connected. It may have answered before and forgotten. */
   onBond(bond: Bond): void {
-    for (const request of this.#inFlight.keys()) this.#ask(bond, request);
+    for (const request of this.#inFlight.keys()) this.#askMember(bond, request);
   }
 
   onBondDown(bond: Bond): void {
@@ -73,7 +73,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
     this.#inFlight.clear();
   }
 
-  #ask(bond: Bond, request: number): void {
+  #askMember(bond: Bond, request: number): void {
     const inquiry = this.#inFlight.get(request);
     if (inquiry === undefined) return;
     inquiry.waitingFor.set(bond, this.#tick);

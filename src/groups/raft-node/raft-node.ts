@@ -100,7 +100,7 @@ export class RaftNode {
     context.probe?.onStart(this.#source, store.hardState, stored.entries, start);
     this.driver = this.#makeDriver(store.hardState, stored);
     try {
-      this.#runner = this.#makeRunner(stored);
+      this.#runner = this.#makeReplicaRunner(stored);
     } catch (cause) {
       // The state machine's `state` function threw. The driver's timer would keep the process alive.
       this.driver.stop();
@@ -140,7 +140,7 @@ export class RaftNode {
     this.#leadOffer = new LeadOffer({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
     if (!this.replica.isOpen) this.#findOpenEntry();
     this.#wasOpen = this.isOpen;
-    this.#followLog();
+    this.#setClockFromLog();
   }
 
   get replica(): Replica {
@@ -189,7 +189,7 @@ export class RaftNode {
   get leads(): boolean {
     if (this.isServing) return true;
     const mayServe = this.#c.timing.neverLeads !== true && this.duties.restoreGate.votersNeeded === undefined;
-    return this.isLeader && mayServe && this.voters.length === 1 && this.#isPast(this.term);
+    return this.isLeader && mayServe && this.voters.length === 1 && this.#hasCaughtUpInTerm(this.term);
   }
   /** The log has an entry that opens the incarnation, committed or not. */
   get isOpen(): boolean {
@@ -226,7 +226,7 @@ export class RaftNode {
 
   /** The replica has applied the entries of earlier terms, which may have raised `termBase`. */
   get knowsTermBase(): boolean {
-    return this.#isPast(this.term);
+    return this.#hasCaughtUpInTerm(this.term);
   }
 
   get leader(): PeerId | undefined {
@@ -253,10 +253,10 @@ export class RaftNode {
   /** This member has caught up with a leader that serves. */
   get isOnline(): boolean {
     if (!this.isSound) return false;
-    if (this.isLeader) return this.leads && this.#isPast(this.term);
+    if (this.isLeader) return this.leads && this.#hasCaughtUpInTerm(this.term);
     if (!this.replica.isOpen) return false;
-    if (!this.#isServed || this.isStalled) return false;
-    if (this.role === "voter" && this.#isPast(this.term)) return true;
+    if (!this.#hasServingLeader || this.isStalled) return false;
+    if (this.role === "voter" && this.#hasCaughtUpInTerm(this.term)) return true;
     return this.#fetcher.isCaughtUp && this.replica.index >= this.commit;
   }
 
@@ -267,15 +267,15 @@ export class RaftNode {
 
   /** A majority of the voters is connected, this member included if it votes. */
   get seesQuorum(): boolean {
-    return this.#seenVoters * 2 > this.voters.length;
+    return this.#countConnectedVoters * 2 > this.voters.length;
   }
 
   /** All other voters are connected. False for an observer, whose connections come and go. */
   get reachesVoters(): boolean {
-    return !this.#c.isObserver && this.#seenVoters === this.voters.length;
+    return !this.#c.isObserver && this.#countConnectedVoters === this.voters.length;
   }
 
-  get #seenVoters(): number {
+  get #countConnectedVoters(): number {
     let count = 0;
     for (const voter of this.voters)
       if (voter === this.self || this.#c.bonds.get(peerOf(voter))?.member === voter) count++;
@@ -351,7 +351,7 @@ export class RaftNode {
   onFrame(bond: Bond, frame: BondFrame): void {
     switch (frame.type) {
       case "raft":
-        if (bond.isBound(frame, this.self, this.incarnation)) this.#onRaft(bond, frame);
+        if (bond.isBound(frame, this.self, this.incarnation)) this.#onRaftFrame(bond, frame);
         break;
       case "open-session":
         this.#onOpenSession(bond, frame.key);
@@ -361,10 +361,10 @@ export class RaftNode {
         break;
       case "commands":
         if (this.#mayWrite(bond, frame.batches))
-          this.#answer(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
+          this.#sendAnswerIfAny(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
         break;
       case "read":
-        this.#onRead(bond, frame.request);
+        this.#onReadRequest(bond, frame.request);
         break;
       case "read-reply":
         this.duties.onAnswer(bond, frame.request);
@@ -450,7 +450,7 @@ export class RaftNode {
   /** Advances Raft's time. */
   tickRaft(count: number): void {
     if (this.hibernation.isAsleep) return;
-    this.#listenToLeader(count);
+    this.#checkLeaderStillSending(count);
     this.driver.tick(count);
   }
 
@@ -481,7 +481,7 @@ export class RaftNode {
   }
 
   /** Checks once per heartbeat interval whether a long message from the leader is still arriving, which counts as a sign of life. */
-  #listenToLeader(count: number): void {
+  #checkLeaderStillSending(count: number): void {
     this.#ticksUnheard += count;
     if (this.#ticksUnheard < ticks(this.#c.timing.heartbeatIntervalMs)) return;
     this.#ticksUnheard = 0;
@@ -503,7 +503,7 @@ export class RaftNode {
     this.#c.diskSpace.forget(this);
   }
 
-  #makeRunner(stored: StoreContent): ReplicaRunner {
+  #makeReplicaRunner(stored: StoreContent): ReplicaRunner {
     return new ReplicaRunner({
       context: this.#c,
       incarnation: this.incarnation,
@@ -554,7 +554,7 @@ export class RaftNode {
         onRestored: (place, state) => this.#runner.onRestored(place, state),
         onSnapshotWanted: ({ index }) => this.#runner.snapshots.want(index),
         onReads: (reads, refused) => this.duties.onReads(reads, refused),
-        onStep: (hasTicked) => this.#onStep(hasTicked),
+        onStep: (hasTicked) => this.#onRaftStep(hasTicked),
         needsEveryStep: () => this.duties.isWaiting,
         takeDrafts: (firstIndex) => this.#takeDrafts(firstIndex),
         onRoom: () => this.#c.diskSpace.record(this, driver.refusal),
@@ -597,7 +597,7 @@ export class RaftNode {
   }
 
   /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
-  get #isServed(): boolean {
+  get #hasServingLeader(): boolean {
     const { leader } = this;
     if (leader === undefined) return false;
     const status = this.#c.bonds.get(leader)?.status;
@@ -605,7 +605,7 @@ export class RaftNode {
     return status.isServing && status.incarnation === this.incarnation;
   }
 
-  #onRaft(bond: Bond, frame: BondFrame & { type: "raft" }): void {
+  #onRaftFrame(bond: Bond, frame: BondFrame & { type: "raft" }): void {
     // Raft accepts messages from members that its log does not list as voters yet. A member that may not vote must not become the leader that way.
     if (this.#c.roles.refuses("vote", bond.peer) && !this.voters.includes(bond.member)) return;
     for (const message of frame.messages) {
@@ -622,7 +622,7 @@ export class RaftNode {
     }
   }
 
-  #onRead(bond: Bond, request: number): void {
+  #onReadRequest(bond: Bond, request: number): void {
     this.duties.read((index) => {
       this.#delayedAppends.release(bond.member);
       bond.send({ type: "read-reply", request, index });
@@ -630,7 +630,7 @@ export class RaftNode {
   }
 
   /** Sets the clock by the last stamp in the log, committed or not, because that is where this member would continue as the leader. */
-  #followLog(): void {
+  #setClockFromLog(): void {
     const { raft } = this.driver;
     for (let index = raft.last.index; index > Math.max(this.replica.index, raft.base.index); index--) {
       const [entry] = raft.entriesFrom(index, index, Number.MAX_SAFE_INTEGER) as [Entry];
@@ -680,7 +680,7 @@ export class RaftNode {
     if (answer !== undefined) bond.send({ type: "remove-voter-reply", voter, ...answer });
   }
 
-  #answer(bond: Bond, answer: CommandsAnswer | undefined): void {
+  #sendAnswerIfAny(bond: Bond, answer: CommandsAnswer | undefined): void {
     if (answer !== undefined) bond.send(answer);
   }
 
@@ -689,7 +689,7 @@ export class RaftNode {
     return this.#runner.hasDrafts && this.duties.hasRoom ? [...drafts, ...this.#runner.takeDrafts()] : drafts;
   }
 
-  #onStep(hasTicked: boolean): void {
+  #onRaftStep(hasTicked: boolean): void {
     const { raft } = this.driver;
     if (!this.replica.isOpen) this.#findOpenEntry();
     this.duties.update();
@@ -701,7 +701,7 @@ export class RaftNode {
     const last = raft.last.index;
     const hasMoved = hasCommitted || last !== this.#reportedLast;
     this.#reportedLast = last;
-    if (hasMoved) this.#followLog();
+    if (hasMoved) this.#setClockFromLog();
     const view = viewOf(this);
     const hasChanged = this.#view === undefined || !isSameView(view, this.#view);
     this.#view = view;
@@ -723,7 +723,7 @@ export class RaftNode {
     this.#hasOpenEntry = entries.some(({ kind }) => kind === ENTRY_OPEN);
   }
 
-  #isPast(term: Term): boolean {
+  #hasCaughtUpInTerm(term: Term): boolean {
     return this.#onlineAt !== undefined && this.#onlineAt.term === term && this.replica.index >= this.#onlineAt.index;
   }
 }

@@ -97,20 +97,20 @@ export class ReplicaComparison {
   onBatch({ position, lastName, outcomes }: AppliedBatch): void {
     const outcome = outcomes[outcomes.length - 1];
     // Failed commands have a separate agreement protocol.
-    if (outcome === undefined || outcome.type === "failed" || !this.#isSampled()) return;
+    if (outcome === undefined || outcome.type === "failed" || !this.#needsResultDigest()) return;
     const digest = digestOf(outcome);
-    if (digest !== undefined) this.#add({ position, isState: false, digest, name: lastName });
+    if (digest !== undefined) this.#addDigest({ position, isState: false, digest, name: lastName });
   }
 
   onRepeats({ position, name, results }: AppliedRepeats): void {
-    for (let at = 0; at < results.length && this.#isSampled(); at++) {
+    for (let at = 0; at < results.length && this.#needsResultDigest(); at++) {
       const digest = digestOf({ type: "applied", result: results[at] });
-      if (digest !== undefined) this.#add({ position: position + at, isState: false, digest, name });
+      if (digest !== undefined) this.#addDigest({ position: position + at, isState: false, digest, name });
     }
   }
 
   onApplied(entry: Entry): void {
-    if (isComparison(entry) && entry.index > this.#o.storedLast && this.#o.isSure()) this.#readState();
+    if (isComparison(entry) && entry.index > this.#o.storedLast && this.#o.isSure()) this.#digestFullState();
   }
 
   onFrame(bond: Bond, frame: ComparisonFrame): void {
@@ -120,7 +120,7 @@ export class ReplicaComparison {
       const isComparable = bond.machine?.version === context.runtime.version;
       if (this.#isLeader && isComparable) this.#differences.onReport(bond.peer, frame.repairs, frame.digests);
     } else if (bond.peer === leader()) {
-      this.#repair(frame.majority);
+      this.#repairFromMajority(frame.majority);
     }
   }
 
@@ -141,7 +141,7 @@ export class ReplicaComparison {
     this.#isLeader = isLeader;
     this.#differences.tick(count);
     if (!isPeriodOver(this.#tick, count, REPORT_TICKS)) return;
-    if (!isLeader) return this.#report();
+    if (!isLeader) return this.#sendDigestsToLeader();
     this.#differences.compare();
     this.#compareStateIfDue();
   }
@@ -158,7 +158,7 @@ export class ReplicaComparison {
   }
 
   /** True if the next result needs a digest. A group of one has nothing to compare with. */
-  #isSampled(): boolean {
+  #needsResultDigest(): boolean {
     const { context, replica } = this.#o;
     if (context.bonds.all.length === 0) return false;
     const window = Math.floor(replica.timeMs / WINDOW_MS);
@@ -169,7 +169,7 @@ export class ReplicaComparison {
     return this.#inWindow++ < WINDOW_DIGESTS_MAX && this.#o.isSure();
   }
 
-  #report(): void {
+  #sendDigestsToLeader(): void {
     const { incarnation, context, leader } = this.#o;
     const digests = this.#own.after(this.#reported).slice(-DIGESTS_MAX);
     this.#reported = this.#own.count;
@@ -195,13 +195,13 @@ export class ReplicaComparison {
   }
 
   /** Computes a digest of the full state in slices. The replica pauses meanwhile, unless its state machine captures the state in one step. */
-  #readState(): void {
+  #digestFullState(): void {
     const { context, replica, hold } = this.#o;
     const { position } = replica;
     const previousMs = this.#reading === undefined ? 0 : this.#msSince(this.#reading);
     // A difference can also start a comparison early, which says nothing about this member's speed.
-    if (previousMs > (context.compareEveryMs ?? STATE_EVERY_MS) / 2) this.#onNotCompared("overtaken");
-    this.#endReading();
+    if (previousMs > (context.compareEveryMs ?? STATE_EVERY_MS) / 2) this.#warnNotCompared("overtaken");
+    this.#endStateDigest();
     const reading: Reading = { sinceUs: context.env.clock.monotonicUs(), later: [] };
     this.#reading = reading;
     const resume = replica.capturesState ? undefined : hold();
@@ -209,13 +209,13 @@ export class ReplicaComparison {
       try {
         const digest = await stateDigest(context, replica, () => this.#reading === reading);
         if (digest === undefined || this.#reading !== reading) return;
-        if (digest === "too-slow") return this.#onNotCompared("blocking");
+        if (digest === "too-slow") return this.#warnNotCompared("blocking");
         this.#own.add({ position, isState: true, digest, name: "(state)", tookMs: this.#msSince(reading) });
         this.#hasWarned = false;
       } catch {
-        this.#onNotCompared("failed");
+        this.#warnNotCompared("failed");
       } finally {
-        if (this.#reading === reading) this.#endReading();
+        if (this.#reading === reading) this.#endStateDigest();
         resume?.();
       }
     });
@@ -226,7 +226,7 @@ export class ReplicaComparison {
   }
 
   /** Warns once, until a comparison succeeds. This is not a `Problem`, for the same reasons as `PairWarning`. */
-  #onNotCompared(reason: keyof typeof NOT_COMPARED): void {
+  #warnNotCompared(reason: keyof typeof NOT_COMPARED): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const message = `this member's full state is not compared with the other replicas, because ${NOT_COMPARED[reason]}`;
@@ -234,12 +234,12 @@ export class ReplicaComparison {
   }
 
   /** Digests are kept in log order. */
-  #add(digest: OwnDigest): void {
+  #addDigest(digest: OwnDigest): void {
     if (this.#reading === undefined) this.#own.add(digest);
     else if (this.#reading.later.length < LATER_MAX) this.#reading.later.push(digest);
   }
 
-  #endReading(): void {
+  #endStateDigest(): void {
     const later = this.#reading?.later ?? [];
     this.#reading = undefined;
     for (const digest of later) this.#own.add(digest);
@@ -252,7 +252,7 @@ export class ReplicaComparison {
     if (this.found.length > DIFFERENCES_KEPT) this.found.shift();
     const fields = { group: context.name, positions, commands, sides };
     const [majority = [], ...others] = sides;
-    const minority = hasMajority ? others.flat().filter((peer) => this.#repairsOf(peer) === 0) : [];
+    const minority = hasMajority ? others.flat().filter((peer) => this.#repairCountOf(peer) === 0) : [];
     const text = `replicas differ, ${endOf(difference, minority)}`;
     context.logger.error(fields, text);
     const lastsMs = 2 * (context.compareEveryMs ?? STATE_EVERY_MS);
@@ -261,16 +261,16 @@ export class ReplicaComparison {
     if (difference.isOpen && !difference.isState) this.#compareStates();
     const frame: ComparisonFrame = { type: "state-differs", incarnation, majority: majority.slice(0, MAJORITY_MAX) };
     for (const peer of minority) {
-      if (peer === context.selfId) this.#repair(majority);
+      if (peer === context.selfId) this.#repairFromMajority(majority);
       else context.bonds.get(peer)?.send(frame);
     }
   }
 
-  #repairsOf(peer: PeerId): number {
+  #repairCountOf(peer: PeerId): number {
     return peer === this.#o.context.selfId ? this.#repairs : this.#differences.repairsOf(peer);
   }
 
-  #repair(majority: readonly PeerId[]): void {
+  #repairFromMajority(majority: readonly PeerId[]): void {
     const { replica, repair } = this.#o;
     if (this.#repairs > 0 || !replica.canTransferState || replica.failure !== undefined) return;
     this.#repairs++;

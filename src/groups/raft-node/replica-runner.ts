@@ -114,9 +114,9 @@ export class ReplicaRunner {
       hold: () => this.#applier.pause(),
       onRecorded: (failure) => this.#log.record(failure),
       onWorseCode: (failure) => this.#onFaultyBuild(failure),
-      onOverruled: (failure) => this.#onOverruled(failure),
+      onOverruled: (failure) => this.#onFailureOverruled(failure),
       onDifference: ({ index }) =>
-        this.#onDifference(`a command in entry ${index} threw on some members but not on others`),
+        this.#onStateDiverged(`a command in entry ${index} threw on some members but not on others`),
     });
     this.#repair = this.#makeRepair(options);
     this.comparison = new ReplicaComparison({
@@ -126,7 +126,7 @@ export class ReplicaRunner {
       isSure: () => this.#agreement.isSure(),
       hold: () => this.#applier.pause(),
       repair: (sources) =>
-        this.#onDifference("the leader detected that this replica differs from the majority", sources),
+        this.#onStateDiverged("the leader detected that this replica differs from the majority", sources),
     });
   }
 
@@ -145,7 +145,7 @@ export class ReplicaRunner {
         this.#agreement.update();
         context.onApplied();
       },
-      onDamage: (resume) => this.#rebuild(resume),
+      onDamage: (resume) => this.#rebuildState(resume),
     });
   }
 
@@ -332,7 +332,7 @@ export class ReplicaRunner {
   }
 
   /** Rebuilds the state after a command or `applyBatch` threw in the middle of its changes. */
-  #rebuild(resume: () => void): void {
+  #rebuildState(resume: () => void): void {
     this.#resume = resume;
     const { context, storage, driver } = this.#o;
     const { replica, failures } = this;
@@ -349,7 +349,7 @@ export class ReplicaRunner {
       if (rebuilt === "refused") return this.#rebuildLater(damage, resume);
       this.#refusals = 0;
       if (rebuilt === undefined)
-        return this.#onDifference("a previously applied command threw while the state was being rebuilt");
+        return this.#onStateDiverged("a previously applied command threw while the state was being rebuilt");
       replica.adoptRebuilt(rebuilt);
       resume();
     });
@@ -365,23 +365,23 @@ export class ReplicaRunner {
     // If no other member can provide a state, only the disk can.
     const mayTakeOther = this.replica.canTransferState && this.#o.driver.raft.voters.length > 1;
     if (mayTakeOther && this.#refusals % REFUSALS_MAX === 0)
-      return this.#onDifference("this member cannot read its stored state");
+      return this.#onStateDiverged("this member cannot read its stored state");
     context.scope.after(REBUILD_AGAIN_MS, () => {
-      if (this.replica.damage === damage) this.#rebuild(resume);
+      if (this.replica.damage === damage) this.#rebuildState(resume);
     });
   }
 
   /** Continues with the current state, because no member can provide another. It answers nothing while that state is in doubt. */
   #continueWithoutRepair(): void {
     this.#isUnrepairable = true;
-    if (this.#lost !== undefined) return this.#haltFor(this.#lost);
+    if (this.#lost !== undefined) return this.#haltReplica(this.#lost);
     this.#o.context.logger.warn(
       { group: this.#o.context.name },
       "no other member could provide its state, so this member keeps its own",
     );
     this.#agreement.askAgain();
     // The cause of the damage may be gone.
-    if (this.replica.damage !== undefined) this.#rebuild(this.#resume);
+    if (this.replica.damage !== undefined) this.#rebuildState(this.#resume);
   }
 
   /** This build throws for a command that an earlier one had applied, for example after a deploy that must be rolled back. */
@@ -389,24 +389,24 @@ export class ReplicaRunner {
     const { context, driver } = this.#o;
     this.#lost ??= failure;
     const isAlone = driver.raft.voters.length === 1 && context.bonds.all.length === 0;
-    if (isAlone) this.#haltFor(failure);
-    else this.#onDifference(`\`${failure.command}\` succeeded in an earlier build, but throws in this build`);
+    if (isAlone) this.#haltReplica(failure);
+    else this.#onStateDiverged(`\`${failure.command}\` succeeded in an earlier build, but throws in this build`);
   }
 
-  #onOverruled(failure: FailedCommand): void {
+  #onFailureOverruled(failure: FailedCommand): void {
     // Others know of the effect, but no member has a state that includes it.
-    if (this.#isUnrepairable) this.#haltFor(failure);
-    else this.#onDifference(`a command in entry ${failure.index} threw on some members but not on others`);
+    if (this.#isUnrepairable) this.#haltReplica(failure);
+    else this.#onStateDiverged(`a command in entry ${failure.index} threw on some members but not on others`);
   }
 
   /** Halts the replica. Without this command it would lack an effect that callers know of. */
-  #haltFor({ command, position, thrown }: FailedCommand): void {
+  #haltReplica({ command, position, thrown }: FailedCommand): void {
     const needed = `command \`${command}\` at position ${position} succeeded in an earlier build, but throws in this build: start a build that can apply it`;
     this.replica.halt(thrown?.cause, command, needed);
   }
 
   /** Handles a wrong local state. @param sources - the members with the correct state. Default: any member */
-  #onDifference(reason: string, sources?: ReadonlySet<PeerId>): void {
+  #onStateDiverged(reason: string, sources?: ReadonlySet<PeerId>): void {
     const { context } = this.#o;
     if (this.#repair.isInFlight || this.replica.failure !== undefined) return;
     const fields = { group: context.name, index: this.replica.index, reason };

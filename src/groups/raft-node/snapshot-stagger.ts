@@ -61,11 +61,11 @@ export class SnapshotStagger implements WritingTurns {
       if (writers >= Math.max(1, Math.floor((voters().length - 1) / 2))) freeSinceMs = this.#nowMs;
       else if (this.#nowMs - freeSinceMs >= rank * RANK_MS) break;
     }
-    this.#set(true);
+    this.#setWriting(true);
   }
 
   end(): void {
-    this.#set(false);
+    this.#setWriting(false);
   }
 
   /** The other voters that are connected. */
@@ -78,7 +78,7 @@ export class SnapshotStagger implements WritingTurns {
     return this.#o.env.clock.monotonicMs();
   }
 
-  #set(isWriting: boolean): void {
+  #setWriting(isWriting: boolean): void {
     if (isWriting === this.#isWriting) return;
     this.#isWriting = isWriting;
     if (!this.#o.scope.isClosed) this.#o.onChange();

@@ -54,7 +54,7 @@ export class StateRepair {
     this.#o = options;
     this.#fetcher = new SnapshotFetcher({
       ...options,
-      bonds: () => this.#bonds,
+      bonds: () => this.#sourceBonds,
       // The fetched state is not stored as it arrives. Only snapshots of the local log are stored.
       storage: { createSnapshot: () => Promise.resolve(NOT_KEPT) },
       commit: () => this.#o.replica.index - 1,
@@ -85,14 +85,14 @@ export class StateRepair {
   tick(count: number): void {
     this.#tick += count;
     if (!this.#isInFlight) return;
-    if (this.#fetcher.isFetching || !this.#isAsking) this.#hopefulTick = this.#tick;
+    if (this.#fetcher.isFetching || !this.#isSeekingSource) this.#hopefulTick = this.#tick;
     const isUnrepairable = this.#sources === undefined && this.#tick - this.#hopefulTick > UNREPAIRABLE_TICKS;
     if (isUnrepairable) this.#abandonRepair();
     else this.#requestSnapshots();
   }
 
   onFrame(bond: Bond, frame: SnapshotFrame): void {
-    if (frame.type === "snapshot-offer" && this.#bonds.includes(bond)) this.#fetcher.onOffer(bond, frame);
+    if (frame.type === "snapshot-offer" && this.#sourceBonds.includes(bond)) this.#fetcher.onOffer(bond, frame);
     if (frame.type === "snapshot-chunk") this.#fetcher.onChunk(bond, frame);
   }
 
@@ -116,16 +116,16 @@ export class StateRepair {
     this.#o.onUnrepairable();
   }
 
-  get #bonds(): readonly Bond[] {
+  get #sourceBonds(): readonly Bond[] {
     const bonds = this.#o.bonds();
     const sources = this.#sources;
     return sources === undefined ? bonds : bonds.filter(({ peer }) => sources.has(peer));
   }
 
   /** True while the timeout for finding a source is running. It also runs for a group's only voter, which has no other member to wait for. */
-  get #isAsking(): boolean {
+  get #isSeekingSource(): boolean {
     const { incarnation, driver } = this.#o;
-    const isInReach = this.#bonds.some(({ status }) => status.incarnation === incarnation);
+    const isInReach = this.#sourceBonds.some(({ status }) => status.incarnation === incarnation);
     return this.#tick >= this.#firstAskTick && (isInReach || driver.raft.voters.length === 1);
   }
 
@@ -135,7 +135,7 @@ export class StateRepair {
     this.#askAtTick = this.#tick + ASK_TICKS;
     const { incarnation, replica } = this.#o;
     const { index } = replica;
-    for (const bond of this.#bonds) {
+    for (const bond of this.#sourceBonds) {
       if (bond.status.incarnation === incarnation) bond.send({ type: "snapshot-wanted", incarnation, index });
     }
     this.#fetcher.want(index);

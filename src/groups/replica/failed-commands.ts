@@ -77,7 +77,7 @@ export class FailedCommands {
     );
     const highest = CERTAINTIES[rank] as FailureCertainty;
     const cause = known?.thrown ?? thrown;
-    this.#set(place, cause === undefined ? SHARED_FAILURES[highest] : { certainty: highest, thrown: cause });
+    this.#storeFailure(place, cause === undefined ? SHARED_FAILURES[highest] : { certainty: highest, thrown: cause });
   }
 
   /** Called when the leader changes. Another leader may get another result, so certain failures become doubtful. */
@@ -93,7 +93,7 @@ export class FailedCommands {
   /** Drops the error of a command, once its caller has it. */
   forgetThrown(place: CommandPlace): void {
     const known = this.of(place);
-    if (known !== undefined) this.#set(place, SHARED_FAILURES[known.certainty]);
+    if (known !== undefined) this.#storeFailure(place, SHARED_FAILURES[known.certainty]);
   }
 
   /**
@@ -142,7 +142,7 @@ export class FailedCommands {
     }
   }
 
-  #set({ index, ordinal }: CommandPlace, failure: Failure): void {
+  #storeFailure({ index, ordinal }: CommandPlace, failure: Failure): void {
     const known = this.#byEntry.get(index);
     if (known === undefined) this.#byEntry.set(index, new Map([[ordinal, failure]]));
     else known.set(ordinal, failure);

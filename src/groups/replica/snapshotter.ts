@@ -103,7 +103,7 @@ export class Snapshotter {
   /** Called for each applied entry. True if a snapshot must be taken after it. */
   isDue(entry: Entry): boolean {
     this.#bytes += entry.data.length;
-    let isDue = this.#isWantedAt(entry.index) || this.#hasShrunk;
+    let isDue = this.#isRequestedAt(entry.index) || this.#hasStateShrunk;
     // The counts do not depend on whether this member takes the snapshot, so that its next one is at the same index as the other members'.
     if (this.#endsInterval(entry.index)) {
       this.#bytes = 0;
@@ -137,7 +137,7 @@ export class Snapshotter {
     return stride;
   }
 
-  get #hasShrunk(): boolean {
+  get #hasStateShrunk(): boolean {
     if (this.#stateBytes < SHRUNK_BYTES_MIN) return false;
     const { stateBytes } = this.#o.replica;
     return this.#stateBytes - stateBytes >= Math.max(stateBytes, SHRUNK_BYTES_MIN);
@@ -145,16 +145,16 @@ export class Snapshotter {
 
   /** The state shrank while no snapshot could be taken, and now one can. */
   get isOverdue(): boolean {
-    return this.#hasShrunk && this.#maySnapshot;
+    return this.#hasStateShrunk && this.#maySnapshot;
   }
 
   /** True if `isDue` may ask for a snapshot at this index. @param moreBytes - the size of the entries up to it that are not applied yet */
   mayBeDue(index: Index, moreBytes: number): boolean {
-    if (this.#isWantedAt(index)) return true;
+    if (this.#isRequestedAt(index)) return true;
     return index % this.#everyEntries === 0 || this.#bytes + moreBytes >= LIMITS.snapshotEveryBytes;
   }
 
-  #isWantedAt(index: Index): boolean {
+  #isRequestedAt(index: Index): boolean {
     return this.#wanted !== undefined && index >= this.#wanted;
   }
 
@@ -172,7 +172,7 @@ export class Snapshotter {
 
   /** A snapshot is being taken, or one is needed but delayed or waiting for disk space. */
   get isPending(): boolean {
-    return this.#isSaving || this.#wanted !== undefined || this.#hasShrunk;
+    return this.#isSaving || this.#wanted !== undefined || this.#hasStateShrunk;
   }
 
   get #maySnapshot(): boolean {
@@ -200,11 +200,16 @@ export class Snapshotter {
     this.#o.scope.spawn(async () => {
       try {
         if (replica.capturesState && build.turn !== undefined) await build.turn;
-        const isRead = await this.#read(pieces, writer, build, replica.capturesState ? undefined : resume);
+        const isRead = await this.#writeStateToSnapshot(
+          pieces,
+          writer,
+          build,
+          replica.capturesState ? undefined : resume,
+        );
         build.isUrgent ||= !isRead;
         if (isRead) await this.#o.settled(index);
         if (!isRead || build.isCancelled) await (await writer).discard();
-        else await this.#save({ index, term, configuration }, await writer);
+        else await this.#saveAndCompactLog({ index, term, configuration }, await writer);
       } catch (cause) {
         build.isUrgent = true;
         this.#onFailed(cause);
@@ -250,7 +255,7 @@ export class Snapshotter {
    * @param resume - called as soon as the state is read, even if that fails. Undefined if entries are applied meanwhile
    * @returns false if there is no snapshot
    */
-  async #read(
+  async #writeStateToSnapshot(
     pieces: Iterable<Uint8Array>,
     opening: Promise<SnapshotWriter>,
     build: Build,
@@ -285,7 +290,7 @@ export class Snapshotter {
       }
     } catch (cause) {
       if (MosaikError.is(cause, "storage-full", "storage-failed", "closed")) throw cause;
-      this.#onRefused(cause);
+      this.#onUnencodableState(cause);
       return false;
     } finally {
       this.#pauseFor(REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs));
@@ -296,18 +301,18 @@ export class Snapshotter {
     return !build.isCancelled;
   }
 
-  async #save(place: SnapshotPlace, writer: SnapshotWriter): Promise<void> {
+  async #saveAndCompactLog(place: SnapshotPlace, writer: SnapshotWriter): Promise<void> {
     await this.#o.written();
     await writer.save();
     this.#isRefused = false;
     const { raft } = this.#o;
     // A snapshot that was fetched meanwhile may go further.
     if (raft.base.index >= place.index || this.#o.scope.isClosed) return;
-    this.#o.onSaved(place.index, this.#tailStart(place.index));
+    this.#o.onSaved(place.index, this.#compactionIndex(place.index));
   }
 
   /** The index up to which the log can be compacted. Some entries that the snapshot covers are kept for members that were briefly disconnected. */
-  #tailStart(snapshot: Index): Index {
+  #compactionIndex(snapshot: Index): Index {
     const { raft, pins, storage, logger, name } = this.#o;
     const earliest = Math.max(raft.base.index, snapshot - this.#everyEntries);
     let bytes = 0;
@@ -335,7 +340,7 @@ export class Snapshotter {
     this.#pauseFor(RETRY_WRITE_AFTER_US);
   }
 
-  #onRefused(cause: unknown): void {
+  #onUnencodableState(cause: unknown): void {
     this.#pauseFor(RETRY_AFTER_US);
     if (this.#isRefused) return;
     this.#isRefused = true;
@@ -366,13 +371,13 @@ class ChunkWriter {
   /** Adds the next piece. @returns true if there is none */
   addNext(pieces: Iterator<Uint8Array>): boolean {
     const { done, value } = pieces.next();
-    if (done !== true) this.#write(this.#chunker.add(value));
+    if (done !== true) this.#writeChunk(this.#chunker.add(value));
     return done === true;
   }
 
   /** Writes the remaining pieces. */
   end(): void {
-    this.#write(this.#chunker.end());
+    this.#writeChunk(this.#chunker.end());
   }
 
   /** Resolves when all chunks are written. @throws the error of a write */
@@ -380,7 +385,7 @@ class ChunkWriter {
     return this.#written;
   }
 
-  #write(chunk: Uint8Array | undefined): void {
+  #writeChunk(chunk: Uint8Array | undefined): void {
     if (chunk === undefined) return;
     this.waitingBytes += chunk.length;
     this.#written = this.#written.then(async () => {

@@ -70,11 +70,11 @@ export class InspectionServer {
         if (this.#gate.isOpenTo(remoteAddress)) return { payload: NOTHING };
         return { refuse: NOT_LOCAL.code, reason: NOT_LOCAL.reason };
       },
-      onLink: (link) => this.#receive(link),
+      onLink: (link) => this.#acceptInspector(link),
     });
   }
 
-  #receive(link: Link): void {
+  #acceptInspector(link: Link): void {
     const isHeld = this.#gate.hold(link);
     const inspector = new InspectorSession(link, this.#o, {
       gate: this.#gate,
@@ -141,7 +141,7 @@ class InspectorSession {
 
   /** @throws DecodeError */
   onFrame(kind: number, payload: Uint8Array): void {
-    if (kind === INSPECTION_FRAME.circuit) return this.#onCircuit(INSPECTION_FRAMES.circuit.decode(payload));
+    if (kind === INSPECTION_FRAME.circuit) return this.#onCircuitRequest(INSPECTION_FRAMES.circuit.decode(payload));
     if (kind !== INSPECTION_FRAME.ask && kind !== INSPECTION_FRAME.tickets) return;
     if (this.#reading !== undefined) throw new DecodeError("received a request before the previous one was answered");
     if (kind === INSPECTION_FRAME.tickets) return this.#onTickets(payload);
@@ -149,7 +149,7 @@ class InspectorSession {
     this.#hasShown = false;
     // A client without tickets starts with a request. A rule that requires no ticket may admit it.
     if (this.#isEvaluated) this.#onQuestion(question);
-    else this.#authorize(() => this.#onQuestion(question));
+    else this.#authorizeInspector(() => this.#onQuestion(question));
   }
 
   /** @throws DecodeError */
@@ -157,11 +157,11 @@ class InspectorSession {
     if (this.#hasShown) throw new DecodeError("received tickets twice without a request in between");
     this.#hasShown = true;
     this.#shown = credentialsOf(this.#link, decodeShown(payload));
-    this.#authorize(() => this.#entry.onActive());
+    this.#authorizeInspector(() => this.#entry.onActive());
   }
 
   /** Circuits are not questions: a client needs many concurrently, and the relay has its own limits for them. @throws DecodeError */
-  #onCircuit(target: PeerId): void {
+  #onCircuitRequest(target: PeerId): void {
     if (!this.#isEvaluated) throw new DecodeError("received a request for a circuit before admission");
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#isSlow = !this.#link.send(
@@ -183,7 +183,7 @@ class InspectorSession {
   }
 
   /** Pauses the link until the rule has decided. */
-  #authorize(onAdmitted: () => void): void {
+  #authorizeInspector(onAdmitted: () => void): void {
     this.#link.pause();
     this.#isEvaluated = false;
     this.#o.scope.spawn(async () => {
@@ -198,11 +198,11 @@ class InspectorSession {
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#entry.onActive();
     this.#restartIdleTimer();
-    if (read !== undefined) return this.#read(id, read);
+    if (read !== undefined) return this.#streamCollection(id, read);
     this.#link.pause();
     const { clock } = this.#o;
     const sinceUs = clock.monotonicUs();
-    this.#answer(id, topic, since);
+    this.#answerQuestion(id, topic, since);
     this.#throttle(clock.monotonicUs() - sinceUs);
   }
 
@@ -216,7 +216,7 @@ class InspectorSession {
     });
   }
 
-  #read(id: number, request: ReadRequest): void {
+  #streamCollection(id: number, request: ReadRequest): void {
     const reading = new AbortController();
     const { signal } = reading;
     this.#reading = reading;
@@ -228,19 +228,19 @@ class InspectorSession {
         let sinceUs = clock.monotonicUs();
         // Each part is made when the loop asks for it.
         for (const part of parts) {
-          for (const piece of encodeAnswer(id, Buffer.from(part), { isEnd: false })) this.#send(piece);
+          for (const piece of encodeAnswer(id, Buffer.from(part), { isEnd: false })) this.#sendAnswerPiece(piece);
           busyUs += clock.monotonicUs() - sinceUs;
-          await this.#untilRead(signal);
+          await this.#untilLinkDrained(signal);
           // A slow line is not idle.
           this.#restartIdleTimer();
           sinceUs = clock.monotonicUs();
         }
-        for (const piece of encodeAnswer(id, NOTHING)) this.#send(piece);
+        for (const piece of encodeAnswer(id, NOTHING)) this.#sendAnswerPiece(piece);
       } catch (cause) {
         if (signal.aborted) return;
         if (!(cause instanceof ReadRefusal)) this.#o.onBug(cause);
         const { code, message } = cause instanceof ReadRefusal ? cause : { code: REFUSAL.noAnswer, message: "a bug" };
-        this.#refuse(id, code, message);
+        this.#rejectQuestion(id, code, message);
       }
       this.#reading = undefined;
       this.#throttle(busyUs);
@@ -248,7 +248,7 @@ class InspectorSession {
   }
 
   /** Resolves in a later event-loop tick, once the link has drained. @throws the reason of `signal` */
-  async #untilRead(signal: AbortSignal): Promise<void> {
+  async #untilLinkDrained(signal: AbortSignal): Promise<void> {
     await this.#o.scope.sleep(0, signal);
     if (!this.#isSlow) return;
     const drained = new Promise<void>((resolve) => {
@@ -257,16 +257,16 @@ class InspectorSession {
     await orAborted(drained, signal);
   }
 
-  #answer(id: number, topic: number, since: number): void {
+  #answerQuestion(id: number, topic: number, since: number): void {
     const text = this.#documentFor(topic, since);
-    if (text === undefined) return this.#refuse(id, REFUSAL.noAnswer, `cannot answer topic ${topic}`);
+    if (text === undefined) return this.#rejectQuestion(id, REFUSAL.noAnswer, `cannot answer topic ${topic}`);
     if (text.length > LIMITS.inspectionAnswerBytesMax) {
-      return this.#refuse(id, REFUSAL.tooLarge, `the response is too large (${text.length} bytes)`);
+      return this.#rejectQuestion(id, REFUSAL.tooLarge, `the response is too large (${text.length} bytes)`);
     }
-    for (const piece of encodeAnswer(id, text)) this.#send(piece);
+    for (const piece of encodeAnswer(id, text)) this.#sendAnswerPiece(piece);
   }
 
-  #send(piece: Uint8Array): void {
+  #sendAnswerPiece(piece: Uint8Array): void {
     this.#isSlow = !this.#link.send(INSPECTION_FRAME.answer, piece);
   }
 
@@ -292,7 +292,7 @@ class InspectorSession {
     }
   }
 
-  #refuse(id: number, code: number, reason: string): void {
+  #rejectQuestion(id: number, code: number, reason: string): void {
     this.#link.send(INSPECTION_FRAME.refused, INSPECTION_FRAMES.refused.encode({ id, code, reason }));
   }
 

@@ -67,7 +67,7 @@ export class InspectorGate {
   /** Asks the rule. Closes the link unless the visitor is admitted. Rejects only if the node closes. */
   async authorize(link: Link, shown: Credentials): Promise<boolean> {
     const verdict = await decideOn(() => this.#o.admission.decide(shown), this.#o);
-    if (verdict.type === "refused") this.#report(link, verdict.reason);
+    if (verdict.type === "refused") this.#reportNotAdmitted(link, verdict.reason);
     if (verdict.type !== "admitted") this.#rejectLink(link, verdict.type === "refused" ? REFUSED : NOT_YET);
     this.release(link);
     return link.isOpen;
@@ -85,7 +85,7 @@ export class InspectorGate {
     void link.close(code, reason, GOODBYE_MS);
   }
 
-  #report(link: Link, reason: string): void {
+  #reportNotAdmitted(link: Link, reason: string): void {
     // The port of an incoming connection is different each time.
     const who = `an inspection client from ${link.remoteAddress.replace(/:\d+$/, "")}, such as \`mosaik status\`,`;
     const message = `${who} is not admitted (${reason}): give it a ticket that \`require\` accepts`;

@@ -56,7 +56,13 @@ export class StreamHistory {
     const listed = all.slice(0, STREAMS_MAX).map((stream): StreamReport => {
       const { name, role, peers } = stream;
       const reported = [...peers].map(([id, { items: values, missed, queued }]): StreamPeerReport => {
-        return { id, values, missed, queued, share: this.#shareOf(keyOf(stream, id), { items: values, missed }) };
+        return {
+          id,
+          values,
+          missed,
+          queued,
+          share: this.#recentCountsOf(keyOf(stream, id), { items: values, missed }),
+        };
       });
       const { itemsSent, itemsDropped, itemsReceived } = stats.get(name) ?? NO_STATS;
       const isProducer = role === "producer";
@@ -72,7 +78,7 @@ export class StreamHistory {
     return { streams: listed, streamCount: all.length };
   }
 
-  #shareOf(key: string, { items, missed }: Counts): number | undefined {
+  #recentCountsOf(key: string, { items, missed }: Counts): number | undefined {
     const recorded = this.#notes[0]?.get(key) ?? NONE;
     // A peer that came back has a new link, which counts from 0 on.
     const before = recorded.items > items || recorded.missed > missed ? NONE : recorded;

@@ -99,7 +99,7 @@ export class DhtClient {
   /** Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also acknowledge writes that they ignore. */
   write({ slot, holders, quorum }: SlotRead, record: DhtRecord): SlotWrite {
     const sequence = this.#slots.nextSequence(slot);
-    const { entry, outcomes } = this.#put(slot, sequence, record, holders, sequence);
+    const { entry, outcomes } = this.#putIfUnchanged(slot, sequence, record, holders, sequence);
     const sent = outcomes.then((all) => ({
       mayBeLate: all.includes("late") && all.filter((outcome) => outcome === "timely").length < quorum,
     }));
@@ -110,7 +110,7 @@ export class DhtClient {
   async withdraw(own: SlotEntry, holders: readonly Holder[], record: DhtRecord): Promise<void> {
     this.#queries.cancel();
     const timer = this.#options.env.after(WITHDRAW_MS, () => this.#queries.cancel());
-    await this.#put(own.slot, own.sequence + 1, record, holders, own.sequence).outcomes;
+    await this.#putIfUnchanged(own.slot, own.sequence + 1, record, holders, own.sequence).outcomes;
     timer.cancel();
   }
 
@@ -123,7 +123,7 @@ export class DhtClient {
    *
    * @param takenFrom - another node's item with this or a higher sequence number stays, even if the last lookup has seen it
    */
-  #put(
+  #putIfUnchanged(
     slot: number,
     sequence: number,
     record: DhtRecord,

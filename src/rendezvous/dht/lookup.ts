@@ -110,22 +110,22 @@ class Lookup {
     const endUs = clock.monotonicUs() + DURATION_MAX_MS * 1_000;
     const inFlight = new Map<Candidate, Promise<readonly [Candidate, QueryOutcome]>>();
     let queriesLeft = QUERIES_MAX;
-    for (const contact of start) this.#add(contact);
+    for (const contact of start) this.#addCandidate(contact);
     for (;;) {
       const closest = this.#sortedByDistance().filter(({ state }) => state !== "timeout" && state !== "useless");
       const open = closest.slice(0, CLOSEST).filter(({ state }) => typeof state === "string");
-      if (open.length === 0) return this.#result(true);
+      if (open.length === 0) return this.#buildResult(true);
       for (const candidate of open) {
         const mayAsk = inFlight.size < CLOSEST && queriesLeft > 0 && clock.monotonicUs() < endUs;
         if (candidate.state !== "new" || !mayAsk) continue;
         queriesLeft--;
         inFlight.set(candidate, this.#queryNode(candidate));
       }
-      if (inFlight.size === 0) return this.#result(false);
+      if (inFlight.size === 0) return this.#buildResult(false);
       const [candidate, outcome] = await Promise.race(inFlight.values());
       signal.throwIfAborted();
       inFlight.delete(candidate);
-      this.#record(candidate, outcome);
+      this.#recordQueryOutcome(candidate, outcome);
     }
   }
 
@@ -149,7 +149,7 @@ class Lookup {
   }
 
   /** The closest claimed id counts until the node answers, so a false id cannot hide a node. */
-  #add(contact: Contact): Candidate {
+  #addCandidate(contact: Contact): Candidate {
     const address = addressOf(contact);
     const distance = distanceOf(contact.id, this.#target);
     const state = this.#skipped.get(address)?.state ?? "new";
@@ -159,7 +159,7 @@ class Lookup {
     return candidate;
   }
 
-  #record(candidate: Candidate, outcome: QueryOutcome): void {
+  #recordQueryOutcome(candidate: Candidate, outcome: QueryOutcome): void {
     if (typeof outcome === "string") {
       candidate.state = outcome === "timeout" ? "timeout" : "useless";
       return;
@@ -171,7 +171,7 @@ class Lookup {
       [...this.#candidates.values()].some(({ state }) => typeof state !== "string" && state.host === host);
     candidate.state = token === undefined || isRepeated ? "useless" : { host, port, id, token, item };
     candidate.distance = distanceOf(id, this.#target);
-    candidate.named = usableContacts(outcome, this.#context.entrance).map((contact) => this.#add(contact));
+    candidate.named = usableContacts(outcome, this.#context.entrance).map((contact) => this.#addCandidate(contact));
     if (item !== undefined) this.#context.onItem(item);
   }
 
@@ -189,7 +189,7 @@ class Lookup {
   }
 
   /** With fewer than 8 holders the lookup has tried every node that it knows, and needs answers from a majority of them. */
-  #result(hasConverged: boolean): LookupResult {
+  #buildResult(hasConverged: boolean): LookupResult {
     const holders: Holder[] = [];
     const timeouts: Candidate[] = [];
     for (const candidate of this.#sortedByDistance()) {

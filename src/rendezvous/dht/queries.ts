@@ -55,7 +55,7 @@ export class Queries {
 
   /** Opens the socket unless it is open. @throws the system's error */
   async open(): Promise<void> {
-    this.#socket ??= await this.#datagrams.open({ onPacket: (packet, from) => this.#receive(packet, from) });
+    this.#socket ??= await this.#datagrams.open({ onPacket: (packet, from) => this.#onPacket(packet, from) });
     if (this.#isClosed) await this.#socket.close();
   }
 
@@ -68,7 +68,7 @@ export class Queries {
       const packet = encodeQuery(query, this.id, transaction);
       const pending: Pending = { to, packet, transaction, resolve, timer: undefined };
       const send = (triesLeft: number): void => {
-        if (triesLeft === 0) return this.#finish(pending, pending.fallback?.reply ?? "timeout");
+        if (triesLeft === 0) return this.#finishQuery(pending, pending.fallback?.reply ?? "timeout");
         pending.timer = this.#env.after(RESEND_MS, () => send(triesLeft - 1));
         if (triesLeft === 1 && fallback !== undefined) {
           pending.fallback = { transaction: this.#env.random.bytes(TRANSACTION_BYTES) };
@@ -82,13 +82,16 @@ export class Queries {
       };
       this.#pending.add(pending);
       if (isRepeat) send(2);
-      else sendAfter(this.#reserveAt(to, isUrgent), () => sendAfter(isUrgent ? 0 : this.#reserve(), () => send(2)));
+      else
+        sendAfter(this.#reserveDestinationSlot(to, isUrgent), () =>
+          sendAfter(isUrgent ? 0 : this.#reserveSendSlot(), () => send(2)),
+        );
     });
   }
 
   /** Ends all queries in flight with a timeout. */
   cancel(): void {
-    for (const pending of this.#pending) this.#finish(pending, "timeout");
+    for (const pending of this.#pending) this.#finishQuery(pending, "timeout");
   }
 
   async close(): Promise<void> {
@@ -98,7 +101,7 @@ export class Queries {
   }
 
   /** Returns how long the next query to this destination must wait. */
-  #reserveAt(to: HostAndPort, isUrgent: boolean): number {
+  #reserveDestinationSlot(to: HostAndPort, isUrgent: boolean): number {
     const { queries, windowMs } = PER_DESTINATION;
     const nowMs = this.#env.clock.monotonicMs();
     for (const [address, times] of this.#sendTimes) {
@@ -115,21 +118,21 @@ export class Queries {
   }
 
   /** Returns how long the next query to any destination must wait. */
-  #reserve(): number {
+  #reserveSendSlot(): number {
     const nowMs = this.#env.clock.monotonicMs();
     this.#nextSendMs = Math.max(this.#nextSendMs, nowMs - BURST * SPACING_MS) + SPACING_MS;
     return this.#nextSendMs - nowMs;
   }
 
   /** Packets from addresses without a query in flight are dropped before they are decoded. */
-  #receive(packet: Uint8Array, from: HostAndPort): void {
+  #onPacket(packet: Uint8Array, from: HostAndPort): void {
     const asked = [...this.#pending].filter(({ to }) => to.host === from.host && to.port === from.port);
     if (asked.length === 0) return;
     try {
       const { transaction, reply } = decodeResponse(packet);
       for (const pending of asked) {
         const { fallback } = pending;
-        if (Buffer.compare(pending.transaction, transaction) === 0) return this.#finish(pending, reply);
+        if (Buffer.compare(pending.transaction, transaction) === 0) return this.#finishQuery(pending, reply);
         if (fallback === undefined || fallback.reply !== undefined || reply === "error") continue;
         if (Buffer.compare(fallback.transaction, transaction) !== 0) continue;
         fallback.reply = { ...reply, token: undefined, item: undefined };
@@ -141,7 +144,7 @@ export class Queries {
     }
   }
 
-  #finish(pending: Pending, outcome: QueryOutcome): void {
+  #finishQuery(pending: Pending, outcome: QueryOutcome): void {
     pending.timer?.cancel();
     this.#pending.delete(pending);
     pending.resolve(outcome);

@@ -89,13 +89,13 @@ export class DhtSearch implements Rendezvous {
 
   look(): void {
     const quietMs = (this.#readMs - this.#changedMs) / READ_MS.quietShare;
-    this.#scheduleEarlier(this.#readMs + Math.min(READ_MS.max, Math.max(READ_MS.min, quietMs)));
+    this.#scheduleRoundEarlier(this.#readMs + Math.min(READ_MS.max, Math.max(READ_MS.min, quietMs)));
   }
 
   refresh(): void {
     const self = this.#options.announcement();
-    if (self !== undefined && this.#claim !== undefined && this.#isOutdated(this.#claim.entry, self))
-      this.#scheduleEarlier(0);
+    if (self !== undefined && this.#claim !== undefined && this.#isOwnRecordOutdated(this.#claim.entry, self))
+      this.#scheduleRoundEarlier(0);
   }
 
   close(): Promise<void> {
@@ -122,24 +122,24 @@ export class DhtSearch implements Rendezvous {
     this.#next = { atMs, timer };
   }
 
-  #scheduleEarlier(wantedMs: number): void {
+  #scheduleRoundEarlier(wantedMs: number): void {
     const atMs = Math.max(wantedMs, this.#earliestMs);
     if (this.#next !== undefined && atMs < this.#next.atMs) this.#scheduleRound(atMs);
   }
 
   async #runRound(signal: AbortSignal): Promise<void> {
     this.#readMs = this.#nowMs();
-    const read = await this.#client.read(signal, () => this.#report());
+    const read = await this.#client.read(signal, () => this.#reportFoundNodes());
     signal.throwIfAborted();
     const self = this.#options.announcement();
-    const held = this.#checkClaim(read);
+    const held = this.#checkOwnSlot(read);
     const isTrusted = read.problem === undefined && this.#readMs >= this.#doubtEndsMs;
     this.#isConfirmed = isTrusted && (self === undefined || (held !== undefined && this.#isAlone()));
     this.#hasRead ||= read.problem === undefined;
     this.#failedReads = read.problem === undefined ? 0 : this.#failedReads + 1;
-    const sent = self === undefined ? undefined : this.#announce(self, read, held);
+    const sent = self === undefined ? undefined : this.#writeOwnRecord(self, read, held);
     this.problem = this.#problemOf(read);
-    this.#report();
+    this.#reportFoundNodes();
     if ((await sent)?.mayBeLate) this.#doubtEndsMs = this.#nowMs() + REPAIR_MS;
 
     const failures = Math.max(this.#failedReads, this.#lostWrites);
@@ -151,7 +151,7 @@ export class DhtSearch implements Rendezvous {
   }
 
   /** Returns the read of this node's slot, if the node still holds it. */
-  #checkClaim(read: Read): SlotRead | undefined {
+  #checkOwnSlot(read: Read): SlotRead | undefined {
     const claim = this.#claim;
     const own = read.slots.find(({ slot, isComplete }) => isComplete && slot === claim?.entry.slot);
     if (claim === undefined || own === undefined) return undefined;
@@ -167,9 +167,9 @@ export class DhtSearch implements Rendezvous {
   }
 
   /** Renews the record or takes a slot. @returns undefined if nothing was written */
-  #announce(self: Announcement, read: Read, held: SlotRead | undefined): SlotWrite["sent"] | undefined {
+  #writeOwnRecord(self: Announcement, read: Read, held: SlotRead | undefined): SlotWrite["sent"] | undefined {
     const previous = this.#claim?.entry;
-    if (held !== undefined && previous !== undefined && !this.#isOutdated(previous, self)) return undefined;
+    if (held !== undefined && previous !== undefined && !this.#isOwnRecordOutdated(previous, self)) return undefined;
     const usable = read.slots.filter(({ isComplete }) => isComplete).map(({ slot }) => slot);
     // The holders of a slot may drop writes, so another slot is tried first.
     const untried = usable.filter((slot) => this.#lostWrites === 0 || slot !== previous?.slot);
@@ -190,7 +190,7 @@ export class DhtSearch implements Rendezvous {
     return { peer: id, version, wallMs, isRelay, isWithdrawn: false, addresses: fittingAddresses(addresses) };
   }
 
-  #isOutdated(entry: SlotEntry, self: Announcement): boolean {
+  #isOwnRecordOutdated(entry: SlotEntry, self: Announcement): boolean {
     const hasMoved = entry.record.addresses.join() !== fittingAddresses(self.addresses).join();
     return hasMoved || this.#slots.ageMs(entry) >= RENEW_MS;
   }
@@ -211,7 +211,7 @@ export class DhtSearch implements Rendezvous {
     return !this.#otherNodes().some((entry) => this.#slots.isFresh(entry));
   }
 
-  #report(): void {
+  #reportFoundNodes(): void {
     const found = this.#otherNodes()
       .filter((entry) => this.#slots.isWorthDialing(entry))
       .sort((a, b) => this.#slots.ageMs(a) - this.#slots.ageMs(b))

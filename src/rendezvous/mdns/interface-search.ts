@@ -103,7 +103,9 @@ export class InterfaceSearch {
         this.#scheduleQuery(spreadMs(env));
       } catch (cause) {
         const reason = isError(cause) ? cause.message : "unknown error";
-        this.#fail(`no multicast socket can be opened on UDP port 5353 (${reason}): let this process share that port`);
+        this.#markInterfaceFailed(
+          `no multicast socket can be opened on UDP port 5353 (${reason}): let this process share that port`,
+        );
       }
     });
   }
@@ -147,7 +149,7 @@ export class InterfaceSearch {
   #endRound({ hasReturned, isAnswered, error }: Round): void {
     const { foundCount, onChange } = this.#init;
     this.#isAsking = false;
-    if (!hasReturned || error !== undefined) return this.#onLost(error);
+    if (!hasReturned || error !== undefined) return this.#onQueryLost(error);
     const [wasSettled, hadFailed] = [this.isSettled, this.failure !== undefined];
     this.failure = undefined;
     this.#lostRounds = 0;
@@ -157,19 +159,19 @@ export class InterfaceSearch {
     if (hadFailed || this.isSettled !== wasSettled) onChange();
   }
 
-  #onLost(error: string | undefined): void {
+  #onQueryLost(error: string | undefined): void {
     // A process that was blocked runs its timers before it reads packets, so one missing query proves nothing.
     if (error === undefined && ++this.#lostRounds < 2) return this.#sendQuery();
     const hasWorked = this.failure === undefined;
     const reason = error ?? "its own packets do not come back";
-    this.#fail(
+    this.#markInterfaceFailed(
       `multicast does not work on ${this.#init.via.address} (${reason}): allow UDP port 5353 in the firewall and local network access on macOS, or set \`listen\` to the address of another interface`,
     );
     // Further attempts wait for `refresh`.
     if (hasWorked) this.open();
   }
 
-  #fail(failure: string): void {
+  #markInterfaceFailed(failure: string): void {
     const { via, logger, onChange } = this.#init;
     this.#isAsking = false;
     this.#quietRounds = 0;

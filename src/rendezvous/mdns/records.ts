@@ -25,14 +25,14 @@ export class ServiceRecords {
 
   constructor(key: Uint8Array) {
     this.#key = key;
-    this.question = { type: "PTR", name: `_${this.#hash("subtype").slice(0, 16)}._sub.${SERVICE}` };
+    this.question = { type: "PTR", name: `_${this.#hmacOf("subtype").slice(0, 16)}._sub.${SERVICE}` };
   }
 
   /** The names depend on the id and the key. No other host can choose them by accident, so they need no probing. */
   recordsOf(instance: Instance): readonly Answer[] {
     const { id, host, port } = instance;
     // A whole id would exceed the 63 bytes of a label.
-    const label = `${id.slice(0, 12)}-${this.#hash(`name ${id}`).slice(0, 12)}`;
+    const label = `${id.slice(0, 12)}-${this.#hmacOf(`name ${id}`).slice(0, 12)}`;
     const [name, target] = [`${label}.${SERVICE}`, `${label}.local`];
     const shared = { ttl: TTL_SECONDS };
     const unique = { ttl: TTL_SECONDS, flush: true };
@@ -72,10 +72,10 @@ export class ServiceRecords {
 
   /** Covers the address, so that a replay can only repeat what the node itself announced. */
   #macOf({ id, host, port }: Instance): string {
-    return this.#hash(`instance ${id}@${host}:${port}`).slice(0, 32);
+    return this.#hmacOf(`instance ${id}@${host}:${port}`).slice(0, 32);
   }
 
-  #hash(text: string): string {
+  #hmacOf(text: string): string {
     return createHmac("sha256", this.#key).update(`mosaik/mdns/1 ${text}`).digest("hex");
   }
 }

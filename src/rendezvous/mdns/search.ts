@@ -57,20 +57,20 @@ export class MdnsSearch implements Rendezvous {
     const expiredMs = this.#options.env.clock.monotonicMs() - TTL_SECONDS * 1_000;
     const count = this.#heard.size;
     for (const [key, { heardMs }] of this.#heard) if (heardMs <= expiredMs) this.#heard.delete(key);
-    const hasChanged = this.#followInterfaces();
-    if (this.#searches.size === 0) this.#resolveListen();
+    const hasChanged = this.#refreshInterfaces();
+    if (this.#searches.size === 0) this.#resolveListenHost();
     const isStuck = this.#searches.size === 0 || this.problem !== undefined;
-    if (hasChanged || this.#heard.size < count || isStuck) this.#scope.after(0, () => this.#report());
+    if (hasChanged || this.#heard.size < count || isStuck) this.#scope.after(0, () => this.#publishResults());
   }
 
   async close(): Promise<void> {
-    for (const key of this.#searches.keys()) this.#end(key);
+    for (const key of this.#searches.keys()) this.#closeInterfaceSearch(key);
     const closed = Promise.all([this.#scope.close(), ...this.#closing]);
     await tryWithin(this.#options.env, { timeoutMs: CLOSE_WAIT_MS }, (signal) => orAborted(closed, signal));
   }
 
   /** A node uses the interfaces on which it listens, and a reader uses all. @returns whether they have changed */
-  #followInterfaces(): boolean {
+  #refreshInterfaces(): boolean {
     const announcement = this.#options.announcement();
     const listening = [...(announcement?.localAddresses ?? []), ...this.#resolved].map(parseAddress);
     const before = [...this.#searches.keys()];
@@ -90,7 +90,7 @@ export class MdnsSearch implements Rendezvous {
       this.#searches.set(key, search);
       search.open();
     }
-    for (const key of before) if (!wanted.has(key)) this.#end(key);
+    for (const key of before) if (!wanted.has(key)) this.#closeInterfaceSearch(key);
     return before.length !== wanted.size || before.some((key) => !wanted.has(key));
   }
 
@@ -113,11 +113,11 @@ export class MdnsSearch implements Rendezvous {
       isInAnySubnet: (host) => this.#interfaces.some((one) => isInSubnet(host, one)),
       isOwnAddress: (host) => this.#interfaces.some(({ address }) => address === host),
       onInstance: (instance) => this.#onInstance(instance),
-      onChange: () => this.#report(),
+      onChange: () => this.#publishResults(),
     });
   }
 
-  #end(key: string): void {
+  #closeInterfaceSearch(key: string): void {
     const closing = this.#searches.get(key)?.close();
     this.#searches.delete(key);
     if (closing === undefined) return;
@@ -125,7 +125,7 @@ export class MdnsSearch implements Rendezvous {
     void closing.then(() => this.#closing.delete(closing));
   }
 
-  #resolveListen(): void {
+  #resolveListenHost(): void {
     const { announcement, resolve } = this.#options;
     const named = announcement()?.localAddresses.find((address) => isIP(parseAddress(address)?.host ?? "") === 0);
     if (named === undefined || this.#isResolving) return;
@@ -134,8 +134,8 @@ export class MdnsSearch implements Rendezvous {
       this.#resolved = await resolve(named, { signal, timeoutMs: RESOLVE_TIMEOUT_MS }).catch(() => []);
       this.#isResolving = false;
       if (this.#scope.isClosed) return;
-      this.#followInterfaces();
-      this.#report();
+      this.#refreshInterfaces();
+      this.#publishResults();
     });
   }
 
@@ -146,8 +146,10 @@ export class MdnsSearch implements Rendezvous {
     if (known !== undefined) known.heardMs = env.clock.monotonicMs();
     if (known !== undefined || this.#heard.size >= LIMITS.mdnsAddressesMax || this.#isLocalDuplicate(instance)) return;
     this.#heard.set(key, { ...instance, heardMs: env.clock.monotonicMs() });
-    if (this.found.length < MANY_NODES) return this.#report();
-    this.#reporting ??= this.#scope.after(REPORT_DELAY_MS + env.random.below(REPORT_DELAY_MS), () => this.#report());
+    if (this.found.length < MANY_NODES) return this.#publishResults();
+    this.#reporting ??= this.#scope.after(REPORT_DELAY_MS + env.random.below(REPORT_DELAY_MS), () =>
+      this.#publishResults(),
+    );
   }
 
   /** A node on this host responds on every interface, and one of its addresses is enough. */
@@ -159,7 +161,7 @@ export class MdnsSearch implements Rendezvous {
   }
 
   /** Updates the public fields together, so that the search never counts as settled while it withholds a node. */
-  #report(): void {
+  #publishResults(): void {
     this.#reporting?.cancel();
     this.#reporting = undefined;
     const all = [...this.#searches.values()];

@@ -170,7 +170,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   async claim(): Promise<void> {
     this.#isReleased = false;
     await makeDirectories(this.#files, this.path);
-    await this.#renew();
+    await this.#renewLock();
   }
 
   release(): Promise<void> {
@@ -190,7 +190,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
    *
    * @throws errors of the file system; `EBUSY` if another process has the directory
    */
-  #renew(): Promise<void> {
+  #renewLock(): Promise<void> {
     return this.#runSerially(async () => {
       // The identity is checked before the directory is locked. Otherwise the other node, which may be down now, could
       // not start again.
@@ -248,7 +248,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     if (where === "deleted") return this.claim();
     const names = await this.#files.list(this.path);
     const { fileName } = this.#lock;
-    if (fileName === undefined || !names.includes(fileName) || !names.includes(IDENTITY)) await this.#renew();
+    if (fileName === undefined || !names.includes(fileName) || !names.includes(IDENTITY)) await this.#renewLock();
   }
 }
 

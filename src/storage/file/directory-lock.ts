@@ -157,11 +157,11 @@ class SocketLock implements DirectoryLock {
       this.#file ??= await lockPipe(directory, locked);
       return;
     }
-    await this.#holdDirectory();
+    await this.#openAndLockDirectory();
     if (this.#file?.isThere() === true) return;
-    await this.#dropFile();
+    await this.#releaseSocketFile();
     for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-      this.#file = await this.#holdFile();
+      this.#file = await this.#lockBySocketFile();
       if (this.#file !== undefined) return;
       if (attempt === ATTEMPTS) break;
       await new Promise<void>((resolve) =>
@@ -174,13 +174,13 @@ class SocketLock implements DirectoryLock {
   async suspend(): Promise<void> {
     if (this.#nameless === undefined) return;
     this.#closeDirectory();
-    await this.#dropFile();
+    await this.#releaseSocketFile();
   }
 
   async release(): Promise<void> {
     this.#closeDirectory();
     const isOurs = this.#file?.isThere() === true && process.platform !== "win32";
-    await this.#dropFile();
+    await this.#releaseSocketFile();
     // The socket's file may have used the last free disk space.
     if (isOurs) keepSpare(this.#o.directory);
     const { server } = this.#nameless ?? {};
@@ -188,7 +188,7 @@ class SocketLock implements DirectoryLock {
     if (server !== undefined) await closeServer(server);
   }
 
-  async #dropFile(): Promise<void> {
+  async #releaseSocketFile(): Promise<void> {
     const file = this.#file;
     this.#file = undefined;
     await file?.release();
@@ -205,11 +205,11 @@ class SocketLock implements DirectoryLock {
    *
    * @throws if another process on this host has locked it
    */
-  async #holdDirectory(): Promise<void> {
+  async #openAndLockDirectory(): Promise<void> {
     const descriptor = openSync(this.#o.directory, "r");
     try {
       const number = numberOf(fstatSync(descriptor));
-      if (process.platform === "linux" && number !== this.#nameless?.number) await this.#holdNumber(number);
+      if (process.platform === "linux" && number !== this.#nameless?.number) await this.#lockByAbstractSocket(number);
       this.#number = number;
     } catch (cause) {
       closeSync(descriptor);
@@ -219,7 +219,7 @@ class SocketLock implements DirectoryLock {
     this.#descriptor = descriptor;
   }
 
-  async #holdNumber(number: string): Promise<void> {
+  async #lockByAbstractSocket(number: string): Promise<void> {
     const former = this.#nameless;
     try {
       const server = await this.#o.listen(`\0mosaik-data-directory-${number}`);
@@ -233,7 +233,7 @@ class SocketLock implements DirectoryLock {
   }
 
   /** Listens on a socket in the directory. Undefined if another process is there. */
-  async #holdFile(): Promise<HeldSocket | undefined> {
+  async #lockBySocketFile(): Promise<HeldSocket | undefined> {
     const { env, directory, listen } = this.#o;
     const folder = socketFolder(directory);
     const name = `lock-${env.random.uint32().toString(16).padStart(8, "0")}.sock`;

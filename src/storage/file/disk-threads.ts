@@ -51,7 +51,12 @@ export class DiskThreads {
     this.#pool = pool;
     // A thread without the process's flags would not be subject to its permission model.
     if (!JobSlots.isSupported || process.permission !== undefined) return;
-    const shared = { env, start, share: new TickShare(env.clock), fallBack: (job: DiskJob) => this.#fallBack(job) };
+    const shared = {
+      env,
+      start,
+      share: new TickShare(env.clock),
+      fallBack: (job: DiskJob) => this.#runInNodePool(job),
+    };
     this.#log = new Lane({ ...shared, firstLifetimeMs: Number.POSITIVE_INFINITY });
     this.#bulk = new Lane({ ...shared, firstLifetimeMs: LIFETIME_MS });
   }
@@ -69,7 +74,7 @@ export class DiskThreads {
     await Promise.all([this.#log?.close(), this.#bulk?.close()]);
   }
 
-  async #fallBack(job: DiskJob): Promise<unknown> {
+  async #runInNodePool(job: DiskJob): Promise<unknown> {
     const result = await this.#pool(job);
     if (job.calls[0]?.[0] === "open") this.#poolFiles.add(result);
     return result;
@@ -116,8 +121,8 @@ class Lane {
   run(job: DiskJob): Promise<unknown> {
     return new Promise((resolve, reject) => {
       // Otherwise a fast thread could finish first, and a series of jobs would never yield to the event loop.
-      this.#listen();
-      this.#submit({ job, queuedAtUs: this.#nowUs, resolve, reject });
+      this.#awaitFinishedJobs();
+      this.#submitJob({ job, queuedAtUs: this.#nowUs, resolve, reject });
       this.#watchResults();
     });
   }
@@ -127,7 +132,7 @@ class Lane {
     this.#backlogCheck?.cancel();
     this.#slots.close();
     if (this.#active.size > 0) return;
-    this.#keepAlive(true);
+    this.#keepProcessAlive(true);
     await Promise.all([...this.#threads.values()].map((thread) => new Promise((done) => thread.once("exit", done))));
   }
 
@@ -135,14 +140,14 @@ class Lane {
     return this.#o.env.clock.monotonicUs();
   }
 
-  #submit(pending: PendingJob): void {
+  #submitJob(pending: PendingJob): void {
     if (this.#threads.size === 0) this.#addThread();
     const slot = this.#isClosed || this.#threads.size === 0 ? undefined : this.#slots.put(pending.job);
     if (slot === "full") this.#waiting.push(pending);
     else if (typeof slot !== "number") pending.resolve(this.#o.fallBack(pending.job));
     else {
       this.#active.set(slot, pending);
-      if (this.#active.size === 1) this.#keepAlive(true);
+      if (this.#active.size === 1) this.#keepProcessAlive(true);
     }
   }
 
@@ -151,8 +156,8 @@ class Lane {
   /** Arranges to take the results of the jobs in flight. */
   #watchResults(): void {
     if (this.#active.size === 0) return;
-    if (this.#active.size > this.#threads.size) this.#backlogCheck ??= this.#checkBacklog(this.#nowUs);
-    this.#listen();
+    if (this.#active.size > this.#threads.size) this.#backlogCheck ??= this.#addThreadsIfBacklogged(this.#nowUs);
+    this.#awaitFinishedJobs();
     if (this.#willBlock || this.#o.share.waitMs === 0) return;
     this.#willBlock = true;
     atEndOfTurn(() => {
@@ -164,7 +169,7 @@ class Lane {
     });
   }
 
-  #listen(): void {
+  #awaitFinishedJobs(): void {
     if (this.#isListening || (this.#isClosed && this.#active.size === 0)) return;
     this.#isListening = true;
     void this.#slots.whenDone(this.#seen).then(() => {
@@ -178,7 +183,7 @@ class Lane {
     for (const [slot, pending] of this.#active) {
       if (this.#slots.stateOf(slot) !== SlotState.done) continue;
       const reply = this.#slots.take(slot, pending.job);
-      this.#forget(slot);
+      this.#removeActiveJob(slot);
       // Only a listing can be too large, and it is safe to repeat.
       if (reply === undefined) pending.resolve(this.#o.fallBack(pending.job));
       else {
@@ -188,19 +193,19 @@ class Lane {
         else pending.reject(Object.assign(new Error(error.message), error));
       }
     }
-    if (this.#waiting.length > 0) for (const pending of this.#waiting.splice(0)) this.#submit(pending);
+    if (this.#waiting.length > 0) for (const pending of this.#waiting.splice(0)) this.#submitJob(pending);
     this.#watchResults();
   }
 
-  #forget(slot: number): void {
+  #removeActiveJob(slot: number): void {
     this.#active.delete(slot);
-    if (this.#active.size === 0) this.#keepAlive(false);
+    if (this.#active.size === 0) this.#keepProcessAlive(false);
   }
 
   // ── Threads ──
 
   /** The threads keep the process alive only while a job is in flight, as Node's pool does. */
-  #keepAlive(isBusy: boolean): void {
+  #keepProcessAlive(isBusy: boolean): void {
     for (const thread of this.#threads.values()) {
       if (isBusy) thread.ref();
       else thread.unref();
@@ -208,7 +213,7 @@ class Lane {
   }
 
   /** Adds threads while jobs queue up, so that many groups sync in parallel and one slow file does not stop the others. */
-  #checkBacklog(sinceUs: number): Timer | undefined {
+  #addThreadsIfBacklogged(sinceUs: number): Timer | undefined {
     if (this.#isClosed || this.#threads.size >= THREADS_MAX) return undefined;
     return this.#o.env.after(BACKLOG.checkEveryMs, () => {
       this.#backlogCheck = undefined;
@@ -216,7 +221,7 @@ class Lane {
       const isStarting = this.#threads.has(this.#lastId) && this.#slots.lastStartedId !== this.#lastId;
       const isDue = this.#nowUs - sinceUs >= BACKLOG.ms * 1_000;
       if (isDue && !isStarting) this.#addThread();
-      this.#backlogCheck = this.#checkBacklog(isDue || isStarting ? this.#nowUs : sinceUs);
+      this.#backlogCheck = this.#addThreadsIfBacklogged(isDue || isStarting ? this.#nowUs : sinceUs);
     });
   }
 
@@ -228,16 +233,16 @@ class Lane {
     try {
       const thread = this.#o.start({ memory, offsets, id, lifetimeMs });
       // An error is followed by `exit`.
-      thread.on("error", () => {}).on("exit", () => this.#onExit(id));
+      thread.on("error", () => {}).on("exit", () => this.#onThreadExit(id));
       this.#threads.set(id, thread);
-      this.#keepAlive(this.#active.size > 0);
+      this.#keepProcessAlive(this.#active.size > 0);
     } catch {
       this.#retryAtUs = this.#nowUs + RETRY_MS * 1_000;
     }
   }
 
   /** Fails the job that the thread was running, because its effect is unknown. Jobs that never started are submitted again. */
-  #onExit(id: number): void {
+  #onThreadExit(id: number): void {
     this.#threads.delete(id);
     if (this.#slots.lastStartedId < id) this.#retryAtUs = this.#nowUs + RETRY_MS * 1_000;
     for (const [slot, pending] of this.#active) {
@@ -245,7 +250,7 @@ class Lane {
       const isOrphan = state === SlotState.queued && this.#threads.size === 0;
       if (state !== id && !isOrphan) continue;
       this.#slots.free(slot);
-      this.#forget(slot);
+      this.#removeActiveJob(slot);
       if (isOrphan) this.#waiting.push(pending);
       else pending.reject(Object.assign(new Error("EIO: the disk thread stopped"), { code: "EIO" }));
     }

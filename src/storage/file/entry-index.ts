@@ -47,7 +47,7 @@ export class EntryIndex {
   append(index: Index, term: Term, dataBytes: number): void {
     assert(index === this.end + 1, "entries must be appended without a gap");
     const slot = this.#dead + this.#count;
-    if (slot === this.#positions.length) this.#grow();
+    if (slot === this.#positions.length) this.#growArrays();
     const at = this.#dead + this.#count++;
     this.#positions[at] = 0;
     this.#dataBytes[at] = dataBytes;
@@ -56,13 +56,13 @@ export class EntryIndex {
 
   /** Records where an entry was written. Entries must be placed in their order. */
   place(index: Index, segment: number, position: number): void {
-    this.#positions[this.#slot(index)] = position;
+    this.#positions[this.#slotOfIndex(index)] = position;
     if (this.#segments.at(-1)?.value !== segment) this.#segments.push({ first: index, value: segment });
   }
 
   locate(index: Index): EntryPlace | undefined {
     if (index <= this.#base || index > this.end) return undefined;
-    const slot = this.#slot(index);
+    const slot = this.#slotOfIndex(index);
     const position = this.#positions[slot] ?? 0;
     const segment = position === 0 ? 0 : (find(this.#segments, index) ?? 0);
     return { segment, position, dataBytes: this.#dataBytes[slot] ?? 0 };
@@ -106,12 +106,12 @@ export class EntryIndex {
     this.#dead = 0;
   }
 
-  #slot(index: Index): number {
+  #slotOfIndex(index: Index): number {
     return this.#dead + index - this.#base - 1;
   }
 
   /** Makes room for more slots: drops those of pruned entries if they are many, and doubles the arrays otherwise. */
-  #grow(): void {
+  #growArrays(): void {
     const isRoomy = this.#dead * 2 > this.#positions.length;
     const capacity = isRoomy ? this.#positions.length : this.#positions.length * 2;
     this.#positions = moved(this.#positions, this.#dead, capacity);

@@ -21,7 +21,7 @@ export class FileRemover {
    */
   async remove(path: string, open?: OpenFile): Promise<boolean> {
     if (open !== undefined) this.close(open);
-    return (await this.#sweep(path)).isCleaner;
+    return (await this.#enqueueRemoval(path)).isCleaner;
   }
 
   /** Closes a file in the background, because the last close of a deleted file takes as long as a deletion. */
@@ -42,7 +42,7 @@ export class FileRemover {
    */
   async clear(): Promise<void> {
     if (this.#paths.size === 0) return;
-    const { refusal } = await this.#sweep();
+    const { refusal } = await this.#enqueueRemoval();
     if (refusal !== undefined) throw refusal;
   }
 
@@ -52,7 +52,7 @@ export class FileRemover {
     this.#paths.clear();
   }
 
-  #sweep(path?: string): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
+  #enqueueRemoval(path?: string): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
     const sweep = this.#sweeping.then(() => this.#removeAll(path));
     this.#sweeping = sweep.catch(() => undefined);
     return sweep;

@@ -126,7 +126,7 @@ export class FileStorage implements Storage {
     this.#assertUsable();
     // No `await` unless the store is reopening, so that the read sees writes from the same tick.
     if (this.#reopening !== undefined) await this.#reopening;
-    return this.#read(async () => {
+    return this.#trackRead(async () => {
       this.#checkReadable();
       return readEntries(this.#parts.log, this.#view, { from, to, check: () => this.#checkReadable() });
     });
@@ -183,7 +183,7 @@ export class FileStorage implements Storage {
   async openSnapshot(): Promise<SnapshotReader | undefined> {
     this.#assertUsable();
     if (this.#reopening !== undefined) await this.#reopening;
-    return this.#read(async () => {
+    return this.#trackRead(async () => {
       for (;;) {
         this.#assertUsable();
         const ref = this.#view.marks.snapshot;
@@ -284,7 +284,7 @@ export class FileStorage implements Storage {
 
   // ── Reading ──
 
-  async #read<T>(work: () => Promise<T>): Promise<T> {
+  async #trackRead<T>(work: () => Promise<T>): Promise<T> {
     const read = this.#translateErrors(work);
     this.#reads.add(read);
     try {
@@ -326,7 +326,7 @@ export class FileStorage implements Storage {
     await writes.idle();
     await this.#untilReadsEnd();
     try {
-      this.#parts = await this.#o.reopen(this.#parts, writes.durable, (name) => this.#isIncoming(name));
+      this.#parts = await this.#o.reopen(this.#parts, writes.durable, (name) => this.#isIncomingSnapshot(name));
       this.#writes = new WriteQueue(this.#parts);
     } catch (cause) {
       // Write the marker even if the store is closing, because it is the only way for the next `open` to detect the
@@ -338,7 +338,7 @@ export class FileStorage implements Storage {
 
   // ── Snapshots ──
 
-  #isIncoming(name: string): boolean {
+  #isIncomingSnapshot(name: string): boolean {
     return [...this.#incoming].some((id) => name === snapshotName(id) || name === snapshotName(id, true));
   }
 
@@ -421,13 +421,13 @@ export class FileStorage implements Storage {
       if (MosaikError.is(cause, "closed")) throw cause;
       if (cause instanceof CorruptionError) throw this.#onCorruption(cause);
       const error = storageError(cause, this.#o.folder);
-      throw error.code === "storage-full" ? error : this.#fail(error);
+      throw error.code === "storage-full" ? error : this.#failStore(error);
     }
   }
 
   // ── Closing ──
 
-  #fail(cause: unknown): MosaikError {
+  #failStore(cause: unknown): MosaikError {
     return this.#writes.fail(cause);
   }
 
@@ -437,7 +437,7 @@ export class FileStorage implements Storage {
    */
   #onCorruption(cause: CorruptionError): MosaikError {
     if (this.#closing === undefined) this.#markCorrupt(cause);
-    return this.#fail(cause);
+    return this.#failStore(cause);
   }
 
   /** Marks the store as damaged, so that the next `open` does not use it. */

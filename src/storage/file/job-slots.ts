@@ -80,7 +80,7 @@ export class JobSlots {
     this.#bytes.writeInt32LE(length, head);
     this.#bytes.writeInt32LE(this.#bytes.write(text, head + SLOT_HEAD_BYTES + length), head + 4);
     Atomics.store(this.#states, slot, SlotState.queued);
-    this.#wake(1);
+    this.#wakeThreads(1);
     return slot;
   }
 
@@ -115,11 +115,11 @@ export class JobSlots {
   /** Makes the threads exit once no job is queued, and resolves `whenDone`. */
   close(): void {
     Atomics.store(this.#words, Word.closed, 1);
-    this.#wake(Number.POSITIVE_INFINITY);
+    this.#wakeThreads(Number.POSITIVE_INFINITY);
     Atomics.notify(this.#words, Word.done);
   }
 
-  #wake(threads: number): void {
+  #wakeThreads(threads: number): void {
     Atomics.add(this.#words, Word.queued, 1);
     Atomics.notify(this.#words, Word.queued, threads);
   }

@@ -65,7 +65,10 @@ class RealFile implements OpenFile {
     let length = 0;
     while (length < into.length) {
       const bytes = into.subarray(length, length + JOB_BYTES_MAX);
-      const count = await this.#call<number>({ calls: [["read", this.#descriptor, position + length]], bytes });
+      const count = await this.#runSystemCall<number>({
+        calls: [["read", this.#descriptor, position + length]],
+        bytes,
+      });
       length += count;
       if (count < bytes.length) break;
     }
@@ -75,7 +78,7 @@ class RealFile implements OpenFile {
   async write(bytes: Uint8Array, position: number): Promise<void> {
     this.#unsyncedBytes += bytes.length;
     for (let at = 0; at < bytes.length; at += JOB_BYTES_MAX) {
-      await this.#call({
+      await this.#runSystemCall({
         calls: [["write", this.#descriptor, position + at, FILL_BYTES]],
         bytes: bytes.subarray(at, at + JOB_BYTES_MAX),
         isBulk: this.#unsyncedBytes > BULK_BYTES,
@@ -87,7 +90,7 @@ class RealFile implements OpenFile {
     const beginUs = this.#syncs?.begin() ?? 0;
     const isBulk = this.#unsyncedBytes > BULK_BYTES;
     this.#unsyncedBytes = 0;
-    await this.#call({ calls: [["fdatasync", this.#descriptor]], isBulk });
+    await this.#runSystemCall({ calls: [["fdatasync", this.#descriptor]], isBulk });
     this.#syncs?.end(beginUs);
   }
 
@@ -96,7 +99,10 @@ class RealFile implements OpenFile {
     let rest = bytes;
     let at = position;
     for (; rest.length > JOB_BYTES_MAX; rest = rest.subarray(JOB_BYTES_MAX), at += JOB_BYTES_MAX) {
-      await this.#call({ calls: [["write", descriptor, at, JOB_BYTES_MAX]], bytes: rest.subarray(0, JOB_BYTES_MAX) });
+      await this.#runSystemCall({
+        calls: [["write", descriptor, at, JOB_BYTES_MAX]],
+        bytes: rest.subarray(0, JOB_BYTES_MAX),
+      });
     }
     const calls: SystemCall[] = [
       ["write", descriptor, at, JOB_BYTES_MAX],
@@ -104,13 +110,13 @@ class RealFile implements OpenFile {
     ];
     if (checks) calls.push(["stat", this.path]);
     const beginUs = this.#syncs?.begin() ?? 0;
-    const found = await this.#call<FileStats | null>({ calls, bytes: rest });
+    const found = await this.#runSystemCall<FileStats | null>({ calls, bytes: rest });
     this.#syncs?.end(beginUs);
-    return checks ? this.#locate(found) : undefined;
+    return checks ? this.#compareWithPath(found) : undefined;
   }
 
   async look(): Promise<FileLocation> {
-    return this.#locate(await this.#call<FileStats | null>({ calls: [["stat", this.path]] }));
+    return this.#compareWithPath(await this.#runSystemCall<FileStats | null>({ calls: [["stat", this.path]] }));
   }
 
   close(): Promise<void> {
@@ -119,7 +125,7 @@ class RealFile implements OpenFile {
   }
 
   /** @param found - the file that the path leads to */
-  async #locate(found: FileStats | null): Promise<FileLocation> {
+  async #compareWithPath(found: FileStats | null): Promise<FileLocation> {
     this.#identity ??= await this.#stat();
     if (found?.ino === this.#identity.ino && found.dev === this.#identity.dev) return "here";
     return (await this.#stat()).nlink === 0 ? "deleted" : "elsewhere";
@@ -137,10 +143,10 @@ class RealFile implements OpenFile {
   }
 
   #stat(): Promise<FileStats> {
-    return this.#call<FileStats>({ calls: [["fstat", this.#descriptor]] });
+    return this.#runSystemCall<FileStats>({ calls: [["fstat", this.#descriptor]] });
   }
 
-  async #call<T>(job: DiskJob): Promise<T> {
+  async #runSystemCall<T>(job: DiskJob): Promise<T> {
     if (this.#closing !== undefined) {
       throw Object.assign(new Error(`EBADF: the file is closed, '${this.path}'`), { code: "EBADF", path: this.path });
     }

@@ -197,11 +197,11 @@ export class SegmentLog {
       await file.close();
       throw cause;
     }
-    await this.#closeOld();
+    await this.#closeOldSegments();
   }
 
   /** Closes old segments. One that is not under its path stays open, so that the next check finds and restores it. */
-  async #closeOld(): Promise<void> {
+  async #closeOldSegments(): Promise<void> {
     for (const segment of this.#segments.slice(0, -OPEN_SEGMENTS_MAX)) {
       const { file } = segment;
       if (file === undefined || (await file.look().catch(() => undefined)) !== "here") continue;
@@ -234,7 +234,9 @@ export class SegmentLog {
       if (segment === undefined) return undefined;
       const { file } = segment;
       try {
-        return await (file === undefined ? this.#readClosed(sequence, into, position) : file.read(into, position));
+        return await (file === undefined
+          ? this.#readClosedSegment(sequence, into, position)
+          : file.read(into, position));
       } catch (cause) {
         // Ignores the error if the segment was closed or deleted meanwhile, and retries.
         if (!this.#isClosed && this.#segments.includes(segment) && segment.file === file) throw cause;
@@ -242,7 +244,7 @@ export class SegmentLog {
     }
   }
 
-  async #readClosed(sequence: number, into: Uint8Array, position: number): Promise<number> {
+  async #readClosedSegment(sequence: number, into: Uint8Array, position: number): Promise<number> {
     const file = await this.#o.files.open(this.#pathOf(sequence), "read");
     try {
       return await file.read(into, position);

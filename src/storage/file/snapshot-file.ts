@@ -88,7 +88,7 @@ export class SnapshotFileWriter {
       this.#readChunk.set(data.subarray(at, at + length), SUM_BYTES + this.#filled);
       this.#filled += length;
       at += length;
-      if (this.#filled === LIMITS.snapshotChunkBytes) await this.#flush();
+      if (this.#filled === LIMITS.snapshotChunkBytes) await this.#writeChunk();
     }
   }
 
@@ -96,7 +96,7 @@ export class SnapshotFileWriter {
   async end(): Promise<SnapshotRef> {
     if (this.#ended !== undefined) return this.#ended;
     const bytes = this.#chunks * LIMITS.snapshotChunkBytes + this.#filled;
-    if (this.#filled > 0) await this.#flush();
+    if (this.#filled > 0) await this.#writeChunk();
     await this.#file.syncData();
     const path = `${this.#o.folder}/${snapshotName(this.id)}`;
     await this.#o.files.rename(this.#file.path, path);
@@ -133,7 +133,7 @@ export class SnapshotFileWriter {
     if (!isNamed) await this.#o.remover.remove(this.#file.path);
   }
 
-  async #flush(): Promise<void> {
+  async #writeChunk(): Promise<void> {
     const end = SUM_BYTES + this.#filled;
     this.#readChunk.writeUInt32LE(crc32c(this.#readChunk, SUM_BYTES, end, this.#chunks), 0);
     await this.#file.write(this.#readChunk.subarray(0, end), this.#position);

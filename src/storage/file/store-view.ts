@@ -98,16 +98,16 @@ export class StoreView {
     let hasRemoved = false;
     for (const record of records) {
       if (record.type === "entries") {
-        this.#append(record.entries);
+        this.#appendEntries(record.entries);
         continue;
       }
       const before = this.#marks;
       this.#marks = afterRecord(before, record);
-      if (record.type === "truncate") this.#forget(record.last.index + 1, before.last.index);
-      if (record.type === "prune") this.#forget(before.boundary.index + 1, record.boundary.index);
+      if (record.type === "truncate") this.#dropPendingEntries(record.last.index + 1, before.last.index);
+      if (record.type === "prune") this.#dropPendingEntries(before.boundary.index + 1, record.boundary.index);
       if (record.type === "truncate") this.#index.truncate(record.last.index + 1);
       if (record.type === "prune") this.#index.prune(record.boundary.index);
-      if (record.type === "reset") this.#reset(record.snapshot.index);
+      if (record.type === "reset") this.#resetLog(record.snapshot.index);
       hasRemoved ||= record.type === "truncate" || record.type === "prune" || record.type === "reset";
     }
     if (snapshot !== undefined) this.#snapshot = snapshot;
@@ -121,7 +121,7 @@ export class StoreView {
     this.#index.place(entry.index, segment, position);
   }
 
-  #append(entries: readonly Entry[]): void {
+  #appendEntries(entries: readonly Entry[]): void {
     for (const entry of entries) {
       this.#index.append(entry.index, entry.term, entry.data.length);
       this.#pending.set(entry.index, entry);
@@ -130,12 +130,12 @@ export class StoreView {
     this.#marks = { ...this.#marks, last: { index, term } };
   }
 
-  #reset(index: Index): void {
+  #resetLog(index: Index): void {
     this.#pending.clear();
     this.#index = new EntryIndex(index);
   }
 
-  #forget(from: Index, to: Index): void {
+  #dropPendingEntries(from: Index, to: Index): void {
     if (this.#pending.size === 0) return;
     for (let index = from; index <= to; index++) this.#pending.delete(index);
   }

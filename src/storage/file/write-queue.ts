@@ -97,7 +97,7 @@ export class WriteQueue {
     if (this.#failure !== undefined) throw this.#failure;
     await new Promise<void>((resolve, reject) => {
       this.#waiting.push({ plan, resolve, reject });
-      if (this.#waiting.length === 1) this.#admit();
+      if (this.#waiting.length === 1) this.#admitWaitingWrites();
     });
   }
 
@@ -123,22 +123,22 @@ export class WriteQueue {
   // ── Admission ──
 
   /** Admits writes in order while there is space. */
-  #admit(): void {
+  #admitWaitingWrites(): void {
     for (;;) {
       const [request] = this.#waiting;
       if (request === undefined) break;
-      const planned = this.#tryPlan(request);
+      const planned = this.#tryPlanWrite(request);
       if (planned === undefined) continue;
       const cost = costOf(planned);
       const hasEntries = planned.records.some(({ type }) => type === "entries");
       const verdict = cost === 0 ? "here" : this.#segmentSpace.admit(cost, hasEntries);
       if (verdict === "wait") {
-        if (!this.#segmentSpace.isNextInUse) this.#prepare(cost);
+        if (!this.#segmentSpace.isNextInUse) this.#prepareNextSegment(cost);
         break;
       }
       // Space may have been freed, so try again before rejecting the write.
       if (verdict === "refuse" && this.#isRetryDue) {
-        this.#prepare(cost);
+        this.#prepareNextSegment(cost);
         break;
       }
       this.#waiting.shift();
@@ -151,12 +151,12 @@ export class WriteQueue {
       const { records, obsolete } = planned;
       this.#queue.push({ records, obsolete, request, cost, marksBefore, neededFrom, rotateBefore: verdict === "next" });
     }
-    if (this.#segmentSpace.wantsNext) this.#prepare(0);
-    this.#start();
+    if (this.#segmentSpace.wantsNext) this.#prepareNextSegment(0);
+    this.#scheduleWriteLoop();
   }
 
   /** Returns undefined if the write is invalid, which is a bug of its caller. The caller's promise is rejected then. */
-  #tryPlan(request: Request): PlannedChange | undefined {
+  #tryPlanWrite(request: Request): PlannedChange | undefined {
     try {
       const planned = request.plan();
       if (costOf(planned) > LIMITS.storageWriteBytesMax)
@@ -169,7 +169,7 @@ export class WriteQueue {
     }
   }
 
-  #prepare(cost: number): void {
+  #prepareNextSegment(cost: number): void {
     if (this.#isPreparing || this.#failure !== undefined) return;
     this.#isPreparing = true;
     this.#segmentSpace.forgetNext();
@@ -187,7 +187,7 @@ export class WriteQueue {
       )
       .finally(() => {
         this.#isPreparing = false;
-        this.#admit();
+        this.#admitWaitingWrites();
         this.#notifyIdle();
       });
   }
@@ -199,34 +199,34 @@ export class WriteQueue {
   // ── Writing ──
 
   /** Starts in a microtask, so that writes from the same tick share a frame. */
-  #start(): void {
+  #scheduleWriteLoop(): void {
     if (this.#isRunning || this.#queue.length === 0 || this.#failure !== undefined) return;
     this.#isRunning = true;
     queueMicrotask(() => {
-      this.#run()
+      this.#runWriteLoop()
         .catch((cause: unknown) => this.fail(cause))
         .finally(() => {
           this.#isRunning = false;
-          this.#start();
+          this.#scheduleWriteLoop();
           this.#notifyIdle();
         });
     });
   }
 
-  async #run(): Promise<void> {
+  async #runWriteLoop(): Promise<void> {
     while (this.#queue.length > 0 && this.#failure === undefined) {
       const [first] = this.#queue;
       if (first?.rotateBefore) {
         await this.#log.rotate(first.marksBefore);
         this.#segmentSpace.onRotated(this.#log.position);
-        this.#admit();
+        this.#admitWaitingWrites();
       }
       const batch = this.#takeBatch();
       this.#batch = batch;
       await this.#writeBatch(batch);
       this.#batch = [];
       for (const { request } of batch) request.resolve();
-      this.#cleanUp(batch);
+      this.#deleteObsoleteFiles(batch);
     }
   }
 
@@ -255,20 +255,20 @@ export class WriteQueue {
   }
 
   /** Deletes segments and snapshots that the durable state does not need. That can take seconds, so later writes do not wait for it. */
-  #cleanUp(batch: readonly Change[]): void {
+  #deleteObsoleteFiles(batch: readonly Change[]): void {
     for (const { neededFrom, obsolete } of batch) {
-      if (neededFrom !== undefined) this.#whenDeleted(this.#log.dropBefore(neededFrom));
+      if (neededFrom !== undefined) this.#trackDeletion(this.#log.dropBefore(neededFrom));
       if (obsolete === undefined) continue;
-      this.#whenDeleted(this.#o.remover.remove(`${this.#o.folder}/${snapshotName(obsolete.id)}`));
+      this.#trackDeletion(this.#o.remover.remove(`${this.#o.folder}/${snapshotName(obsolete.id)}`));
     }
   }
 
-  #whenDeleted(deletion: Promise<boolean>): void {
+  #trackDeletion(deletion: Promise<boolean>): void {
     this.#deletions++;
     deletion
       .then(
         (hasFreed) => {
-          if (hasFreed && this.#segmentSpace.isFull) this.#prepare(0);
+          if (hasFreed && this.#segmentSpace.isFull) this.#prepareNextSegment(0);
         },
         (cause: unknown) => this.fail(cause),
       )

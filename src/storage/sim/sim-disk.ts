@@ -296,7 +296,7 @@ class SimStorage extends InMemoryStorageBase {
     apply(this.state);
     await new Promise<void>((resolve, reject) => {
       this.#pending.push({ apply, resolve, reject });
-      if (this.#syncing.length === 0) this.#sync();
+      if (this.#syncing.length === 0) this.#startSync();
     });
   }
 
@@ -304,7 +304,7 @@ class SimStorage extends InMemoryStorageBase {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  #sync(): void {
+  #startSync(): void {
     this.#syncing = this.#pending;
     this.#pending = [];
     this.#disk.syncs.run(() => this.#env.after(this.#disk.drawDelayUs() / 1000, () => this.#onSynced()));
@@ -316,8 +316,8 @@ class SimStorage extends InMemoryStorageBase {
     if (this.#disk.step(`sync ${changes.length}`)) {
       for (const change of changes) change.apply(this.#durable);
       for (const change of changes) change.resolve();
-    } else this.#fail(changes);
-    if (this.#pending.length > 0) this.#sync();
+    } else this.#failChanges(changes);
+    if (this.#pending.length > 0) this.#startSync();
     else this.#onIdle();
   }
 
@@ -326,7 +326,7 @@ class SimStorage extends InMemoryStorageBase {
     for (const resolve of this.#whenIdle.splice(0)) this.#env.after(0, resolve);
   }
 
-  #fail(changes: readonly PendingChange[]): void {
+  #failChanges(changes: readonly PendingChange[]): void {
     const failure = ioError(this.#disk);
     this.#failure ??= failure;
     for (const change of [...changes, ...this.#pending]) change.reject(failure);

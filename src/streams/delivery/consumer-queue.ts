@@ -98,13 +98,13 @@ export class ConsumerQueue {
       return this.#o.buffers.release(chunk);
     }
     this.releaseLeft();
-    if (this.#isReady) return this.#send(chunk);
+    if (this.#isReady) return this.#sendChunk(chunk);
     const bytes = bytesOf(chunk);
     // An empty queue takes one value of any size.
     const fits = chunk.count <= this.room && (bytes <= this.roomBytes || (this.queued === 0 && chunk.count === 1));
-    if (fits || this.#o.lagging === "wait") this.#enqueue(chunk);
-    else if (this.#o.lagging === "drop-newest") this.#enqueueHead(chunk);
-    else if (this.#o.lagging === "drop-oldest") this.#enqueueTail(chunk);
+    if (fits || this.#o.lagging === "wait") this.#enqueueChunk(chunk);
+    else if (this.#o.lagging === "drop-newest") this.#enqueueOldestThatFit(chunk);
+    else if (this.#o.lagging === "drop-oldest") this.#enqueueNewestThatFit(chunk);
     else {
       this.missed += chunk.count;
       this.#o.buffers.release(chunk);
@@ -122,7 +122,7 @@ export class ConsumerQueue {
       const chunk = this.#chunks.shift() as ValueBatch;
       this.queued -= chunk.count;
       this.queuedBytes -= bytesOf(chunk);
-      this.#send(chunk);
+      this.#sendChunk(chunk);
       hasMoved = true;
     }
     return hasMoved;
@@ -157,28 +157,28 @@ export class ConsumerQueue {
     this.queuedBytes = 0;
   }
 
-  #send(chunk: ValueBatch): void {
+  #sendChunk(chunk: ValueBatch): void {
     this.items += chunk.count;
     this.bytes += bytesOf(chunk) - chunk.count * LENGTH_BYTES;
     this.#isReady = this.#port.sendEncoded(chunk.frame);
     if (this.#o.buffers.isReusable(chunk)) this.#leaving.push({ chunk, sentBytes: this.#port.sentBytes });
   }
 
-  #enqueue(chunk: ValueBatch): void {
+  #enqueueChunk(chunk: ValueBatch): void {
     this.#chunks.push(chunk);
     this.queued += chunk.count;
     this.queuedBytes += bytesOf(chunk);
   }
 
-  #enqueueHead(chunk: ValueBatch): void {
+  #enqueueOldestThatFit(chunk: ValueBatch): void {
     const count = Math.min(this.room, countWithin(chunk, this.roomBytes));
     const kept = onlyFirst(chunk, count);
-    if (kept !== undefined) this.#enqueue(kept);
+    if (kept !== undefined) this.#enqueueChunk(kept);
     if (kept !== chunk) this.#o.buffers.release(chunk);
     this.missed += chunk.count - (kept?.count ?? 0);
   }
 
-  #enqueueTail(chunk: ValueBatch): void {
+  #enqueueNewestThatFit(chunk: ValueBatch): void {
     const { maxQueued, maxQueuedBytes } = this.#o;
     const tooMany = chunk.count - maxQueued;
     const tooLarge = countOver(chunk, bytesOf(chunk) - maxQueuedBytes);
@@ -190,7 +190,7 @@ export class ConsumerQueue {
     while (this.queued > 0 && (newest.count > this.room || bytes > this.roomBytes)) {
       this.#dropOldest(newest.count - this.room, this.queuedBytes + bytes - maxQueuedBytes);
     }
-    this.#enqueue(newest);
+    this.#enqueueChunk(newest);
   }
 
   /** Drops values from the oldest chunk until `count` values and `bytes` bytes are gone, or the chunk is empty. */

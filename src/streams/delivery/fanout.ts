@@ -118,7 +118,7 @@ export class Fanout<In> {
     if (this.#isOffering || this.#count >= maxQueued || this.#bytes >= maxQueuedBytes) return "next-turn";
     this.#isOffering = true;
     try {
-      return this.#take(value, functions);
+      return this.#tryAcceptValue(value, functions);
     } finally {
       this.#isOffering = false;
       for (let task = this.#due.shift(); task !== undefined; task = this.#due.shift()) task();
@@ -156,11 +156,11 @@ export class Fanout<In> {
     return all.filter((lane) => lane.isAll || matches(value, lane.criteria));
   }
 
-  #take(value: In, functions: ValueFunctions<In>): "taken" | "full" {
+  #tryAcceptValue(value: In, functions: ValueFunctions<In>): "taken" | "full" {
     const fitting = this.#matchingLanes(value, functions);
     const isWaiting = this.#o.limits.lagging === "wait";
     if (isWaiting && fitting.some((lane) => lane.queues.size > 0 && lane.isFull)) return "full";
-    const isWanted = this.#add(value, fitting, functions);
+    const isWanted = this.#encodeIntoLanes(value, fitting, functions);
     if (this.#count === 0) this.#o.onGathered();
     this.#count++;
     if (!isWanted) this.#reportUndelivered(value, functions);
@@ -171,7 +171,7 @@ export class Fanout<In> {
    * Encodes the value for each lane that has consumers, and returns whether there is one. If `write` throws, no lane
    * has changed.
    */
-  #add(value: In, fitting: readonly Lane[], { write }: ValueFunctions<In>): boolean {
+  #encodeIntoLanes(value: In, fitting: readonly Lane[], { write }: ValueFunctions<In>): boolean {
     let source: Lane | undefined;
     let start = 0;
     for (const lane of fitting) {

@@ -80,7 +80,7 @@ export class StreamDecoder {
     this.#expected = accept.next;
     if (before?.lane !== accept.lane) return;
     if (before.last >= accept.next) throw new DecodeError("the lane's sequence went backwards");
-    this.#skipTo(accept, before.last + 1);
+    this.#skipToSequence(accept, before.last + 1);
     // An earlier link counted these values as missed, but ended before they were reported to the application.
     this.#gap += before.unreported;
   }
@@ -106,7 +106,7 @@ export class StreamDecoder {
       const reader = this.#reader;
       const bytes = reader.u32();
       if (bytes > LIMITS.streamValueBytesMax) throw new DecodeError(`a value is too large: got ${bytes} bytes`);
-      const value = this.#read(reader, bytes);
+      const value = this.#decodeValue(reader, bytes);
       if (reader.remaining === 0) this.#reader = undefined;
       // Larger sequences are not exact in a JavaScript number.
       if (this.#sequence > Number.MAX_SAFE_INTEGER) throw new DecodeError("the sequence number is too large");
@@ -130,12 +130,12 @@ export class StreamDecoder {
   }
 
   /** Values sent between two links are lost. */
-  #skipTo({ next }: Accept, expected: number): void {
+  #skipToSequence({ next }: Accept, expected: number): void {
     this.missed += next - expected;
     this.#gap += next - expected;
   }
 
-  #read(reader: ByteReader, bytes: number): unknown {
+  #decodeValue(reader: ByteReader, bytes: number): unknown {
     const end = reader.position + bytes;
     // Only the last value may point into the buffer. The application can transfer the buffer of a value that it got,
     // and would take unread values with it.

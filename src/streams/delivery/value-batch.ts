@@ -140,7 +140,7 @@ export class ValueBatchWriter {
    */
   add<In>(write: (writer: ByteWriter, value: In) => void, value: In): number {
     const writer = this.#writer;
-    this.#begin();
+    this.#beginValue();
     const start = writer.length;
     try {
       write(writer.u32(0), value);
@@ -156,7 +156,7 @@ export class ValueBatchWriter {
 
   /** Copies the newest value of another writer, whose bytes begin at `start`. */
   copyLast(other: ValueBatchWriter, start: number): void {
-    this.#begin();
+    this.#beginValue();
     const bytes = other.#writer.view();
     this.#writer.range(bytes, start, bytes.length);
     if (other.#form2.at(-1) === other.count - 1) this.#form2.push(this.count);
@@ -180,7 +180,7 @@ export class ValueBatchWriter {
     this.#first++;
   }
 
-  #begin(): void {
+  #beginValue(): void {
     if (this.count === 0) beginFrame(this.#writer).varint(this.#first);
     // `valueFormSeen` must reflect only the next value.
     this.#writer.valueFormSeen = 1;

@@ -37,18 +37,19 @@ export class FolderCopier {
   copy(option: string, source: string, path: string): void {
     const real = this.#inputs.realPath(option, source);
     if (real === this.#out) throw badOption("out", `must not be the same folder as \`${option}\`: use a subfolder`);
-    if (!this.#visit(option, real, path)) throw badOption(option, `must be a file or a folder, but ${source} is not`);
+    if (!this.#copyEntry(option, real, path))
+      throw badOption(option, `must be a file or a folder, but ${source} is not`);
   }
 
   /** Call it after the last `copy`. A link may point into a linked package, as those in `node_modules/.bin` do, so packages come first. */
   addLinks(): void {
     // Copying a package appends its links to this list.
-    for (const link of this.#links) if (PACKAGE_PATH.test(link.path)) this.#addLink(link);
-    for (const link of this.#links) if (!PACKAGE_PATH.test(link.path)) this.#addLink(link);
+    for (const link of this.#links) if (PACKAGE_PATH.test(link.path)) this.#addSymlink(link);
+    for (const link of this.#links) if (!PACKAGE_PATH.test(link.path)) this.#addSymlink(link);
   }
 
   /** @returns false for a socket, a pipe or a device, which is left out */
-  #visit(option: string, source: string, path: string): boolean {
+  #copyEntry(option: string, source: string, path: string): boolean {
     checkNotReserved(path);
     const stats = reading(option, () => lstatSync(source));
     if (stats.isSymbolicLink()) {
@@ -57,7 +58,7 @@ export class FolderCopier {
     }
     if (!stats.isFile() && !stats.isDirectory()) return false;
     if (!this.#copied.has(source)) this.#copied.set(source, path);
-    if (stats.isDirectory()) this.#visitFolder(option, source, path);
+    if (stats.isDirectory()) this.#copyFolder(option, source, path);
     else {
       const kind = stats.mode & 0o100 ? "executable" : "file";
       const bytes = this.#inputs.read(option, source);
@@ -71,7 +72,7 @@ export class FolderCopier {
     return true;
   }
 
-  #visitFolder(option: string, folder: string, path: string): void {
+  #copyFolder(option: string, folder: string, path: string): void {
     this.#tree.addFolder(option, path);
     // Published packages often include such files as fixtures. A linked package is the user's own.
     const isPublished = path.includes("/node_modules/") && folder.includes("/node_modules/");
@@ -82,11 +83,11 @@ export class FolderCopier {
         const fix = "move it out of the folder, and add it with `files` if it holds no secret";
         throw badOption(option, `includes ${source}, but the host can read the image: ${fix}`);
       }
-      this.#visit(option, source, `${path}/${name}`);
+      this.#copyEntry(option, source, `${path}/${name}`);
     }
   }
 
-  #addLink({ option, source, path }: FolderLink): void {
+  #addSymlink({ option, source, path }: FolderLink): void {
     // A dangling link, which `npm prune` can leave behind, behaves like a missing file.
     if (!existsSync(source)) return;
     const real = this.#inputs.realPath(option, source);
@@ -97,7 +98,7 @@ export class FolderCopier {
     } else if (real.includes("/node_modules/.pnpm/")) {
       // The package's dependencies are next to it, so a copy would not find them.
       throw badOption(option, `includes ${source}, a link into a pnpm workspace: pack the output of \`pnpm deploy\``);
-    } else if (PACKAGE_PATH.test(path) && existsSync(`${real}/package.json`)) this.#visit(option, real, path);
+    } else if (PACKAGE_PATH.test(path) && existsSync(`${real}/package.json`)) this.#copyEntry(option, real, path);
     else throw badOption(option, `includes ${source}, a link to ${real} outside the image: replace it with a copy`);
   }
 }

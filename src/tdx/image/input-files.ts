@@ -6,7 +6,7 @@ export class InputFiles {
   readonly #seen = new Map<string, { readonly option: string; readonly stamp: string }>();
 
   read(option: string, path: string): Buffer {
-    const stats = this.#remember(option, path);
+    const stats = this.#recordFileStamp(option, path);
     if (!stats.isFile()) throw badOption(option, `must be a file, but ${path} is not`);
     if (stats.size > LIMITS.tdxImageBytesMax)
       throw badOption(option, `includes ${path}, which is too large for an image: ${stats.size} bytes`);
@@ -15,7 +15,8 @@ export class InputFiles {
 
   /** The names in a folder, sorted. */
   list(option: string, path: string): readonly string[] {
-    if (!this.#remember(option, path).isDirectory()) throw badOption(option, `must be a folder, but ${path} is not`);
+    if (!this.#recordFileStamp(option, path).isDirectory())
+      throw badOption(option, `must be a folder, but ${path} is not`);
     const names = reading(option, () => readdirSync(path, "buffer")).sort(Buffer.compare);
     const invalid = names.find((name) => !Buffer.from(name.toString()).equals(name));
     if (invalid !== undefined)
@@ -38,7 +39,7 @@ export class InputFiles {
     }
   }
 
-  #remember(option: string, path: string): BigIntStats {
+  #recordFileStamp(option: string, path: string): BigIntStats {
     const stats = reading(option, () => statSync(path, { bigint: true }));
     if (!this.#seen.has(path)) this.#seen.set(path, { option, stamp: stampOf(stats) });
     return stats;

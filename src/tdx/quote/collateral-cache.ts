@@ -57,7 +57,7 @@ export class CollateralCache {
     const isValid = this.#held !== undefined && problemWithTime(this.#held, atMs) === undefined;
     const isUsable = this.#held !== undefined && problemWith(this.#held) === undefined;
     if (env.clock.monotonicMs() >= this.#retryMs && (!isValid || env.clock.monotonicMs() >= this.#renewMs)) {
-      this.#running ??= this.#renew(env, atMs).finally(() => {
+      this.#running ??= this.#refreshCollateral(env, atMs).finally(() => {
         this.#running = undefined;
       });
     }
@@ -73,7 +73,7 @@ export class CollateralCache {
   }
 
   /** Never rejects. */
-  async #renew(env: RunningEnv, atMs: number): Promise<void> {
+  async #refreshCollateral(env: RunningEnv, atMs: number): Promise<void> {
     const { fmspc } = this.#platform;
     const reason = (): Error => undecided(`the collateral for FMSPC ${fmspc} did not arrive in time`);
     try {

@@ -79,22 +79,22 @@ export class QvlThread {
     this.#current = jobs?.shift();
     if (lane === undefined || jobs === undefined || this.#current === undefined) {
       this.#worker?.unref();
-      this.#timer = setTimeout(() => this.#stop(), this.#times.idleMs).unref();
+      this.#timer = setTimeout(() => this.#terminateWorker(), this.#times.idleMs).unref();
       return;
     }
     this.#lanes.delete(lane);
     if (jobs.length > 0) this.#lanes.set(lane, jobs);
-    this.#timer = setTimeout(() => this.#fail("did not finish in time"), this.#times.jobMs);
+    this.#timer = setTimeout(() => this.#failCurrentJob("did not finish in time"), this.#times.jobMs);
     try {
-      this.#worker ??= this.#start();
+      this.#worker ??= this.#startWorker();
       this.#worker.ref();
       this.#worker.postMessage(this.#current.job);
     } catch (cause) {
-      this.#fail("cannot start a worker thread", cause);
+      this.#failCurrentJob("cannot start a worker thread", cause);
     }
   }
 
-  #start(): Worker {
+  #startWorker(): Worker {
     // The process's flags and `NODE_OPTIONS` could preload the application's code, or make the program an ES module.
     // Yarn's Plug'n'Play needs its own preload to find any package.
     const hasPlugAndPlay = "pnp" in process.versions;
@@ -105,7 +105,7 @@ export class QvlThread {
       ...(hasPlugAndPlay ? {} : { env: {} }),
     });
     const onEnd = (cause: unknown): void => {
-      if (this.#worker === worker) this.#fail("crashed", cause);
+      if (this.#worker === worker) this.#failCurrentJob("crashed", cause);
     };
     worker.on("error", onEnd).on("exit", onEnd);
     return worker.on("message", (answer: QvlAnswer) => {
@@ -115,13 +115,13 @@ export class QvlThread {
     });
   }
 
-  #fail(what: string, cause?: unknown): void {
-    this.#stop();
+  #failCurrentJob(what: string, cause?: unknown): void {
+    this.#terminateWorker();
     this.#current?.reject(undecided(`the quote verifier ${what}`, cause));
     this.#runNextJob();
   }
 
-  #stop(): void {
+  #terminateWorker(): void {
     void this.#worker?.terminate();
     this.#worker = undefined;
   }

@@ -91,7 +91,10 @@ export class QuoteVerifier {
   constructor(options: { readonly collateral: CollateralSource; readonly root?: string | undefined }) {
     this.#root = checkRoot(options.root ?? INTEL_ROOT);
     this.#screen = new QuoteScreen(this.#root);
-    this.#supply = { fetch: fetcherOf(options.collateral, this.#root), authenticate: (one) => this.#authenticate(one) };
+    this.#supply = {
+      fetch: fetcherOf(options.collateral, this.#root),
+      authenticate: (one) => this.#verifyCollateral(one),
+    };
     sharedThread ??= new QvlThread(locateQvl());
     this.#thread = sharedThread;
   }
@@ -144,7 +147,7 @@ export class QuoteVerifier {
     };
   }
 
-  async #authenticate({ id, fields, fromMs }: DatedCollateral): Promise<void> {
+  async #verifyCollateral({ id, fields, fromMs }: DatedCollateral): Promise<void> {
     const job = { root: this.#root.der, quote: blankQuote(), collateral: fields, atMs: fromMs };
     const answer = await this.#thread.run(id, job);
     const reason = reasonForCollateral("error" in answer ? answer.error : "dcap-qvl accepted a blank quote");

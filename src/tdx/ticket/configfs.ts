@@ -53,15 +53,15 @@ export class ConfigfsTsm {
   }
 
   async #requestWithRetries(reportData: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const isGuest = await this.#isGuest();
+    const isGuest = await this.#isTdxGuest();
     if (isGuest === false) return undefined;
     for (;;) {
       signal.throwIfAborted();
       // A dedicated folder, so that no other process overwrites the report data.
       const folder = `${REPORTS}/mosaik-${Buffer.from(this.#env.random.bytes(12)).toString("hex")}`;
-      if (!(await this.#create(folder, isGuest))) return undefined;
+      if (!(await this.#createReportFolder(folder, isGuest))) return undefined;
       try {
-        return await this.#request(folder, reportData);
+        return await this.#requestQuote(folder, reportData);
       } catch (cause) {
         if (!TEMPORARY.has(codeOf(cause))) throw explain(cause);
       } finally {
@@ -73,7 +73,7 @@ export class ConfigfsTsm {
   }
 
   /** The driver loads only if the CPU has this flag. Undefined if the flags cannot be read. */
-  #isGuest(): Promise<boolean | undefined> {
+  #isTdxGuest(): Promise<boolean | undefined> {
     return this.#readText("/proc/cpuinfo").then(
       (text) => /^flags\s*:.*\btdx_guest\b/m.test(text),
       () => undefined,
@@ -81,7 +81,7 @@ export class ConfigfsTsm {
   }
 
   /** Returns false if nothing indicates a TDX guest. */
-  async #create(folder: string, isGuest: true | undefined): Promise<boolean> {
+  async #createReportFolder(folder: string, isGuest: true | undefined): Promise<boolean> {
     try {
       await this.#files.mkdir(folder);
       return true;
@@ -92,7 +92,7 @@ export class ConfigfsTsm {
     }
   }
 
-  async #request(folder: string, reportData: Uint8Array): Promise<Uint8Array | undefined> {
+  async #requestQuote(folder: string, reportData: Uint8Array): Promise<Uint8Array | undefined> {
     if ((await this.#readText(`${folder}/provider`)) !== PROVIDER) return undefined;
     const before = Number(await this.#readText(`${folder}/generation`));
     await this.#files.write(`${folder}/inblob`, reportData);

@@ -42,7 +42,7 @@ export class IssuerKeys {
 
   /** Resolves once there are keys. @throws TicketObjection, undecided */
   async prepare(env: RunningEnv): Promise<void> {
-    if (this.#keys.usable.length === 0) await this.#fetch(env);
+    if (this.#keys.usable.length === 0) await this.#fetchKeysOnce(env);
     else this.#refreshIfStale(env);
   }
 
@@ -56,12 +56,12 @@ export class IssuerKeys {
   }
 
   #refreshIfStale(env: RunningEnv): void {
-    const isDue = env.clock.monotonicMs() - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#pauseMs(env) <= 0;
+    const isDue = env.clock.monotonicMs() - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#msUntilFetchAllowed(env) <= 0;
     if (!isDue || this.#running !== undefined || this.#waiting !== undefined) return;
     this.#demandedMs = env.clock.monotonicMs();
     this.#keysUrl = undefined;
     // A failure leaves the old keys, and a later token tries again.
-    this.#fetch(env).catch(() => {});
+    this.#fetchKeysOnce(env).catch(() => {});
   }
 
   /**
@@ -79,7 +79,7 @@ export class IssuerKeys {
     return isEnough(this.#keys);
   }
 
-  #pauseMs(env: RunningEnv): number {
+  #msUntilFetchAllowed(env: RunningEnv): number {
     return Math.min(this.#demandedMs + FETCH_INTERVAL_MS - env.clock.monotonicMs(), FETCH_INTERVAL_MS);
   }
 
@@ -88,15 +88,15 @@ export class IssuerKeys {
     const begin = (): Promise<void> => {
       this.#waiting = undefined;
       this.#demandedMs = env.clock.monotonicMs();
-      return this.#fetch(env);
+      return this.#fetchKeysOnce(env);
     };
-    const pauseMs = this.#pauseMs(env);
+    const pauseMs = this.#msUntilFetchAllowed(env);
     if (pauseMs <= 0) return begin();
     this.#waiting = new Promise<void>((resolve) => env.after(pauseMs, resolve)).then(begin);
     return this.#waiting;
   }
 
-  #fetch(env: RunningEnv): Promise<void> {
+  #fetchKeysOnce(env: RunningEnv): Promise<void> {
     this.#running ??= this.#replaceKeys(env).finally(() => {
       this.#running = undefined;
     });

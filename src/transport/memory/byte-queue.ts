@@ -29,7 +29,7 @@ export class ByteQueue {
       taken.set(part, filled);
       filled += part.length;
       this.#offset += part.length;
-      if (this.#offset === chunk.length) this.#dropFirst();
+      if (this.#offset === chunk.length) this.#dropFirstChunk();
     }
     this.#length -= length;
     return taken;
@@ -42,7 +42,7 @@ export class ByteQueue {
     this.#length = 0;
   }
 
-  #dropFirst(): void {
+  #dropFirstChunk(): void {
     this.#first++;
     this.#offset = 0;
     if (this.#first < 64 && this.#first < this.#chunks.length) return;

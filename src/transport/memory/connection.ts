@@ -121,7 +121,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   /** @internal Breaks the connection for this end only. The other end is not notified. */
   breakDown(cause: Error): void {
     if (this.#state === "handshake") this.#owner.onHandshake(this, { type: "reset" });
-    else if (this.#state === "open") this.#finish(cause);
+    else if (this.#state === "open") this.#markClosed(cause);
   }
 
   /** @internal Called when the node crashes. If `isSilent`, the peer notices nothing until it sends something and the host is back. */
@@ -129,7 +129,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     if (this.isOver) return;
     this.#state = "dead";
     this.#owner = heir;
-    if (!isSilent) this.#reset();
+    if (!isSilent) this.#sendResetOnce();
     this.#incoming.rearm();
     this.#onOver();
   }
@@ -185,8 +185,8 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
 
   destroy(): void {
     if (this.isOver) return;
-    this.#reset();
-    this.#finish(undefined);
+    this.#sendResetOnce();
+    this.#markClosed(undefined);
   }
 
   // ── For the pipes ──
@@ -203,17 +203,17 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     if (this.#state === "open") {
       this.#handlers?.onData(bytes);
       if (this.areBytesLent) bytes.fill(TAKEN_BACK);
-    } else if (this.#state === "dead") this.#reset();
+    } else if (this.#state === "dead") this.#sendResetOnce();
   }
 
   onSignal(signal: PipeSignal): void {
     if (this.#state === "dead") {
-      if (signal.type !== "reset") this.#reset();
+      if (signal.type !== "reset") this.#sendResetOnce();
     } else if (this.#state === "handshake") {
       this.#owner.onHandshake(this, signal);
     } else if (this.#state === "open") {
       if (signal.type === "end") this.#onEnd();
-      else if (signal.type === "reset") this.#finish(new Error("connection reset by peer"));
+      else if (signal.type === "reset") this.#markClosed(new Error("connection reset by peer"));
       else this.#owner.onHandshake(this, signal);
     }
   }
@@ -235,17 +235,17 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   }
 
   #finishIfEnded(): void {
-    if (this.#state === "open" && this.#hasPeerEnded && this.#outgoing.isEndSent) this.#finish(undefined);
+    if (this.#state === "open" && this.#hasPeerEnded && this.#outgoing.isEndSent) this.#markClosed(undefined);
   }
 
   /** Sends one reset. A dead end answers every arrival, but the first reset is enough. */
-  #reset(): void {
+  #sendResetOnce(): void {
     if (this.#wasReset) return;
     this.#wasReset = true;
     this.#outgoing.reset();
   }
 
-  #finish(cause: Error | undefined): void {
+  #markClosed(cause: Error | undefined): void {
     this.#state = "closed";
     this.#defer(() => {
       if (this.#state !== "closed") return;

@@ -38,14 +38,14 @@ export class MemoryDatagrams {
         const socket = { ...options, host, port: options.multicast?.group.port ?? port ?? this.#nextPort++ };
         this.#sockets.add(socket);
         return {
-          send: (bytes, to) => this.#send(socket, bytes, to),
+          send: (bytes, to) => this.#sendPacket(socket, bytes, to),
           close: async () => void this.#sockets.delete(socket),
         };
       },
     };
   }
 
-  #send(sender: Bound, bytes: Uint8Array, to: HostAndPort): void {
+  #sendPacket(sender: Bound, bytes: Uint8Array, to: HostAndPort): void {
     const via = interfaceOf(sender);
     if (via === undefined || !this.#sockets.has(sender)) return;
     for (const socket of this.#sockets) {

@@ -165,7 +165,7 @@ export class MemoryNetwork implements MemoryEndOwner {
    */
   connect(dialler: MemoryTransport, address: Address, protocol: Protocol): MemoryConnection {
     const to = this.#conditions.leadsTo?.(dialler.address, address, protocol) ?? address;
-    const onOver = (): void => this.#onOver(pair);
+    const onOver = (): void => this.#onConnectionEnded(pair);
     const common = { owner: this, onOver };
     const near = new MemoryConnection({
       ...common,
@@ -214,7 +214,7 @@ export class MemoryNetwork implements MemoryEndOwner {
 
   onGone(): void {}
 
-  #onOver(pair: Pair): void {
+  #onConnectionEnded(pair: Pair): void {
     if (!pair.ends.every((end) => end.isOver || end.env === undefined)) return;
     for (const pipe of pair.pipes) pipe.becomeBlackHole();
     this.#pairs.delete(pair);

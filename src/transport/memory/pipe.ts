@@ -109,7 +109,7 @@ export class Pipe {
   write(bytes: Uint8Array): boolean {
     if (this.#end !== "no") return false;
     this.#unsent.push(bytes);
-    this.#send();
+    this.#sendWithinWindow();
     if (this.unsentBytes >= LIMITS.streamHighWaterBytes) this.#isDrainAwaited = true;
     return !this.#isDrainAwaited;
   }
@@ -118,12 +118,12 @@ export class Pipe {
   end(): void {
     if (this.#end !== "no") return;
     this.#end = "asked";
-    this.#send();
+    this.#sendWithinWindow();
   }
 
   /** Sends a signal immediately, without waiting for unsent bytes. */
   signal(signal: PipeSignal): void {
-    this.#push({ signal, length: 0, dueUs: 0 });
+    this.#enqueueWithDelay({ signal, length: 0, dueUs: 0 });
     this.arm();
   }
 
@@ -134,16 +134,16 @@ export class Pipe {
     this.signal({ type: "reset" });
   }
 
-  #send(): void {
+  #sendWithinWindow(): void {
     while (this.#end !== "sent" && this.unsentBytes > 0) {
       const length = Math.min(this.unsentBytes, SEGMENT_BYTES);
       if (this.#inFlight.length + length > WINDOW_BYTES) break;
       this.#inFlight.push(this.#unsent.take(length));
-      this.#push({ signal: undefined, length, dueUs: 0 });
+      this.#enqueueWithDelay({ signal: undefined, length, dueUs: 0 });
     }
     if (this.#end === "asked" && this.unsentBytes === 0) {
       this.#end = "sent";
-      this.#push({ signal: { type: "end" }, length: 0, dueUs: 0 });
+      this.#enqueueWithDelay({ signal: { type: "end" }, length: 0, dueUs: 0 });
       this.#source.onEndSent();
     }
     if (this.#isDrainAwaited && this.unsentBytes === 0) {
@@ -153,7 +153,7 @@ export class Pipe {
     this.arm();
   }
 
-  #push(item: Item): void {
+  #enqueueWithDelay(item: Item): void {
     const nowUs = this.#target.arrivalEnv()?.clock.monotonicUs() ?? this.#lastDueUs;
     const rate = this.#conditions.bytesPerSecond?.(this.from, this.to);
     this.#freeAtUs = Math.max(this.#freeAtUs, nowUs);
@@ -168,7 +168,7 @@ export class Pipe {
   /** Sets the timer for the next item that the receiver can take. Also called when the receiver starts reading. */
   arm(): void {
     if (this.#timer !== undefined || this.#isStalled || this.#isBlackHole) return;
-    const next = this.#next();
+    const next = this.#peekDeliverable();
     const env = next && this.#target.arrivalEnv();
     if (next === undefined) return;
     if (env === undefined) {
@@ -178,7 +178,7 @@ export class Pipe {
     const delayUs = Math.max(0, next.dueUs - env.clock.monotonicUs());
     this.#timer = env.after(delayUs / 1000, () => {
       this.#timer = undefined;
-      this.#arrive();
+      this.#deliverNextItem();
     });
   }
 
@@ -207,15 +207,15 @@ export class Pipe {
   }
 
   /** The next item that the receiver can take. */
-  #next(): Item | undefined {
+  #peekDeliverable(): Item | undefined {
     const [head] = this.#items;
     if (head === undefined || this.#target.isReading || !needsReader(head)) return head;
     const last = this.#items.at(-1);
     return last?.signal?.type === "reset" ? last : undefined;
   }
 
-  #arrive(): void {
-    const item = this.#next();
+  #deliverNextItem(): void {
+    const item = this.#peekDeliverable();
     const env = this.#target.arrivalEnv();
     if (item === undefined) return;
     if (env === undefined || this.#conditions.isBlocked?.(this.from, this.to)) {
@@ -234,7 +234,7 @@ export class Pipe {
       return;
     }
     const bytes = this.#takeBytes(nowUs);
-    this.#send(); // also sets the next timer
+    this.#sendWithinWindow(); // also sets the next timer
     this.#target.onBytes(bytes);
   }
 

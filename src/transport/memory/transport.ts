@@ -151,7 +151,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   acceptCircuit(id: PeerId, circuit: Circuit): void {
     if (this.#listening === undefined || this.#isClosed) return;
-    const onEnd = (end: MemoryConnection): void => void this.#admit(end, id);
+    const onEnd = (end: MemoryConnection): void => void this.#admitConnection(end, id);
     this.#enterCircuit({ id, circuit }, onEnd, () => this.counters.handshakesFailed++);
   }
 
@@ -238,7 +238,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
         if (leg.end.isOver) return onMissed();
         leg.end.reroute(routeOf(id, circuit));
         onEnd(leg.end);
-        leg.forwardSignals((signal) => this.#onSignal(leg.end, signal));
+        leg.forwardSignals((signal) => this.#onHandshakeSignal(leg.end, signal));
       };
       return this.#splices.take(token, { onLeg, onMissed });
     }
@@ -257,14 +257,14 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   onHandshake(end: MemoryConnection, signal: PipeSignal): void {
     const leg = this.#legs.get(end);
-    if (leg === undefined) this.#onSignal(end, signal);
+    if (leg === undefined) this.#onHandshakeSignal(end, signal);
     else leg.onSignal(signal);
   }
 
-  #onSignal(end: MemoryConnection, signal: PipeSignal): void {
+  #onHandshakeSignal(end: MemoryConnection, signal: PipeSignal): void {
     if (signal.type === "token") this.#onToken(end, signal.token);
     else if (signal.type === "hello") this.#onHello(end, signal.peerId, signal.session);
-    else if (signal.type === "verdict") this.#onVerdict(end, signal.verdict);
+    else if (signal.type === "verdict") this.#onHandshakeResult(end, signal.verdict);
     else if (signal.type === "open") this.#onOpen(end);
     else if (signal.type === "reset") this.#onBroken(end);
   }
@@ -290,11 +290,11 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     const leg = new MemoryLeg(end);
     this.#ends.add(end);
     this.#legs.set(end, leg);
-    if (!this.#splices.arrive(token, leg)) this.#refuse(end);
+    if (!this.#splices.arrive(token, leg)) this.#failHandshake(end);
   }
 
   /** Starts the handshake of an incoming connection, or destroys it if a limit is reached. */
-  #admit(end: MemoryConnection, peerId: PeerId): Accepted | undefined {
+  #admitConnection(end: MemoryConnection, peerId: PeerId): Accepted | undefined {
     this.#ends.add(end);
     const slot = this.#admission.enter(parseAddress(end.remoteAddress)?.host ?? end.remoteAddress);
     if (slot === undefined) {
@@ -304,7 +304,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     }
     const deadline = this.env.after(this.#limits.handshakeTimeoutMs, () => {
       this.counters.handshakesTimedOut++;
-      this.#refuse(end);
+      this.#failHandshake(end);
     });
     const accepted = { slot, deadline, peerId };
     this.#accepted.set(end, accepted);
@@ -314,13 +314,13 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   #onHello(end: MemoryConnection, peerId: PeerId, session: MemorySession): void {
     // Both ends of a circuit have dialed.
     if (this.#dialling.has(end) || end.isOver) return this.#onBroken(end);
-    const accepted = this.#accepted.get(end) ?? this.#admit(end, peerId);
+    const accepted = this.#accepted.get(end) ?? this.#admitConnection(end, peerId);
     if (accepted === undefined) return;
-    if (accepted.peerId !== peerId) return this.#refuse(end);
+    if (accepted.peerId !== peerId) return this.#failHandshake(end);
     end.session = session;
     const verdict = this.#checkHandshake(end, peerId);
     end.send({ type: "verdict", verdict });
-    if (!verdict.ok) this.#refuse(end);
+    if (!verdict.ok) this.#failHandshake(end);
   }
 
   #checkHandshake(end: MemoryConnection, peerId: PeerId): HandshakeVerdict {
@@ -331,15 +331,15 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     return { ok: true, peerId: this.peerId };
   }
 
-  #refuse(end: MemoryConnection): void {
+  #failHandshake(end: MemoryConnection): void {
     this.counters.handshakesFailed++;
     end.destroy();
   }
 
-  #onVerdict(end: MemoryConnection, verdict: HandshakeVerdict): void {
+  #onHandshakeResult(end: MemoryConnection, verdict: HandshakeVerdict): void {
     const dialling = this.#dialling.get(end);
     // The accepting end of a circuit gets a verdict if the relay does not listen.
-    if (dialling === undefined) return this.#refuse(end);
+    if (dialling === undefined) return this.#failHandshake(end);
     this.#dialling.delete(end);
     const refused = this.#problemWith(verdict, end.remoteAddress, dialling.expectedId);
     if (refused !== undefined || !verdict.ok) {

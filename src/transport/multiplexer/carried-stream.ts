@@ -107,7 +107,7 @@ export class CarriedStream implements Connection {
 
   start(handlers: ByteStreamHandlers): void {
     this.#handlers = handlers;
-    queueMicrotask(() => this.#deliver());
+    queueMicrotask(() => this.#deliverToReader());
   }
 
   // ── Out ──
@@ -118,14 +118,14 @@ export class CarriedStream implements Connection {
       if (this.#waitingBytes === 0) this.#window.begin();
       this.#waiting.push(bytes);
       this.#waitingBytes += bytes.length;
-      if (this.#pieceBytes > 0) this.#carrier.onReady(this);
+      if (this.#nextPieceBytes > 0) this.#carrier.onReady(this);
     }
     if (this.#waitingBytes >= LIMITS.streamHighWaterBytes) this.#isFull = true;
     return !this.#isFull;
   }
 
   get bufferedBytes(): number {
-    this.#forgetLeft();
+    this.#dropSentPieces();
     return this.#waitingBytes + this.#leavingBytes;
   }
 
@@ -138,13 +138,13 @@ export class CarriedStream implements Connection {
   /** @internal Passes one piece to the carrier. Returns true if the stream has more to send and enough credit for it. */
   sendPiece(): boolean {
     const [first] = this.#waiting;
-    const length = this.#pieceBytes;
+    const length = this.#nextPieceBytes;
     if (first === undefined || length === 0) return false;
     if (length === first.length) this.#waiting.shift();
     else this.#waiting[0] = first.subarray(length);
     this.#waitingBytes -= length;
     this.#window.onSent(length);
-    this.#forgetLeft();
+    this.#dropSentPieces();
     this.#carrier.sendBytes(this.id, first.subarray(0, length));
     this.#leaving.push({ bytes: length, atBytes: this.#carrier.sentBytes });
     this.#leavingBytes += length;
@@ -155,20 +155,20 @@ export class CarriedStream implements Connection {
         if (this.#over === undefined) this.#handlers?.onDrain();
       });
     }
-    return this.#pieceBytes > 0;
+    return this.#nextPieceBytes > 0;
   }
 
   /**
    * Length of the next piece. 0 if nothing waits, or if the window has no room for the whole piece. Smaller pieces
    * would not be worth their frames.
    */
-  get #pieceBytes(): number {
+  get #nextPieceBytes(): number {
     const length = Math.min(this.#waiting[0]?.length ?? 0, LIMITS.carriedPieceBytes);
     return length <= this.#window.room ? length : 0;
   }
 
   /** Removes the pieces that have left. */
-  #forgetLeft(): void {
+  #dropSentPieces(): void {
     if (this.#leavingBytes === 0) return;
     const { leftBytes } = this.#carrier;
     while (this.#leaving[0] !== undefined && this.#leaving[0].atBytes <= leftBytes) {
@@ -181,7 +181,7 @@ export class CarriedStream implements Connection {
     if (!this.#isEnding || this.#isEndSent || this.#waitingBytes > 0) return;
     this.#isEndSent = true;
     this.#carrier.sendEnd(this.id);
-    queueMicrotask(() => this.#deliver());
+    queueMicrotask(() => this.#deliverToReader());
   }
 
   // ── In ──
@@ -193,13 +193,13 @@ export class CarriedStream implements Connection {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    queueMicrotask(() => this.#deliver());
+    queueMicrotask(() => this.#deliverToReader());
   }
 
   destroy(): void {
     if (this.#over !== undefined) return;
     this.#carrier.sendDestroyed(this.id);
-    this.#finish(undefined);
+    this.#markClosed(undefined);
   }
 
   /** @internal @throws DecodeError */
@@ -210,31 +210,31 @@ export class CarriedStream implements Connection {
       throw new DecodeError("received more data than the multiplexed stream's window allows");
     if (this.#over !== undefined || bytes.length === 0) return;
     this.#kept.push(bytes);
-    this.#deliver();
+    this.#deliverToReader();
   }
 
   /** @internal @throws DecodeError */
   onRoom(bytes: number): void {
     this.#window.onRead(bytes);
-    if (this.#pieceBytes > 0) this.#carrier.onReady(this);
+    if (this.#nextPieceBytes > 0) this.#carrier.onReady(this);
   }
 
   /** @internal @throws DecodeError */
   onEnd(): void {
     if (this.#hasPeerEnded) throw new DecodeError("a multiplexed stream was ended twice");
     this.#hasPeerEnded = true;
-    this.#deliver();
+    this.#deliverToReader();
   }
 
   /** @internal Called when the peer destroyed the stream, or when the carrier broke. */
   breakDown(cause: Error): void {
     // Both sides have ended gracefully, and our reader may still read the rest.
     if (this.#isEndSent && this.#hasPeerEnded) return;
-    this.#finish(cause);
+    this.#markClosed(cause);
   }
 
   /** Delivers the received bytes, then the end and the close. Stops while the reader pauses. */
-  #deliver(): void {
+  #deliverToReader(): void {
     const handlers = this.#handlers;
     if (handlers === undefined || this.#isDelivering) return;
     this.#isDelivering = true;
@@ -249,7 +249,7 @@ export class CarriedStream implements Connection {
         this.#isEndReported = true;
         handlers.onEnd();
       }
-      if (this.#isEndSent) this.#finish(undefined);
+      if (this.#isEndSent) this.#markClosed(undefined);
     }
     if (this.#over === undefined || this.#isCloseReported) return;
     this.#isCloseReported = true;
@@ -265,13 +265,13 @@ export class CarriedStream implements Connection {
     this.#read = 0;
   }
 
-  #finish(cause: Error | undefined): void {
+  #markClosed(cause: Error | undefined): void {
     if (this.#over !== undefined) return;
     this.#over = { cause };
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#kept = [];
     this.#carrier.onOver(this);
-    queueMicrotask(() => this.#deliver());
+    queueMicrotask(() => this.#deliverToReader());
   }
 }

@@ -76,7 +76,7 @@ export class Carrier implements CarriedStreamHost {
     const id = this.#nextId;
     this.#nextId += 2;
     this.link.send(FRAME.open, encodeOpen(id, protocol));
-    return this.#add(id, protocol);
+    return this.#addStream(id, protocol);
   }
 
   /**
@@ -147,7 +147,7 @@ export class Carrier implements CarriedStreamHost {
   onOver(stream: CarriedStream): void {
     this.#ready.delete(stream);
     if (!this.#streams.delete(stream.id)) return;
-    if (this.#isRemote(stream.id)) this.#remoteStreams--;
+    if (this.#isOpenedByPeer(stream.id)) this.#remoteStreams--;
     this.#closeWhenIdle();
   }
 
@@ -164,11 +164,11 @@ export class Carrier implements CarriedStreamHost {
 
   #onFrame(frame: CarrierFrame | undefined): void {
     if (frame === undefined) return;
-    if (frame.type === "open") return this.#onOpen(frame.id, frame.protocol);
+    if (frame.type === "open") return this.#onStreamOpen(frame.id, frame.protocol);
     const stream = this.#streams.get(frame.id);
     if (stream === undefined) {
       // This side has closed the stream while the peer was still sending.
-      if (frame.id < (this.#isRemote(frame.id) ? this.#remoteIdMin : this.#nextId)) return;
+      if (frame.id < (this.#isOpenedByPeer(frame.id) ? this.#remoteIdMin : this.#nextId)) return;
       throw new DecodeError("received a frame for a stream that was never opened");
     }
     if (frame.type === "bytes") stream.onBytes(frame.bytes);
@@ -177,8 +177,8 @@ export class Carrier implements CarriedStreamHost {
     else stream.breakDown(new Error("the peer aborted the stream"));
   }
 
-  #onOpen(id: number, protocol: Protocol): void {
-    if (!this.#isRemote(id) || id < this.#remoteIdMin)
+  #onStreamOpen(id: number, protocol: Protocol): void {
+    if (!this.#isOpenedByPeer(id) || id < this.#remoteIdMin)
       throw new DecodeError("the peer opened a stream with an invalid or reused id");
     this.#remoteIdMin = id + 2;
     if (this.#remoteStreams >= LIMITS.carriedStreamsMax) {
@@ -186,17 +186,17 @@ export class Carrier implements CarriedStreamHost {
     }
     if (!this.#options.isCarried(protocol)) return this.sendDestroyed(id);
     this.#remoteStreams++;
-    this.#options.onStream(this.#add(id, protocol));
+    this.#options.onStream(this.#addStream(id, protocol));
   }
 
-  #add(id: number, protocol: Protocol): CarriedStream {
+  #addStream(id: number, protocol: Protocol): CarriedStream {
     this.#idle?.cancel();
     const stream = new CarriedStream(this, id, protocol);
     this.#streams.set(id, stream);
     return stream;
   }
 
-  #isRemote(id: number): boolean {
+  #isOpenedByPeer(id: number): boolean {
     return (id % 2 === 1) !== this.link.isInitiator;
   }
 

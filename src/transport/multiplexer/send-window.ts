@@ -51,7 +51,7 @@ export class SendWindow {
     if (this.#sent - this.#read >= ROOM_BYTES_MIN) return;
     if (this.#clock.monotonicUs() - this.#reportedUs > PACE_VALID_US) this.#width = LIMITS.carriedWindowBytesMin;
     // Bytes that were sent earlier may be read already, and would make the line look faster than it is.
-    this.#beginRound(this.#sent);
+    this.#startMeasuringRound(this.#sent);
   }
 
   onSent(bytes: number): void {
@@ -70,11 +70,11 @@ export class SendWindow {
     if (tookUs < BURST_US || this.#read < untilRead) return;
     const width = Math.floor(((this.#read - fromRead) / tookUs) * IN_FLIGHT_US);
     this.#width = Math.min(LIMITS.carriedWindowBytes, Math.max(LIMITS.carriedWindowBytesMin, width));
-    this.#beginRound(this.#read);
+    this.#startMeasuringRound(this.#read);
   }
 
   /** @param fromRead - value of `#read` from which the pace is measured */
-  #beginRound(fromRead: number): void {
+  #startMeasuringRound(fromRead: number): void {
     this.#round = {
       sinceUs: this.#clock.monotonicUs(),
       fromRead,

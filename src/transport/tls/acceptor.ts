@@ -55,7 +55,7 @@ export class Acceptor {
     this.#options = options;
     this.#admission = new Admission(options.limits);
     this.#queue = new HandshakeQueue(options.env, LIMITS.handshakesPerTurnMax);
-    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (tcp) => this.#onTcp(tcp));
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (tcp) => this.#onTcpConnection(tcp));
   }
 
   /** @returns the bound port. @throws `address-in-use`, `bad-option` */
@@ -103,7 +103,7 @@ export class Acceptor {
     this.#server.close();
   }
 
-  #onTcp(tcp: Socket): void {
+  #onTcpConnection(tcp: Socket): void {
     const host = plainHost(tcp.remoteAddress);
     const port = tcp.remotePort;
     const slot = host === undefined ? undefined : this.#admission.enter(host);
@@ -143,11 +143,11 @@ export class Acceptor {
       // handshake.
       if (tcp.readableLength === 0) tcp.destroy();
       if (tcp.destroyed) return;
-      if (client.id === undefined && peekByte(tcp) === TOKEN_MARK) return this.#splice(tcp, onSpliced);
+      if (client.id === undefined && peekByte(tcp) === TOKEN_MARK) return this.#passToSplice(tcp, onSpliced);
       leave = this.#queue.add(client.host, () => {
         if (tcp.destroyed) return;
         tcp.off("close", onEarlyClose);
-        this.#handshake(tcp, onEarlyClose, (secured) => {
+        this.#startTls(tcp, onEarlyClose, (secured) => {
           deadline.cancel();
           this.#onSecure(secured, client);
         });
@@ -159,7 +159,7 @@ export class Acceptor {
   }
 
   /** Hands a socket that starts with a token to its splice, or destroys it. */
-  #splice(tcp: Socket, onSpliced: () => void): void {
+  #passToSplice(tcp: Socket, onSpliced: () => void): void {
     const { splices, sockets } = this.#options;
     if (!splices.isExpecting) return void tcp.destroy();
     readToken(tcp, (token) => {
@@ -169,7 +169,7 @@ export class Acceptor {
   }
 
   /** Starts TLS on the TCP socket, including the bytes that were read from it. */
-  #handshake(tcp: Socket, onEarlyClose: () => void, onSecure: (socket: TLSSocket) => void): void {
+  #startTls(tcp: Socket, onEarlyClose: () => void, onSecure: (socket: TLSSocket) => void): void {
     const { context, protocols, sockets } = this.#options;
     const socket = new TLSSocket(tcp, {
       isServer: true,

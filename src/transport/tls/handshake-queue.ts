@@ -23,13 +23,13 @@ export class HandshakeQueue {
   /** @returns a function that removes the handshake. It has no effect after the handshake has started */
   add(host: string, begin: () => void): () => void {
     const leave = this.#waiting.add(addressBucket(host), begin);
-    this.#turn ??= this.#env.after(0, () => this.#onNextTick());
+    this.#turn ??= this.#env.after(0, () => this.#startNextHandshakes());
     return leave;
   }
 
-  #onNextTick(): void {
+  #startNextHandshakes(): void {
     this.#turn = undefined;
     for (let left = this.#perTurnMax; left > 0; left--) this.#waiting.take()?.();
-    if (!this.#waiting.isEmpty) this.#turn ??= this.#env.after(0, () => this.#onNextTick());
+    if (!this.#waiting.isEmpty) this.#turn ??= this.#env.after(0, () => this.#startNextHandshakes());
   }
 }

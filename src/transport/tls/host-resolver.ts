@@ -70,7 +70,7 @@ export class HostResolver {
     if (known !== undefined && this.#env.clock.monotonicUs() < known.untilUs) return Promise.resolve(known.addresses);
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const question = this.#open.get(host) ?? this.#newQuestion(host);
+      const question = this.#open.get(host) ?? this.#newLookup(host);
       const waiter: Waiter = {
         resolve: (addresses) => {
           endListening();
@@ -84,18 +84,18 @@ export class HostResolver {
       question.waiters.add(waiter);
       const endListening = whenAborted(signal, (reason) => {
         question.waiters.delete(waiter);
-        if (question.waiters.size === 0) this.#close(question);
+        if (question.waiters.size === 0) this.#closeLookup(question);
         reject(reason);
       });
       this.#startNextLookup();
     });
   }
 
-  #newQuestion(host: string): Question {
+  #newLookup(host: string): Question {
     const question: Question = { host, waiters: new Set(), grace: undefined, cancel: () => {} };
     this.#open.set(host, question);
     this.#queue.add(question);
-    if (host.includes(".")) question.grace = this.#env.after(GRACE_MS, () => this.#queryServers(question));
+    if (host.includes(".")) question.grace = this.#env.after(GRACE_MS, () => this.#queryDnsServers(question));
     return question;
   }
 
@@ -113,7 +113,7 @@ export class HostResolver {
         (addresses) => this.#cacheAnswer(host, addresses),
         (cause: unknown) => {
           if (isSilence(cause)) remember(this.#silent, host);
-          this.#settle(host, (waiter) => waiter.reject(cause));
+          this.#settleLookup(host, (waiter) => waiter.reject(cause));
         },
       )
       .finally(() => {
@@ -122,7 +122,7 @@ export class HostResolver {
       });
   }
 
-  #queryServers(question: Question): void {
+  #queryDnsServers(question: Question): void {
     const { answer, cancel } = this.#questions.queryServers(question.host);
     question.cancel = cancel;
     answer.then(
@@ -139,17 +139,17 @@ export class HostResolver {
     this.#answers.delete(host);
     if (this.#answers.size >= REMEMBERED_MAX) this.#answers.delete([...this.#answers.keys()][0] as string);
     this.#answers.set(host, { addresses, untilUs: this.#env.clock.monotonicUs() + ANSWER_MS * 1_000 });
-    this.#settle(host, (waiter) => waiter.resolve(addresses));
+    this.#settleLookup(host, (waiter) => waiter.resolve(addresses));
   }
 
-  #settle(host: string, report: (waiter: Waiter) => void): void {
+  #settleLookup(host: string, report: (waiter: Waiter) => void): void {
     const question = this.#open.get(host);
     if (question === undefined) return;
-    this.#close(question);
+    this.#closeLookup(question);
     for (const waiter of question.waiters) report(waiter);
   }
 
-  #close(question: Question): void {
+  #closeLookup(question: Question): void {
     if (this.#open.get(question.host) === question) this.#open.delete(question.host);
     this.#queue.delete(question);
     question.grace?.cancel();

@@ -130,10 +130,10 @@ export class QueueCollection implements Collection {
     const record = (after ?? before) as QueueRecord;
     // Whether an ended job can be dropped depends on its edges.
     const parent = record.type === "edge" ? this.entries.get(record.id) : undefined;
-    if (parent?.hasEnded) this.#indexEnded(parent, -1);
+    if (parent?.hasEnded) this.#indexEndedJob(parent, -1);
     if (before !== undefined) this.#updateIndexes(before, -1);
     if (after !== undefined) this.#updateIndexes(after, 1);
-    if (parent?.hasEnded) this.#indexEnded(parent, 1);
+    if (parent?.hasEnded) this.#indexEndedJob(parent, 1);
     if (record.type !== "job") return;
     if (after === undefined) this.entries.delete(record.id);
     else this.entries.set(record.id, record);
@@ -230,7 +230,7 @@ export class QueueCollection implements Collection {
     switch (record.type) {
       case "job":
         change(indexes[record.state], record, sign);
-        if (record.hasEnded) this.#indexEnded(record, sign, bytes);
+        if (record.hasEnded) this.#indexEndedJob(record, sign, bytes);
         else if (record.lane !== undefined && record.holdsPlace) change(indexes.laned, record, sign);
         else if (record.state === "waiting") change(indexes.ready, record, sign);
         return;
@@ -252,7 +252,7 @@ export class QueueCollection implements Collection {
     }
   }
 
-  #indexEnded(job: JobRecord, sign: 1 | -1, bytes = recordBytes(job)): void {
+  #indexEndedJob(job: JobRecord, sign: 1 | -1, bytes = recordBytes(job)): void {
     if (this.edgesOf(job.id, 1).length > 0) return;
     if (job.state === "failed") return change(this.indexes.failures, job, sign);
     change(this.indexes.finished, job, sign);

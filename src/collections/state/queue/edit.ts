@@ -25,7 +25,7 @@ export class QueueEdit {
   static run<R>(store: Store, name: string, work: (edit: QueueEdit) => R): R {
     const edit = new QueueEdit(store, store.open(name, KIND.queue) as QueueCollection);
     const result = work(edit);
-    for (const one of edit.#others?.values() ?? [edit]) one.#close();
+    for (const one of edit.#others?.values() ?? [edit]) one.#finishEdit();
     return result;
   }
 
@@ -85,7 +85,7 @@ export class QueueEdit {
     this.put(before, { type: "lane", key, open, running, priority, order, isFull, restsUntilMs, starts });
   }
 
-  #close(): void {
+  #finishEdit(): void {
     const { store, queue } = this;
     queue.setAlarms(store);
     // Workers also need to know of changes to lanes, slots and other workers.

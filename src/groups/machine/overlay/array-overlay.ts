@@ -50,7 +50,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
       const item = this.#itemAt(index);
       return item === HOLE ? undefined : this.#views.view(item);
     }
-    this.#refuseNamed(key);
+    this.#rejectNamedField(key);
     const method = this.#isFrozen ? undefined : MOVING.get(key);
     const inherited: unknown = Reflect.get(this.#prototype, key, receiver);
     return method === undefined ? inherited : this.#wrapMovingMethod(method, inherited as Method);
@@ -78,7 +78,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     const index = indexOf(key);
     if (index !== undefined) return this.#itemAt(index) !== HOLE;
     if (key === "length") return true;
-    this.#refuseNamed(key);
+    this.#rejectNamedField(key);
     return Reflect.has(this.#prototype, key);
   }
 
@@ -180,7 +180,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
   }
 
   /** Gives up on an array with named fields, such as the result of `match`. */
-  #refuseNamed(key: PropertyKey): void {
+  #rejectNamedField(key: PropertyKey): void {
     if (Object.hasOwn(this.#items, key)) this.#views.giveUp("a named field of an array");
   }
 }

@@ -74,10 +74,10 @@ export class PlainPieces implements IterableIterator<unknown> {
 
   next(): IteratorResult<unknown, undefined> {
     const level = this.#levels.at(-1);
-    if (level !== undefined) return { done: false, value: this.#pieceOf(level) };
+    if (level !== undefined) return { done: false, value: this.#nextPieceOf(level) };
     if (this.#isBegun) return { done: true, value: undefined };
     this.#isBegun = true;
-    return { done: false, value: this.#open(this.#state, undefined) };
+    return { done: false, value: this.#openContainer(this.#state, undefined) };
   }
 
   /**
@@ -91,13 +91,13 @@ export class PlainPieces implements IterableIterator<unknown> {
   }
 
   /** The next piece of the innermost container. */
-  #pieceOf(level: Level): PlainPiece {
+  #nextPieceOf(level: Level): PlainPiece {
     const items: unknown[] = [];
     const start = level.length;
     let weight = 0;
     this.#named = () => this.#itemNames(level, start, items);
     for (;;) {
-      const item = level.held ?? this.#nextOf(level);
+      const item = level.held ?? this.#nextItemOf(level);
       level.held = undefined;
       if (item === undefined) break;
       const [key, value] = item;
@@ -114,22 +114,22 @@ export class PlainPieces implements IterableIterator<unknown> {
         return this.#encodeHoles(level, holes);
       }
       level.length += 1;
-      if (isOpened) return this.#open(value as Container, level);
+      if (isOpened) return this.#openContainer(value as Container, level);
       if (level.kind === "array" || level.kind === "set") items.push(value);
       else items.push(key, value);
       weight += 1 + childWeight;
     }
-    return items.length > 0 ? [FILL, items] : this.#close(level);
+    return items.length > 0 ? [FILL, items] : this.#closeContainer(level);
   }
 
-  #nextOf(level: Level): readonly [unknown, unknown] | undefined {
+  #nextItemOf(level: Level): readonly [unknown, unknown] | undefined {
     const next = level.items.next();
     if (next.done === true) return undefined;
     if (level.kind !== "record" || next.value[0] !== "__proto__") return next.value;
     throw refusal(`${this.#pathOf(level)}.__proto__ is not allowed, because it would be mistaken for the prototype`);
   }
 
-  #open(value: object, parent: Level | undefined): PlainPiece {
+  #openContainer(value: object, parent: Level | undefined): PlainPiece {
     const kind = containerKindOf(value);
     // The path is only built for an error, because it is long in a deep state.
     const name = (): string =>
@@ -162,7 +162,7 @@ export class PlainPieces implements IterableIterator<unknown> {
     return [HOLES, count, hole];
   }
 
-  #close(level: Level): PlainPiece {
+  #closeContainer(level: Level): PlainPiece {
     const holes = level.kind === "array" ? (level.container as unknown[]).length - level.length : 0;
     if (holes > 0) return this.#encodeHoles(level, holes);
     this.#levels.pop();
@@ -224,7 +224,7 @@ export class PlainStateBuilder implements ChunkCollector {
     if (!Array.isArray(chunk)) throw new DecodeError("a snapshot chunk is not an array");
     const [what, argument, key] = chunk as unknown[];
     const current = this.#path[this.#path.length - 1];
-    if (what === OPEN) this.#open(current, argument, key);
+    if (what === OPEN) this.#openContainer(current, argument, key);
     else if (current === undefined) throw new DecodeError("a snapshot chunk is outside the state's root object");
     else if (what === FILL && Array.isArray(argument)) fill(current, argument);
     else if (what === HOLES && Array.isArray(current)) leaveOut(current, argument);
@@ -242,7 +242,7 @@ export class PlainStateBuilder implements ChunkCollector {
     return plainChunks(this.take());
   }
 
-  #open(current: Container | undefined, kind: unknown, key: unknown): void {
+  #openContainer(current: Container | undefined, kind: unknown, key: unknown): void {
     if (this.#root !== undefined && current === undefined) throw new DecodeError("two states in one snapshot");
     const opened = emptyOf(kind);
     if (current !== undefined) add(current, key, opened);

@@ -47,7 +47,7 @@ class Copier {
     return copy;
   }
 
-  #valueOf(value: unknown): unknown {
+  #copyValue(value: unknown): unknown {
     return isObject(value) ? this.#copyOf(value) : value;
   }
 
@@ -114,8 +114,9 @@ class Copier {
 
   #fillTable(copy: Table, source: Table): void {
     if (copy instanceof Map)
-      for (const [key, value] of source as Map<unknown, unknown>) copy.set(this.#valueOf(key), this.#valueOf(value));
-    else for (const value of source as Set<unknown>) copy.add(this.#valueOf(value));
+      for (const [key, value] of source as Map<unknown, unknown>)
+        copy.set(this.#copyValue(key), this.#copyValue(value));
+    else for (const value of source as Set<unknown>) copy.add(this.#copyValue(value));
   }
 }
 
