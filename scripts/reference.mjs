@@ -65,12 +65,7 @@ function handWritten(path) {
 }
 
 function readPublicTypes(createProgram) {
-  const extra = [
-    "src/env/errors.ts",
-    "src/metrics/names.ts",
-    "src/metrics/released-names.ts",
-    "src/groups/api/types.ts",
-  ];
+  const extra = ["src/env/errors.ts", "src/metrics/names.ts", "src/metrics/legacy-names.ts", "src/groups/api/types.ts"];
   const program = createProgram([...Object.values(ENTRIES), ...extra]);
   const checker = program.getTypeChecker();
   const exportsOf = (path) => {
@@ -149,7 +144,7 @@ function metricsOf({ exportsOf }) {
     const [name, labels, help] = args.map(({ text }) => text);
     return `| \`mosaik_${name}\` | ${kind} | ${labels.replaceAll(/\w+/g, "`$&`")} | ${help} |`;
   });
-  const released = callsIn("src/metrics/released-names.ts", "RELEASED_METRICS").map(
+  const released = callsIn("src/metrics/legacy-names.ts", "RELEASED_METRICS").map(
     ({ args: [name, help] }) => `| \`mosaik_${name.text}\` | ${help.text} |`,
   );
   return [

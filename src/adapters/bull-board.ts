@@ -9,9 +9,9 @@ import {
   placeholderRow,
   TABS,
   unreadableJob,
-} from "./board-jobs.ts";
-import { fromBoardValue } from "./board-values.ts";
-import { readIfReady } from "./options.ts";
+} from "./bull-board-jobs.ts";
+import { fromBoardValue } from "./bull-board-values.ts";
+import { readIfReady } from "./store-options.ts";
 
 /** Options of `bullBoardAdapter`. */
 export type BullBoardOptions<V> = Options<{

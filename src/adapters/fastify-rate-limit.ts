@@ -1,6 +1,6 @@
 import type { CollectionGroup } from "../collections/index.ts";
 import { HitCounters, type HitWindow } from "./hit-counters.ts";
-import { checkStoreOptions, type StoreOptions } from "./options.ts";
+import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
 
 type Done = (error: Error | null, result?: { current: number; ttl: number }) => void;
 

@@ -1,8 +1,8 @@
 import { type CollectionGroup, defineMap, type Lifetime, type ReplicatedMap } from "../collections/index.ts";
-import { writeUntil } from "./expiry.ts";
-import { storedKey } from "./keys.ts";
-import { readFrom, readIfReady, type StoreOptions } from "./options.ts";
 import { PendingWrites } from "./pending-writes.ts";
+import { readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
+import { storedKey } from "./stored-key.ts";
+import { writeUntil } from "./write-with-expiry.ts";
 
 /** The hits in a key's current window, and the time until that window ends. */
 export type HitWindow = Readonly<{ hits: number; leftMs: number }>;

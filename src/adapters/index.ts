@@ -7,7 +7,7 @@
 export { type BullBoardOptions, bullBoardAdapter } from "./bull-board.ts";
 export { type FastifyLimitStorage, fastifyRateLimitStore } from "./fastify-rate-limit.ts";
 export { type KeyvOptions, type KeyvStorage, keyvStore } from "./keyv.ts";
-export type { StoreOptions } from "./options.ts";
 export { type LimitStorage, rateLimitStore } from "./rate-limit.ts";
 export { type SessionOptions, sessionStore } from "./sessions.ts";
 export { type SocketOptions, socketAdapter } from "./socket-io/index.ts";
+export type { StoreOptions } from "./store-options.ts";

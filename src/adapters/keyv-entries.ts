@@ -8,9 +8,9 @@ import {
   type ReplicatedMap,
 } from "../collections/index.ts";
 import { LIMITS } from "../env/index.ts";
-import { storedKey } from "./keys.ts";
-import { readFrom, type StoreOptions } from "./options.ts";
 import { PendingWrites } from "./pending-writes.ts";
+import { readFrom, type StoreOptions } from "./store-options.ts";
+import { storedKey } from "./stored-key.ts";
 
 type Outcome = PromiseSettledResult<boolean>;
 

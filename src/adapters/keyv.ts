@@ -1,7 +1,7 @@
 import type { CacheItem, CollectionGroup } from "../collections/index.ts";
 import { badOption, kindOf, type Options } from "../env/index.ts";
 import { KeyvEntries } from "./keyv-entries.ts";
-import { checkStoreOptions, type StoreOptions } from "./options.ts";
+import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
 
 /** The options of `keyvStore`. */
 export type KeyvOptions = StoreOptions &

@@ -7,10 +7,10 @@ import {
   type ReplicatedMap,
 } from "../collections/index.ts";
 import { badOption, type Options } from "../env/index.ts";
-import { type ExpiringWrite, ttlUntil, writeUntil } from "./expiry.ts";
-import { storedKey } from "./keys.ts";
-import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./options.ts";
 import { PendingWrites } from "./pending-writes.ts";
+import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
+import { storedKey } from "./stored-key.ts";
+import { type ExpiringWrite, ttlUntil, writeUntil } from "./write-with-expiry.ts";
 
 /** Options of `sessionStore`. */
 export type SessionOptions = StoreOptions &

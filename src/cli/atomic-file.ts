@@ -1,7 +1,7 @@
 import { promises as files, type Stats } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { EXIT } from "./cli-command.ts";
-import { CliFailure, wrongUsage } from "./failure.ts";
+import { CliFailure, wrongUsage } from "./cli-failure.ts";
 
 export interface WrittenBytes<T> {
   readonly bytes: number;

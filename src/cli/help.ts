@@ -1,5 +1,5 @@
 import type { CliCommand } from "./cli-command.ts";
-import { optionsOf, usageOf } from "./parse.ts";
+import { optionsOf, usageOf } from "./parse-arguments.ts";
 
 const WIDTH = 80;
 

@@ -3,7 +3,7 @@ import type { Network, NetworkOptions } from "../index.ts";
 import type { NodeSearch } from "../inspection/index.ts";
 import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
-import { CliFailure, wrongUsage } from "./failure.ts";
+import { CliFailure, wrongUsage } from "./cli-failure.ts";
 import { adviceIfRefused } from "./inspect-network.ts";
 import { searchNodes, sourcesOf } from "./search-nodes.ts";
 import type { Settings } from "./settings.ts";

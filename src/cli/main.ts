@@ -1,11 +1,11 @@
 import { nearestName, VERSION } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
 import { type CliCommand, EXIT } from "./cli-command.ts";
+import { type CliFailure, failureOf, wrongUsage } from "./cli-failure.ts";
 import { COMMANDS } from "./commands/index.ts";
-import { type CliFailure, failureOf, wrongUsage } from "./failure.ts";
 import { helpText, overviewText } from "./help.ts";
 import { Output, type TextWriter } from "./output.ts";
-import { ownArguments, parseCall, refuseSecrets } from "./parse.ts";
+import { ownArguments, parseCall, refuseSecrets } from "./parse-arguments.ts";
 import { endSearch } from "./search-nodes.ts";
 import { Settings } from "./settings.ts";
 import type { EndSignals } from "./signals.ts";

@@ -2,7 +2,7 @@ import { realEnv, tryWithin } from "../env/index.ts";
 import type { Codec, CollectionGroup, Network } from "../index.ts";
 import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
-import { CliFailure } from "./failure.ts";
+import { CliFailure } from "./cli-failure.ts";
 import { inspectNetwork } from "./inspect-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */

@@ -4,7 +4,7 @@ import { Socket } from "node:net";
 import { addAbortSignal, type Readable, Transform, type Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TextDecoder } from "node:util";
-import { wrongUsage } from "./failure.ts";
+import { wrongUsage } from "./cli-failure.ts";
 
 const CHECK_FOR_READER_MS = 50;
 const STANDARD = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];

@@ -11,7 +11,7 @@ import {
   signalOutsiders,
   signalProgram,
 } from "./process-tree.ts";
-import { BROADCAST_MS, SignalWitness } from "./signal-broadcast-detector.ts";
+import { BROADCAST_MS, SignalBroadcastDetector } from "./signal-broadcast-detector.ts";
 import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
 /** Readings of two clocks that all processes of a host share. The monotonic one may pause while the host is suspended, and the other may jump. */
@@ -94,9 +94,9 @@ export function runGuard(program: readonly string[]): void {
 class Guard {
   readonly #program: readonly string[];
   /** Sees the signals for all processes. */
-  readonly #witness: SignalWitness | undefined;
+  readonly #witness: SignalBroadcastDetector | undefined;
   /** At a terminal, also sees the signals for the shell's job. */
-  readonly #jobWitness: SignalWitness | undefined;
+  readonly #jobWitness: SignalBroadcastDetector | undefined;
   /** At a terminal this guard is part of the shell's job, which `kill -STOP %1` suspends as a whole. Its backup runs outside the job. */
   readonly #backup: ChildProcess | undefined;
   #family: Family | undefined;
@@ -114,7 +114,7 @@ class Guard {
     setInterval(() => this.#checkDeadline(), SUSPENDED_CHECK_MS);
     const isInJob = this.#mayStart && sharesTerminal();
     if (this.#mayStart) {
-      this.#witness = new SignalWitness(isInJob, (name) => {
+      this.#witness = new SignalBroadcastDetector(isInJob, (name) => {
         this.#hasFamilyGotSigterm ||= name === "SIGTERM";
       });
     }
@@ -122,7 +122,7 @@ class Guard {
       report({ isReady: true });
       return;
     }
-    this.#jobWitness = new SignalWitness(false, (name) => {
+    this.#jobWitness = new SignalBroadcastDetector(false, (name) => {
       this.#hasGroupGotSigterm ||= name === "SIGTERM";
     });
     this.#backup = this.#startBackupGuard();

@@ -4,7 +4,7 @@ import { Identity, secretsOf, UniqueId } from "../identity/index.ts";
 import { type ListedRecord, startSearch } from "../rendezvous/dht/index.ts";
 import { keyOf, loadRealSearch, type SearchOptions } from "../rendezvous/index.ts";
 import { provesIdAt, tlsTransport } from "../transport/index.ts";
-import { wrongUsage } from "./failure.ts";
+import { wrongUsage } from "./cli-failure.ts";
 import { DHT_TIMEOUT_MS } from "./search-nodes.ts";
 import type { Settings } from "./settings.ts";
 

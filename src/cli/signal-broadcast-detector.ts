@@ -17,7 +17,7 @@ const SCRIPT = `for name; do trap "echo SIG$name; caught=1" $name; done; caught=
  * Node does not expose a signal's sender, so an idle shell serves as the witness. The guard itself would not do, because `killall node`
  * reaches it but not the program. Without a shell, every signal is forwarded.
  */
-export class SignalWitness {
+export class SignalBroadcastDetector {
   #seen: { readonly name: string; readonly atMs: number }[] = [];
 
   /** @param detached - the witness gets its own process group, so it misses signals for this one */

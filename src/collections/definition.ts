@@ -1,5 +1,5 @@
 import { badOption, checkFields, checkName, logIgnoredOption, type Options } from "../env/index.ts";
-import type { Access } from "./member/access.ts";
+import type { Access } from "./member/access-types.ts";
 import { readsOf, type WriteMethods } from "./read-only.ts";
 import type { Kind } from "./state/index.ts";
 

@@ -12,4 +12,4 @@ export { CollectionsMember } from "./member/collections-member.ts";
 export type { QueueStats } from "./queue/queue-stats.ts";
 export { collectionsMachine } from "./state/index.ts";
 export { transact } from "./transaction.ts";
-export { type CacheItem, type CacheWriter, cacheWriterOf } from "./views/cache.ts";
+export { type CacheItem, type CacheWriter, cacheWriterOf } from "./views/cache-writer.ts";

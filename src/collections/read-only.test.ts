@@ -1,7 +1,7 @@
 import { equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { type CollectionDefinition, openCollection } from "./definition.ts";
-import type { Access } from "./member/access.ts";
+import type { Access } from "./member/access-types.ts";
 import { KIND } from "./state/index.ts";
 
 test("a definition from a copy of 0.2.0, which lists no write methods, can be opened read-only", () => {

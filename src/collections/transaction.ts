@@ -9,9 +9,9 @@ import {
 } from "../env/index.ts";
 import type { NotAsync } from "../groups/index.ts";
 import { viewOf } from "./definition.ts";
-import type { Access, Request } from "./member/access.ts";
-import type { TransactionDraft } from "./member/draft.ts";
+import type { Access, Request } from "./member/access-types.ts";
 import { DraftAccess } from "./member/draft-access.ts";
+import type { TransactionDraft } from "./member/transaction-draft.ts";
 import {
   computedRequestOf,
   DEADLINE,
@@ -21,7 +21,7 @@ import {
   LEASED,
   leasePreconditionsOf,
   type Method,
-} from "./member/writes.ts";
+} from "./member/write-helpers.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { Operation, Precondition } from "./state/index.ts";
 

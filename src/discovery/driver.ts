@@ -22,8 +22,8 @@ import {
   type LocalEntry,
   type Now,
   type PeerEntry,
+  signatureCacheOf,
   signDeparture,
-  verifiedEntriesOf,
 } from "./catalog/index.ts";
 import {
   BootstrapAddresses,
@@ -458,7 +458,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       local,
       links: this.links,
       scope: this.#scope,
-      verifiedEntries: verifiedEntriesOf(env),
+      verifiedEntries: signatureCacheOf(env),
       logger,
       problems,
       counters: this.counters,

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
 import { hash, type PeerId, UniqueId } from "../identity/index.ts";
 import { clusterStatusOf } from "./cluster-status.ts";
-import type { GroupReport, ReportedProblem } from "./node-report.ts";
+import type { GroupReport, ReportedProblem } from "./node-report-schema.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
 const NOW_MS = 1_800_000_000_000;

@@ -1,14 +1,14 @@
 import { pairText } from "../groups/index.ts";
 import { UniqueId } from "../identity/index.ts";
+import type { ReportedEvent } from "./event-schema.ts";
 import { nodeNames } from "./node-names.ts";
-import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
+import type { GroupReport, NodeReport, ReportedProblem } from "./node-report-schema.ts";
 import { problemKind } from "./problem-kinds.ts";
-import type { ReportedEvent } from "./reported-events.ts";
-import { type AdmissionSummary, summarizeAdmissions } from "./status-access.ts";
-import { type CollectionsSummary, summarizeCollections } from "./status-collections.ts";
-import { type RotationSummary, summarizeRotation } from "./status-rotation.ts";
-import { type ServiceSummary, summarizeServices } from "./status-services.ts";
-import { type StreamSummary, summarizeStreams } from "./status-streams.ts";
+import { type AdmissionSummary, summarizeAdmissions } from "./summarize-admissions.ts";
+import { type CollectionsSummary, summarizeCollections } from "./summarize-collections.ts";
+import { type RotationSummary, summarizeRotation } from "./summarize-secret-rotation.ts";
+import { type ServiceSummary, summarizeServices } from "./summarize-services.ts";
+import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
 /** Two nodes that have at least one link through a relay. All three are given by name. */

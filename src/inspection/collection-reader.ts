@@ -1,9 +1,9 @@
 import { checkName, type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { Secret, UniqueId } from "../identity/index.ts";
+import type { ReadCollection } from "./collection-schema.ts";
 import { REFUSAL, type ReadRequest } from "./frames.ts";
 import { VisitError } from "./inspection-client.ts";
 import { nodeNames } from "./node-names.ts";
-import type { ReadCollection } from "./read-collection.ts";
 import type { ReceivedReport, Survey, Surveyor } from "./survey.ts";
 
 /** Why a collection could not be read. */

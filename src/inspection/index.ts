@@ -18,7 +18,9 @@ export {
   type RoleSummary,
 } from "./cluster-status.ts";
 export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";
+export { type ReadCollection, type ReadItem, storedValue } from "./collection-schema.ts";
 export { INSPECTION_PROTOCOL, TOPIC } from "./frames.ts";
+export type { GroupHistory } from "./history-codec.ts";
 export {
   InspectionClient,
   type InspectionClientOptions,
@@ -33,15 +35,13 @@ export {
   type QueueReport,
   type ReportedProblem,
   readReport,
-} from "./node-report.ts";
+} from "./node-report-schema.ts";
 export { type BootstrapSources, NodeSearch, openSearch, splitBootstrap } from "./node-search.ts";
 export { type OpenSurvey, openSurvey, type SurveyTarget } from "./open-survey.ts";
-export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
 export { repeatWhileBusy } from "./repeat-while-busy.ts";
-export type { GroupHistory } from "./reported-history.ts";
-export type { AdmissionSummary, ObjectionSummary } from "./status-access.ts";
-export type { CollectionsSummary, LockSummary } from "./status-collections.ts";
-export type { RotationSummary } from "./status-rotation.ts";
-export type { ServiceSummary } from "./status-services.ts";
-export type { StreamLinkSummary, StreamSummary } from "./status-streams.ts";
+export type { AdmissionSummary, ObjectionSummary } from "./summarize-admissions.ts";
+export type { CollectionsSummary, LockSummary } from "./summarize-collections.ts";
+export type { RotationSummary } from "./summarize-secret-rotation.ts";
+export type { ServiceSummary } from "./summarize-services.ts";
+export type { StreamLinkSummary, StreamSummary } from "./summarize-streams.ts";
 export { type ReceivedReport, type Survey, Surveyor, type SurveyorOptions, type Unasked } from "./survey.ts";

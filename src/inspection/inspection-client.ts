@@ -10,6 +10,7 @@ import {
   type Transport,
 } from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
+import { type ReadCollection, readCollection } from "./collection-schema.ts";
 import {
   encodeQuestion,
   encodeShown,
@@ -23,7 +24,6 @@ import {
   type ShownTickets,
   TOPIC,
 } from "./frames.ts";
-import { type ReadCollection, readCollection } from "./read-collection.ts";
 
 export interface InspectionClientOptions {
   readonly env: Env;

@@ -1,7 +1,9 @@
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { parsePeerAddress } from "../transport/index.ts";
+import { type ReportedEvent, readEvents } from "./event-schema.ts";
 import { TOPIC } from "./frames.ts";
+import { type GroupHistory, readHistory } from "./history-codec.ts";
 import {
   type InspectionClient,
   type InspectionFailure,
@@ -9,11 +11,9 @@ import {
   NOT_RELAYED,
   VisitError,
 } from "./inspection-client.ts";
-import { type NodeReport, readReport } from "./node-report.ts";
+import { type NodeReport, readReport } from "./node-report-schema.ts";
 import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
 import { repeatWhileBusy } from "./repeat-while-busy.ts";
-import { type ReportedEvent, readEvents } from "./reported-events.ts";
-import { type GroupHistory, readHistory } from "./reported-history.ts";
 
 /** A node that has not answered at its addresses within this time is also tried through a relay. */
 const DIRECT_HEAD_START_MS = 500;

@@ -1,7 +1,7 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
 import type { Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { type AdmissionDecision, type AdmissionEffect, ConsumerAdmission } from "./admission.ts";
+import { type AdmissionDecision, type AdmissionEffect, ConsumerAdmission } from "./consumer-admission.ts";
 import { candidateOf, type MatchingContext, MatchingDriver, type OwnerName } from "./driver.ts";
 
 export interface AcceptingSideOptions<Client> {

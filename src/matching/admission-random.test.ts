@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
 import { candidate, NAMES, type Name, nameOf } from "../../test/features/streams/matching-kit.ts";
 import fc from "../../test/support/property.ts";
-import { ConsumerAdmission } from "./admission.ts";
+import { ConsumerAdmission } from "./consumer-admission.ts";
 
 /** The limit for a validator. It is longer than the five seconds for a round trip. */
 const JUDGED_WITHIN_MS = 10_000;

@@ -1,7 +1,7 @@
 import type { PeerId } from "../identity/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import { type Candidate, isSameToValidators } from "./candidate.ts";
-import { type Fit, MEASURE_MS_MAX } from "./rule.ts";
+import { type Fit, MEASURE_MS_MAX } from "./rule-check.ts";
 import { TicketReview } from "./ticket-review.ts";
 
 /** A peer that has consumers at this producer. */

@@ -13,9 +13,14 @@
  * (which connects within `ConnectionCap`, or with `localLinks` on the same node). `AcceptingSide` follows it for a producer.
  */
 export { AcceptingSide } from "./accepting-side.ts";
-export { type AdmissionDecision, type AdmissionEffect, type AdmissionOptions, ConsumerAdmission } from "./admission.ts";
 export type { Candidate } from "./candidate.ts";
 export { ConnectionCap } from "./connection-cap.ts";
+export {
+  type AdmissionDecision,
+  type AdmissionEffect,
+  type AdmissionOptions,
+  ConsumerAdmission,
+} from "./consumer-admission.ts";
 export { type Dial, type DialClose, DialingSide } from "./dialing-side.ts";
 export { localLinks, type PeerLink } from "./local-link.ts";
 export { OnlineState } from "./online-state.ts";

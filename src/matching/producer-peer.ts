@@ -1,7 +1,7 @@
 import type { PeerId } from "../identity/index.ts";
 import { type Candidate, hasRestarted, isOlder, isSameToValidators } from "./candidate.ts";
 import { DialBackoff } from "./dial-backoff.ts";
-import { type Fit, MEASURE_MS_MAX } from "./rule.ts";
+import { type Fit, MEASURE_MS_MAX } from "./rule-check.ts";
 import { TicketReview } from "./ticket-review.ts";
 
 /** A source in phase `idle` has no slot. A source with a slot goes through the other phases in this order. */

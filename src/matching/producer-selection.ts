@@ -4,7 +4,7 @@ import { CLOSE, type LinkClose } from "../wire/index.ts";
 import { type Candidate, isOlder } from "./candidate.ts";
 import { type RetryReason, retryReasonOf } from "./dial-backoff.ts";
 import { ProducerPeer, type ProducerPeerView } from "./producer-peer.ts";
-import { RuleCheck } from "./rule.ts";
+import { RuleCheck } from "./rule-check.ts";
 import type { TicketVerdict } from "./ticket-review.ts";
 
 /**

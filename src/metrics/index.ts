@@ -1,11 +1,11 @@
 /**
  * The metrics of one network.
  *
- * A component that counts something keeps a plain number or `Durations`, and registers a function that reads it.
+ * A component that counts something keeps a plain number or `DurationHistogram`, and registers a function that reads it.
  * `text()` calls these functions and returns all values in the Prometheus text format. Nothing runs between scrapes.
  * Each network in a process has a separate registry.
  */
-export { Durations } from "./durations.ts";
+export { DurationHistogram } from "./duration-histogram.ts";
+export { RELEASED_METRICS } from "./legacy-names.ts";
 export { METRICS } from "./names.ts";
 export { type Labels, type Metric, MetricsRegistry, type Value } from "./registry.ts";
-export { RELEASED_METRICS } from "./released-names.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionError } from "../env/index.ts";
-import { Durations, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS } from "./index.ts";
+import { DurationHistogram, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS } from "./index.ts";
 
 const sent: Metric = { name: "sent", kind: "counter", help: "What was sent." };
 const open: Metric = { name: "open", kind: "gauge", help: 'A "help"\nwith a \\ in it.' };
@@ -155,7 +155,7 @@ test("leaves out what has no value now", () => {
 
 test("writes durations as a histogram, whose buckets hold all shorter ones", () => {
   let nowUs = 0;
-  const durations = new Durations(() => nowUs);
+  const durations = new DurationHistogram(() => nowUs);
   const beginUs = durations.begin();
   nowUs = 500; // as long as the first bound, which includes it
   durations.end(beginUs);

@@ -1,5 +1,5 @@
 import { assert } from "../env/index.ts";
-import { Durations } from "./durations.ts";
+import { DurationHistogram } from "./duration-histogram.ts";
 
 /**
  * A measured quantity. A counter only increases during the life of the process, a gauge goes up and down, and a
@@ -20,7 +20,7 @@ export interface Metric {
 export type Labels = Readonly<Record<string, string>>;
 
 /** A measured value. Undefined means that there is currently none, so the series is omitted. */
-export type Value = number | Durations | undefined;
+export type Value = number | DurationHistogram | undefined;
 
 /** Reads series of one metric, each with its labels. */
 type Collect = () => Iterable<readonly [Labels, Value]>;
@@ -143,8 +143,8 @@ function checkedLabels(labels: Labels): Labels {
   return labels;
 }
 
-function linesOf(name: string, labels: Labels, value: number | Durations): readonly string[] {
-  if (!(value instanceof Durations)) return [`${name}${labelText(labels)} ${numberText(value)}`];
+function linesOf(name: string, labels: Labels, value: number | DurationHistogram): readonly string[] {
+  if (!(value instanceof DurationHistogram)) return [`${name}${labelText(labels)} ${numberText(value)}`];
   const { buckets, sumSeconds } = value;
   return [
     ...buckets.map(([bound, count]) => `${name}_bucket${labelText(labels, { le: numberText(bound) })} ${count}`),

@@ -41,19 +41,19 @@ import {
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { AdminServer, performTask } from "../operate/index.ts";
-import { Relays } from "../relay/index.ts";
+import { CircuitProvider } from "../relay/index.ts";
 import { type LoadSearch, loadRealSearch, rendezvousOf, type Searcher } from "../rendezvous/index.ts";
 import { giveUpOnAbort, ServiceRegistry, type Services } from "../services/index.ts";
 import type { DataDirectory, DiskStats, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
-import { INTERNALS, type NodeInternals } from "./internals.ts";
+import { INTERNALS, type NodeInternals } from "./adapter-internals.ts";
+import { checkSharedPort } from "./check-shared-port.ts";
+import { LiveOptionUpdates } from "./live-option-updates.ts";
 import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
+import { waitForSuccessor } from "./process-manager-support.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
-import { checkSharedPort } from "./shared-port.ts";
-import { NetworkUpdates } from "./updates.ts";
-import { waitForSuccessor } from "./worker-process.ts";
 import { markInUse } from "./worker-slots.ts";
 
 /** The environment of a node: clock, network, storage and identity. The simulator provides its own. */
@@ -119,12 +119,12 @@ export class Node {
   readonly closed: Promise<MosaikError | undefined>;
   readonly #endpoint: CountingEndpoint;
   readonly #discovery: DiscoveryService;
-  readonly #relays: Relays;
+  readonly #relays: CircuitProvider;
   readonly #streams: StreamRegistry;
   readonly #services: ServiceRegistry;
   readonly #groups: GroupRegistry;
   readonly #collections: CollectionsRegistry;
-  readonly #updates: NetworkUpdates;
+  readonly #updates: LiveOptionUpdates;
   readonly #metrics: NetworkMetrics;
   readonly #scope: Scope;
   readonly #events: EventLog;
@@ -171,10 +171,10 @@ export class Node {
     });
     this.#discovery = this.#makeDiscovery(options, tickets);
     const parts = { endpoint: this.#endpoint, discovery: this.#discovery, selfId: identity.peerId, onFailure: onBug };
-    this.#updates = new NetworkUpdates({ ...common, ...parts, options, tickets });
+    this.#updates = new LiveOptionUpdates({ ...common, ...parts, options, tickets });
     world.onTickets?.(this.#discovery.changeTickets);
     const linking = { networkId: this.id, endpoint: this.#endpoint, directory: this.#discovery.directory, onBug };
-    this.#relays = new Relays({ env, logger, transport, ...linking });
+    this.#relays = new CircuitProvider({ env, logger, transport, ...linking });
     this.#streams = new StreamRegistry({ env, logger, ...linking });
     this.#services = new ServiceRegistry({ ...common, ...linking });
     this.#groups = new GroupRegistry({

@@ -4,11 +4,11 @@ import { Identity } from "../identity/index.ts";
 import { RestoreFolder } from "../operate/index.ts";
 import { memoryStorageFactory, openDataDirectory, realFileSystem } from "../storage/index.ts";
 import { tlsTransport } from "../transport/index.ts";
+import { checkRuntime } from "./check-runtime.ts";
 import { type Node, startNode, type World } from "./node.ts";
 import type { CheckedOptions } from "./options.ts";
-import { checkRuntime } from "./runtime.ts";
-import { takeOver } from "./takeover.ts";
-import { closeBeforeExit, warnOfPm2Settings } from "./worker-process.ts";
+import { closeBeforeExit, warnOfPm2Settings } from "./process-manager-support.ts";
+import { takeOver } from "./take-over-slot.ts";
 import { slotsOf } from "./worker-slots.ts";
 
 /**

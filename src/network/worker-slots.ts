@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { badOption, type Scope } from "../env/index.ts";
 import { formatAddress, parseAddress } from "../transport/index.ts";
 import type { CheckedOptions, CheckedUpdate } from "./options.ts";
-import { type Pm2Worker, pm2Worker } from "./worker-process.ts";
+import { type Pm2Worker, pm2Worker } from "./process-manager-support.ts";
 
 const PORT_MAX = 65_535;
 /** `pm2 scale` adds workers without changing `workers`, so in memory the search for a free slot continues up to this limit. */

@@ -2,14 +2,14 @@
  * Administers a node from its own host, through a socket in its data directory.
  *
  * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `AdminServer` listens in the node, and `askNode` connects from
- * a different process. `messages.ts` defines the protocol, and `group-tasks.ts` runs the tasks.
+ * a different process. `messages.ts` defines the protocol, and `perform-task.ts` runs the tasks.
  */
 export { askNode } from "./admin-client.ts";
 export { AdminServer } from "./admin-server.ts";
-export { type OperatedNode, performTask } from "./group-tasks.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
+export { type OperatedNode, performTask } from "./perform-task.ts";
 export type { RecoveryPlan } from "./recover.ts";
-export type { RemovalPlan } from "./remove.ts";
+export type { RemovalPlan } from "./remove-voter.ts";
 export { checkBackup, checkRoomFor, type FoundGroup } from "./restore.ts";
 export { RestoreFolder, readPieces } from "./restore-folder.ts";
 export type { VoterReport } from "./voter-lookup.ts";

@@ -2,8 +2,8 @@ import { isError, MosaikError, realEnv, Scope } from "../env/index.ts";
 import { checkExport } from "../groups/index.ts";
 import { idOfName, UniqueId } from "../identity/index.ts";
 import { groupsIn, hasBegun, realFileSystem } from "../storage/index.ts";
-import type { OperatedNode } from "./group-tasks.ts";
 import { OperatorError } from "./messages.ts";
+import type { OperatedNode } from "./perform-task.ts";
 
 /** A group, as the node in a data directory knows it. */
 export interface FoundGroup {

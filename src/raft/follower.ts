@@ -1,6 +1,6 @@
 import { assert } from "../env/index.ts";
-import { type AppendPlan, planAppend } from "./append.ts";
 import type { Core } from "./core.ts";
+import { type AppendPlan, planAppend } from "./plan-append.ts";
 import type {
   AppendReply,
   AppendRequest,

@@ -14,7 +14,7 @@
  *
  * Messages may be lost, duplicated and reordered.
  *
- * `raft.ts` dispatches inputs to the roles. `log.ts`, `append.ts` (how a follower compares its log), `progress.ts` and
+ * `raft.ts` dispatches inputs to the roles. `log.ts`, `plan-append.ts` (how a follower compares its log), `progress.ts` and
  * `replication.ts` (a leader's followers), `election.ts`, `read-index.ts`, `configuration.ts`, `durability.ts` and
  * `quorum.ts` each implement one part. `hibernation-heartbeat.ts` replaces the heartbeats of hibernating groups.
  * `docs/internals/raft.md` explains the design.

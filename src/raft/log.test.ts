@@ -1,8 +1,8 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import fc from "../../test/support/property.ts";
-import { planAppend } from "./append.ts";
 import { bytesOf, isBehind, Log } from "./log.ts";
+import { planAppend } from "./plan-append.ts";
 import type { AppendRequest, Entry } from "./types.ts";
 
 /** Entries from 1 on with these terms, which grow by the given steps. */

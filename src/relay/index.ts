@@ -8,8 +8,9 @@
  * - `messages.ts`: the frames of `mosaik/relay/1`.
  * - `relay-server.ts`: the relay's side, which grants circuits and enforces the limits.
  * - `relay-link.ts`, `relay-client.ts`: the other side, which chooses relays and asks them for circuits.
- * - `relays.ts`: connects both to the endpoint. `src/transport/routes.ts` decides when a dial uses a relay.
+ * - `circuit-provider.ts`: connects both to the endpoint. `src/transport/routes.ts` decides when a dial uses a relay.
  */
+
+export { CircuitProvider } from "./circuit-provider.ts";
 export { RELAY_PROTOCOL } from "./messages.ts";
 export type { RelayServer } from "./relay-server.ts";
-export { Relays } from "./relays.ts";

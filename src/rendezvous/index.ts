@@ -7,10 +7,10 @@
  * `mdns/`, `dht/` and the real host are loaded only when a node uses them.
  */
 import type { OpenRendezvous, RendezvousItem } from "../discovery/index.ts";
-import { type SearchCode, Searches } from "./searches.ts";
+import { type SearchCode, SearchPerSecret } from "./search-per-secret.ts";
 import type { Searcher } from "./types.ts";
 
-export { keyOf, type SearchCode } from "./searches.ts";
+export { keyOf, type SearchCode } from "./search-per-secret.ts";
 export type { Announcement, RendezvousHost, Searcher, SearchOptions } from "./types.ts";
 
 export type LoadSearch = (kind: RendezvousItem["kind"]) => Promise<SearchCode>;
@@ -22,5 +22,5 @@ export const loadRealSearch: LoadSearch = async (kind) => {
 };
 
 export function rendezvousOf(searcher: Searcher, load: LoadSearch): OpenRendezvous {
-  return (item, onChange) => new Searches(item, searcher, () => load(item.kind), onChange);
+  return (item, onChange) => new SearchPerSecret(item, searcher, () => load(item.kind), onChange);
 }

@@ -3,10 +3,10 @@ import { atEndOfTurn, CallMap, LIMITS, type Scope, type Timer } from "../env/ind
 import type { PeerId } from "../identity/index.ts";
 import { AcceptingSide, type PeerLink } from "../matching/index.ts";
 import { CLOSE } from "../wire/index.ts";
+import type { SlotUser } from "./concurrency-slots.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { RunningCall } from "./running-call.ts";
-import type { SlotUser } from "./slots.ts";
 
 /** A server's link to one client. */
 export interface ClientLink extends SlotUser {

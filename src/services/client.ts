@@ -29,7 +29,7 @@ import { encodeMetadata, NOTHING } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";
 import type { ServerLinks } from "./server-links.ts";
 import type { ServiceClient } from "./types.ts";
-import { encodeValue } from "./values.ts";
+import { encodeValue } from "./value-encoding.ts";
 
 type CallOptions = Parameters<ServiceClient<unknown, unknown>["call"]>[1];
 const CALL_OPTIONS = ["signal", "timeoutMs", "to"];

@@ -2,7 +2,7 @@ import type { PeerDirectory } from "../discovery/index.ts";
 import type { Env, Logger, ProblemReporter } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
-import { Durations } from "../metrics/index.ts";
+import { DurationHistogram } from "../metrics/index.ts";
 import type { ServiceRuntime } from "./define.ts";
 
 /** What a client or server of one service needs from its node. */
@@ -30,7 +30,7 @@ export interface ServiceCounters {
   /** `callsFailed` by error code, or `aborted`. */
   readonly callErrors: Map<string, number>;
   /** Leaves out the calls that the client rejected immediately. */
-  readonly callDurations: Durations;
+  readonly callDurations: DurationHistogram;
   /** Idempotent calls that were sent again because their link broke. */
   callsRepeated: number;
   /** Handlers that were started. */
@@ -44,7 +44,7 @@ export interface ServiceCounters {
 }
 
 export function newServiceCounters({ clock }: Env): ServiceCounters {
-  const callDurations = new Durations(() => clock.monotonicUs());
+  const callDurations = new DurationHistogram(() => clock.monotonicUs());
   return {
     callErrors: new Map(),
     callDurations,

@@ -6,13 +6,13 @@ import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from 
 import { tryValidate } from "../wire/index.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
+import { ConcurrencySlots } from "./concurrency-slots.ts";
 import type { ServiceContext } from "./context.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
 import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
 import { HandlerCall, type RunningCall } from "./running-call.ts";
-import { Slots } from "./slots.ts";
 import type { Call } from "./types.ts";
-import { encodeIssues, encodeValue } from "./values.ts";
+import { encodeIssues, encodeValue } from "./value-encoding.ts";
 
 export interface ServerOptions {
   readonly handler: (request: unknown, call: Call) => unknown;
@@ -45,7 +45,7 @@ export class Server {
   readonly #context: ServiceContext;
   readonly #o: ServerOptions;
   readonly #scope: Scope;
-  readonly #slots: Slots;
+  readonly #slots: ConcurrencySlots;
   readonly #links: ClientLinks;
   readonly #alarm: DeadlineTimer;
   readonly #backlog: Backlog<RunningCall, Arrival>;
@@ -63,7 +63,7 @@ export class Server {
     this.#context = context;
     this.#o = options;
     this.#scope = scope;
-    this.#slots = new Slots(options.concurrency, scope);
+    this.#slots = new ConcurrencySlots(options.concurrency, scope);
     this.#alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#expireDueCalls(nowMs));
     this.#backlog = new Backlog(scope, this.#alarm, (running, arrival, nowMs) =>
       this.#onSlotGranted(running, arrival, nowMs),

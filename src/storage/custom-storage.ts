@@ -1,7 +1,7 @@
 import { kindOf } from "../env/index.ts";
 import { hash, UniqueId } from "../identity/index.ts";
 import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
-import { type CustomCalls, recordEnd, untilFree } from "./custom-calls.ts";
+import { type CustomStoreCalls, recordEnd, untilFree } from "./custom-store-calls.ts";
 import type {
   IncarnationId,
   SetAside,
@@ -22,7 +22,7 @@ import type {
  * Wraps an application's storage factory for one member, and validates everything that its stores return. Raft is
  * safe only if no write is lost, so a store that loses data must stop its member rather than let it keep voting.
  */
-export function customStorageFactory(given: StorageFactory, calls: CustomCalls): StorageFactory {
+export function customStorageFactory(given: StorageFactory, calls: CustomStoreCalls): StorageFactory {
   return {
     isDurable: given.isDurable,
     open: async (group) => {
@@ -57,13 +57,13 @@ class CustomStorage implements Storage {
   readonly openingCount: number;
   readonly predecessor: SetAside | undefined;
   readonly #given: Storage;
-  readonly #calls: CustomCalls;
+  readonly #calls: CustomStoreCalls;
   readonly #onEnd: (end: Promise<unknown>) => void;
   /** The last valid value of each field. */
   readonly #known: { -readonly [Name in keyof Live]: Live[Name] };
 
   /** @param given - already validated */
-  constructor(given: Storage, calls: CustomCalls, onEnd: (end: Promise<unknown>) => void) {
+  constructor(given: Storage, calls: CustomStoreCalls, onEnd: (end: Promise<unknown>) => void) {
     this.#given = given;
     this.#calls = calls;
     this.#onEnd = onEnd;

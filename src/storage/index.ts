@@ -8,8 +8,9 @@
  * each node has a `NodeDisk`: `FileDisk` in `test/sim/disks` runs the file stores on simulated files that lose unsynced
  * data; `SimDisk` is simpler and faster.
  */
-export { CustomCalls } from "./custom-calls.ts";
+
 export { customStorageFactory } from "./custom-storage.ts";
+export { CustomStoreCalls } from "./custom-store-calls.ts";
 export { isIdentityFile } from "./file/identity-file.ts";
 export {
   type DataDirectory,

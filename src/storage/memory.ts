@@ -1,8 +1,8 @@
 import { type Env, mosaikError } from "../env/index.ts";
 import { ID_BYTES, UniqueId } from "../identity/index.ts";
 import type { Entry, Index } from "../raft/index.ts";
-import { DerivedBytes } from "./derived-bytes.ts";
 import { InMemoryStorageBase } from "./in-memory-base.ts";
+import { ReproducibleBytes } from "./reproducible-bytes.ts";
 import { StoreState } from "./store-state.ts";
 import type { SnapshotPlace, SnapshotWriter, StorageFactory, StoreId, Successor } from "./types.ts";
 
@@ -29,7 +29,7 @@ export class MemoryStorage extends InMemoryStorageBase {
   }
   /** Like `createSnapshot`, but the store keeps `chunks` instead of the written bytes. @param chunks - each iteration yields what will be written */
   async createDerivedSnapshot(place: SnapshotPlace, chunks: Iterable<Uint8Array>): Promise<SnapshotWriter> {
-    return this.snapshotWriter(place, new DerivedBytes(chunks));
+    return this.snapshotWriter(place, new ReproducibleBytes(chunks));
   }
   async setAside(_reason: string): Promise<void> {
     this.#isClosed = true;

@@ -3,6 +3,7 @@ import { idOfName, type PeerId, UniqueId } from "../identity/index.ts";
 import { ConnectionCap, localLinks, type PeerLink } from "../matching/index.ts";
 import { LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, encodeMessagePack } from "../wire/index.ts";
+import { haveSameContent } from "./compare-options.ts";
 import { LocalConsumer } from "./consumer.ts";
 import { newStreamCounters, type StreamContext, type StreamCounters } from "./context.ts";
 import { type EncodedValue, runtimeOf, type StreamRuntime } from "./define.ts";
@@ -17,7 +18,6 @@ import {
 import { type CheckedProducerOptions, checkConsumerOptions, checkProducerOptions } from "./options.ts";
 import { LocalProducer } from "./producer.ts";
 import { ProducerCallbacks } from "./producer-callbacks.ts";
-import { haveSameContent } from "./same-content.ts";
 import type {
   Channel,
   Consumer,

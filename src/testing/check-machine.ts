@@ -9,7 +9,7 @@ import {
   ResultCountError,
   runtimeOf,
 } from "../groups/index.ts";
-import { differenceOf } from "./difference.ts";
+import { differenceOf } from "./describe-difference.ts";
 import { checkSeed } from "./local-machine.ts";
 import { LocalLog, type LoggedCommand, MachineCopy } from "./machine-copy.ts";
 

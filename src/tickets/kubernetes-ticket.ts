@@ -2,9 +2,9 @@ import { asList, type Ticket, TicketObjection } from "../discovery/index.ts";
 import { badOption, checkFields, type Options, runningEnv, withTimeout } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { JsonAnswer } from "./host/https.ts";
-import { type Pod, readPod } from "./host/pod.ts";
+import { type Pod, readPod } from "./host/kubernetes-pod.ts";
 import { audienceOf, decodeJwt, jwtTicket } from "./jwt/index.ts";
-import { checkDuration, fieldAt } from "./values.ts";
+import { checkDuration, fieldAt } from "./validation-helpers.ts";
 
 const EXPIRES_IN_MS = 3_600_000;
 /** The API server rejects a shorter lifetime. */

@@ -1,5 +1,5 @@
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
-import { combineFailures } from "./dialing.ts";
+import { combineFailures } from "./dial-helpers.ts";
 import { type Address, DialError } from "./types.ts";
 
 /** Delay before the next address is tried in parallel with an unresponsive one (RFC 8305, section 5). */

@@ -2,7 +2,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import fc from "../../test/support/property.ts";
 import { addressBucket, formatAddress, parseAddress, parsePeerAddress } from "./address.ts";
-import { Admission, transportLimits } from "./admission.ts";
+import { ConnectionLimits, transportLimits } from "./connection-limits.ts";
 
 const ID = "0123456789abcdef".repeat(4);
 
@@ -77,8 +77,9 @@ test("admission gives back exactly what it lent", () => {
   const step = fc.record({ host: fc.constantFrom("a", "b", "c"), action: fc.nat({ max: 3 }), pick: fc.nat() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const admission = new Admission(limits);
-      let held: { host: string; isHandshaking: boolean; slot: NonNullable<ReturnType<Admission["enter"]>> }[] = [];
+      const admission = new ConnectionLimits(limits);
+      let held: { host: string; isHandshaking: boolean; slot: NonNullable<ReturnType<ConnectionLimits["enter"]>> }[] =
+        [];
       for (const { host, action, pick } of steps) {
         const one = held[pick % Math.max(1, held.length)];
         if (action < 2) {

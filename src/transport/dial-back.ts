@@ -1,6 +1,6 @@
 import type { Env } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { withDeadline } from "./dialing.ts";
+import { withDeadline } from "./dial-helpers.ts";
 import { type Address, type Connection, DialError, type Protocol, type Transport } from "./types.ts";
 
 /** Time limit for TCP and TLS together. It leaves time for one lost SYN, which is sent again after one second. */

@@ -19,16 +19,16 @@ import {
   type LinkOptions,
 } from "../wire/index.ts";
 import { type AddressRaceInit, raceAddresses } from "./address-race.ts";
+import { ConfigMismatchReporter } from "./config-mismatch-reporter.ts";
 import { provesIdAt } from "./dial-back.ts";
+import { withDeadline } from "./dial-helpers.ts";
 import { DialLimiter, type DialRequest } from "./dial-limiter.ts";
-import { withDeadline } from "./dialing.ts";
 import { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import { LinkSecrets } from "./link-secrets.ts";
 import { CarriedStream } from "./multiplexer/carried-stream.ts";
 import type { Carrier } from "./multiplexer/carrier.ts";
 import { CarriedHandshakes, Carriers } from "./multiplexer/carriers.ts";
 import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
-import { RefusedPeers } from "./refused-peers.ts";
 import { withProgress } from "./route-race.ts";
 import { Routes, setNewest, type Ways } from "./routes.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
@@ -127,7 +127,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #carriers: Carriers;
   readonly #carriedHandshakes = new CarriedHandshakes();
   readonly #secrets: LinkSecrets;
-  readonly #refusals: RefusedPeers;
+  readonly #refusals: ConfigMismatchReporter;
   readonly #unreached: UnreachablePeers;
   readonly #routes: Routes;
   readonly #silentHosts: UnresponsiveHosts;
@@ -153,7 +153,7 @@ class LinkEndpoint implements CountingEndpoint {
     });
     const { clock } = options.env;
     const problems = options.problems ?? new Problems(clock, options.logger);
-    this.#refusals = new RefusedPeers(clock, problems);
+    this.#refusals = new ConfigMismatchReporter(clock, problems);
     this.#unreached = new UnreachablePeers(clock, problems);
     const addressesOf = (peer: PeerId): readonly Address[] => this.#routes.source?.addressesOf(peer) ?? [];
     this.#silentHosts = new UnresponsiveHosts(options.env, options.transport, addressesOf);

@@ -18,18 +18,18 @@ export {
   parseAddress,
   parsePeerAddress,
 } from "./address.ts";
-export type { TransportLimits } from "./admission.ts";
+export { ConfigMismatchReporter } from "./config-mismatch-reporter.ts";
+export type { TransportLimits } from "./connection-limits.ts";
 export type { DatagramOptions, DatagramSocket, Datagrams, HostInterface } from "./datagram-types.ts";
 export { provesIdAt } from "./dial-back.ts";
+export { isProofOfEnd } from "./dial-helpers.ts";
 export { DialSlots } from "./dial-slots.ts";
-export { isProofOfEnd } from "./dialing.ts";
 export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
 export { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";
-export { RefusedPeers } from "./refused-peers.ts";
-export { TOKEN_BYTES } from "./splices.ts";
+export { TOKEN_BYTES } from "./relay-splices.ts";
 export { tlsTransport } from "./tls/transport.ts";
 export {
   type Address,

@@ -5,7 +5,7 @@ import fc from "../../test/support/property.ts";
 import { MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { encodeMessagePack, encodeMessagePackText, messagePack } from "./codec.ts";
-import { FORM_1 } from "./value-forms.ts";
+import { FORM_1 } from "./messagepack-tokens.ts";
 import { readNamed } from "./value-reader.ts";
 
 const { encode, decode } = messagePack;

@@ -1,7 +1,7 @@
 import { badOption, checkName } from "../env/index.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import type { ValueForm } from "./value-forms.ts";
+import type { ValueForm } from "./messagepack-tokens.ts";
 import { readValue } from "./value-reader.ts";
 import { writeValue } from "./value-writer.ts";
 

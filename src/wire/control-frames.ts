@@ -2,7 +2,7 @@
 import { assert, LIMITS } from "../env/index.ts";
 import { type ByteReader, DecodeError } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
-import * as field from "./fields.ts";
+import * as field from "./field-codecs.ts";
 import { KIND } from "./frames.ts";
 import { exact } from "./message-table.ts";
 import type { Hello, HelloSections, ReceivedHello } from "./types.ts";

@@ -59,8 +59,8 @@ export {
   HELLO_SECTIONS_MAX,
   negotiateVersion,
 } from "./control-frames.ts";
-export type { Field, ValueOf } from "./fields.ts";
-export * as field from "./fields.ts";
+export type { Field, ValueOf } from "./field-codecs.ts";
+export * as field from "./field-codecs.ts";
 export {
   beginFrame,
   encodeFrame,
@@ -86,6 +86,7 @@ export {
   NAME_OR_SECRET,
 } from "./handshake.ts";
 export { exact, extensible, kindsOf, type MessageCodec, type TaggedMessage, taggedDecoder } from "./message-table.ts";
+export type { ValueForm } from "./messagepack-tokens.ts";
 export {
   type PlainIssue,
   parseWithSchema,
@@ -94,7 +95,7 @@ export {
   tryValidate,
   type Validated,
   validate,
-} from "./schema.ts";
+} from "./standard-schema.ts";
 export {
   CLOSE,
   type Hello,
@@ -104,6 +105,5 @@ export {
   type LinkHandlers,
   type ReceivedHello,
 } from "./types.ts";
-export type { ValueForm } from "./value-forms.ts";
 export { kindOf } from "./value-kinds.ts";
 export { memoryOfLastValue, readNamed } from "./value-reader.ts";

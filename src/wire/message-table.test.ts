@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "./byte-reader.ts";
-import * as field from "./fields.ts";
+import * as field from "./field-codecs.ts";
 import { exact, extensible, kindsOf, taggedDecoder } from "./message-table.ts";
 
 const of = (...bytes: number[]): Uint8Array => Uint8Array.from(bytes);

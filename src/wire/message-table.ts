@@ -2,7 +2,7 @@
 import { assert } from "../env/index.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import { type Field, type Fields, type RecordOf, record, type ValueOf } from "./fields.ts";
+import { type Field, type Fields, type RecordOf, record, type ValueOf } from "./field-codecs.ts";
 
 /** A row of a message table. */
 export interface MessageCodec<T> {

@@ -1,6 +1,6 @@
 import { LIMITS } from "../env/index.ts";
 import { SMALL_TABLE_KEYS_MAX as FEW_KEYS, HashFloodGuard } from "./hash-flood-guard.ts";
-import { FORM_1, type ValueForm } from "./value-forms.ts";
+import { FORM_1, type ValueForm } from "./messagepack-tokens.ts";
 
 /**
  * Estimated memory of the parts of a value, in bytes. Strings, numbers and keys are not counted: they take a small

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { kindOfView } from "./value-views.ts";
+import { kindOfView } from "./buffer-view-codec.ts";
 
 /**
  * The kind of an object that the codec can encode. `bytes` is a `Uint8Array` or a subclass such as `Buffer`. `view` is

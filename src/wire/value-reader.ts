@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
+import { type View, viewOfBytes } from "./buffer-view-codec.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
-import { MEMORY, RefusedValue, ValueBudget } from "./value-budget.ts";
 import {
   ARRAY,
   BYTE_ORDER_MARK,
@@ -12,9 +12,9 @@ import {
   SHORT_TEXT_LENGTH,
   TEXT,
   TOKEN,
-} from "./value-forms.ts";
+} from "./messagepack-tokens.ts";
+import { MEMORY, RefusedValue, ValueBudget } from "./value-budget.ts";
 import { isWellFormed } from "./value-kinds.ts";
-import { type View, viewOfBytes } from "./value-views.ts";
 
 const DATE_MS_MAX = 8.64e15;
 const INT64_END = 2n ** 63n;

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { mosaikError } from "../env/index.ts";
+import { bytesOfView, kindOfView, type View } from "./buffer-view-codec.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import { MEMORY, RefusedValue, ValueBudget } from "./value-budget.ts";
 import {
   ARRAY,
   BYTE_ORDER_MARK,
@@ -13,9 +13,9 @@ import {
   SHORT_TEXT_LENGTH,
   TEXT,
   TOKEN,
-} from "./value-forms.ts";
+} from "./messagepack-tokens.ts";
+import { MEMORY, RefusedValue, ValueBudget } from "./value-budget.ts";
 import { describe, isWellFormed, kindOf } from "./value-kinds.ts";
-import { bytesOfView, kindOfView, type View } from "./value-views.ts";
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_END = 2n ** 63n;

@@ -1,7 +1,7 @@
 import type { Cluster, Receiver } from "./cluster.ts";
 import { type ClusterMessage, type Data, fromSent, type Packet, type Selection, TYPE, toSent } from "./protocol.ts";
-import { isRecoverable, type Session } from "./recovery.ts";
-import { plainFieldsOf, plainOf } from "./values.ts";
+import { isRecoverable, type Session } from "./session-recovery.ts";
+import { plainFieldsOf, plainOf } from "./value-serialization.ts";
 
 type Callback<T> = (value: T) => void;
 type LocalSocket = Readonly<{ id: string; handshake: object; rooms: ReadonlySet<string>; data: unknown }>;

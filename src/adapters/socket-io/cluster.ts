@@ -2,10 +2,10 @@ import { Buffer } from "node:buffer";
 import { LIMITS, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { internalsOf, type Network, type NodeInternals } from "../../network/index.ts";
+import { PendingRequests, type ServerRequest, TIMEOUT_MS } from "./pending-requests.ts";
 import { type ClusterMessage, type Data, type SocketEnvelope, TYPE } from "./protocol.ts";
-import { type RecoveryOptions, SessionRecovery } from "./recovery.ts";
-import { Requests, type ServerRequest, TIMEOUT_MS } from "./requests.ts";
 import { Roster } from "./server-roster.ts";
+import { type RecoveryOptions, SessionRecovery } from "./session-recovery.ts";
 import { throttledWarn, type Warn } from "./throttled-warn.ts";
 import { packEnvelope, SocketTransport } from "./transport.ts";
 
@@ -36,7 +36,7 @@ export class Cluster {
   readonly #name: string;
   readonly #transport: SocketTransport;
   readonly #roster: Roster;
-  readonly #requests: Requests;
+  readonly #requests: PendingRequests;
   readonly #receivers = new Map<string, Receiver>();
   readonly #openedMs: number;
   /** Messages that wait until all servers are known: all of them at startup, and later those behind a request. */
@@ -68,7 +68,7 @@ export class Cluster {
     this.warn = warn;
     this.#openedMs = env.clock.monotonicMs();
     this.#updatedMs = this.#openedMs;
-    this.#requests = new Requests(env, (callback) => this.call(callback));
+    this.#requests = new PendingRequests(env, (callback) => this.call(callback));
     this.#roster = new Roster({ self: network.peerId, warn, onGone: (...gone) => this.#requests.onGone(...gone) });
     const isConnected = (server: string): boolean => this.#roster.has(server);
     this.recovery = recovery && new SessionRecovery(recovery, { name, server: this.id, network, warn, isConnected });

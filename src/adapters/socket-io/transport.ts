@@ -4,7 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Consumer, defineStream, type Message, type Producer, type Streams } from "../../streams/index.ts";
 import type { SocketEnvelope } from "./protocol.ts";
 import type { Warn } from "./throttled-warn.ts";
-import { isMessagePack, pack, unpack, withBuffers } from "./values.ts";
+import { isMessagePack, pack, unpack, withBuffers } from "./value-serialization.ts";
 
 const PART_BYTES = 1024 * 1024;
 

@@ -1,10 +1,10 @@
 import { orAborted } from "../../env/index.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
-import { operateNode } from "../operate-node.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
+import { operateNode } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
 
 export const backup = defineCommand({

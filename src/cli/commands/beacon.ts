@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../failure.ts";
+import { wrongUsage } from "../cli-failure.ts";
 import { asPeer } from "../join-network.ts";
 import { LISTEN_OPTIONS } from "../settings.ts";
 

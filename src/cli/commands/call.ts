@@ -1,6 +1,6 @@
 import { LIMITS, MosaikError } from "../../env/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { asPeer } from "../join-network.ts";
 import { jsonText } from "../output.ts";
 import { fromUtf16, hasPipedInput, isStandardInput, readPipe, utf8Text } from "../pipes.ts";

@@ -1,7 +1,7 @@
 import { type CliCommand, defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../failure.ts";
-import { optionsOf } from "../parse.ts";
-import { shellQuoted } from "../shell-word.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import { optionsOf } from "../parse-arguments.ts";
+import { shellQuoted } from "../shell-quoting.ts";
 
 /** @param commands - a function, because the list includes this command */
 export function completionFor(commands: () => readonly CliCommand[]): CliCommand {

@@ -1,6 +1,6 @@
 import type { QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { jsonText, oneLine } from "../output.ts";
 import { tagged } from "../typed-json.ts";

@@ -1,6 +1,6 @@
 import type { VoterReport } from "../../operate/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
-import { operateGroup } from "../operate-node.ts";
+import { operateGroup } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
 
 export const lead = defineCommand({

@@ -1,12 +1,12 @@
 import { realEnv, tryWithin } from "../../env/index.ts";
 import type { Key, Lease, Network } from "../../index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
-import { CliFailure } from "../failure.ts";
+import { CliFailure } from "../cli-failure.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
+import { KEY_TYPE_OPTION, possibleKeys } from "../key-arguments.ts";
 import { checkUse, openCollections } from "../open-collections.ts";
 import { durationMs } from "../settings.ts";
-import { KEY_TYPE_OPTION, possibleKeys } from "../typed-keys.ts";
 
 const WAIT_MS = 10_000;
 const LEASE_MS = 15_000;

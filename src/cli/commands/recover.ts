@@ -1,10 +1,10 @@
 import { realEnv } from "../../env/index.ts";
 import type { RecoveryPlan, VoterReport } from "../../operate/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../failure.ts";
-import { operateGroup } from "../operate-node.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import { operateGroup } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
-import { shellOptions, shellWord } from "../shell-word.ts";
+import { shellOptions, shellWord } from "../shell-quoting.ts";
 import { nameOf, silenceOf } from "./voter-text.ts";
 
 export const recover = defineCommand({

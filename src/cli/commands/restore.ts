@@ -3,12 +3,12 @@ import { dirname, resolve } from "node:path";
 import type { FoundGroup } from "../../operate/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
-import { operateGroup } from "../operate-node.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { isPipe, isStandardInput, readPipe } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
+import { operateGroup } from "../send-admin-task.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
-import { shellWord } from "../shell-word.ts";
+import { shellWord } from "../shell-quoting.ts";
 
 export const restore = defineCommand({
   name: "restore",

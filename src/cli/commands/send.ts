@@ -2,7 +2,7 @@ import { createInterface } from "node:readline";
 import { LIMITS, realEnv, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { asPeer } from "../join-network.ts";
 import { fromUtf16, isStandardInput, utf8Text } from "../pipes.ts";
 import { durationMs } from "../settings.ts";

@@ -3,7 +3,7 @@ import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 import { type Collateral, type ParsedQuote, parseQuote, verifyQuote } from "../../tdx/quote/index.ts";
 import { EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { oneLine } from "../output.ts";
 import { isPipe, readPipe } from "../pipes.ts";
 import type { TdxCall } from "./tdx.ts";

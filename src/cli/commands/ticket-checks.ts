@@ -6,7 +6,7 @@ import { problemWithTokenText, savedToken } from "../../identity/index.ts";
 import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { HOW_TO_SHOW, readGiven, ticketSources } from "../../settings/index.ts";
 import { EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { Settings } from "../settings.ts";
 
 const PEER_ID = /^[0-9a-f]{64}$/;
@@ -84,7 +84,7 @@ export async function verdictOn(
   timeoutMs: number,
 ): Promise<{ readonly by: readonly string[]; readonly untilMs: number | null }> {
   const reason = (): Error => undecided("the issuer does not answer");
-  const { bareCredentials, evaluate } = await import("../ticket-engine.ts");
+  const { bareCredentials, evaluate } = await import("../lazy-ticket-exports.ts");
   const env = realEnv();
   const validate = async () => {
     const prepared = Promise.all(validators.map((one) => one.prepare?.()));

@@ -2,7 +2,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { blaming, claimsOf, readKey, ticketValidators } from "../../settings/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { jsonText, oneLine } from "../output.ts";
 import { durationMs } from "../settings.ts";
 import { checkPeerId, type HeldTickets, ownTickets, tokenIn, verdictOn } from "./ticket-checks.ts";

@@ -24,13 +24,13 @@ the URL can view it until you stop this command.`,
   async run({ settings, values, output, signals }) {
     const { network, networkOptions: statusOptions } = settings;
     const port = values.port === undefined ? 0 : countOf("port", values.port, PORT_MAX);
-    const [{ PageServer }, { readPage }, { WatchedNetwork }] = await Promise.all([
+    const [{ PageServer }, { readPage }, { NetworkPoller }] = await Promise.all([
       import("../ui/page-server.ts"),
-      import("../ui/page-file.ts"),
-      import("../ui/watched-network.ts"),
+      import("../ui/read-page-file.ts"),
+      import("../ui/network-poller.ts"),
     ]);
     const survey = await inspectNetwork({ settings, output }, GRACE_MS);
-    const watched = new WatchedNetwork({ network, statusOptions }, survey, signals.asked);
+    const watched = new NetworkPoller({ network, statusOptions }, survey, signals.asked);
     let server: Awaited<ReturnType<typeof PageServer.listen>> | undefined;
     try {
       server = await PageServer.listen(readPage(), port);

@@ -1,5 +1,5 @@
 import type { ClusterStatus } from "../../inspection/index.ts";
-import type { PageHistory } from "./page-history.ts";
+import type { PageHistory } from "./history-chart-data.ts";
 
 /** The dashboard's data, sent as one line of JSON per update. Empty lines are keep-alives. */
 export interface DashboardData extends ClusterStatus {

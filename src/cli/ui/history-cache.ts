@@ -10,7 +10,7 @@ const KEPT_MS = 15 * 60_000;
  *
  * It is bounded by the nodes of a survey, their groups, and the points of a quarter of an hour.
  */
-export class RememberedHistory {
+export class HistoryCache {
   readonly #nodes = new Map<string, { sinceMs: number; readonly groups: Map<string, Point[]> }>();
 
   /** The time of the last point that this node reported, by its own clock. */

@@ -3,10 +3,10 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { setTimeout as sleep } from "node:timers/promises";
 import { orAborted } from "../../env/index.ts";
 import { EXIT } from "../cli-command.ts";
-import { CliFailure } from "../failure.ts";
+import { CliFailure } from "../cli-failure.ts";
 import { jsonText } from "../output.ts";
 import type { DashboardData } from "./dashboard-data.ts";
-import { securityPolicyOf } from "./page-file.ts";
+import { securityPolicyOf } from "./read-page-file.ts";
 
 const HOST = "127.0.0.1";
 /** The host names that a local browser may use. Any port is accepted, because it may be forwarded. */

@@ -1,8 +1,8 @@
 /** The public names of collections. The package exports everything that is listed here. */
 
+export type { CollectionGroup } from "../collection-group.ts";
 export type { Collections } from "../collections.ts";
 export type { CollectionDefinition } from "../definition.ts";
-export type { CollectionGroup } from "../group.ts";
 export type { Key } from "../keys.ts";
 export type { Lease } from "../lease.ts";
 export type {
@@ -14,6 +14,7 @@ export type {
   WriteOptions,
   Written,
 } from "../options.ts";
+export { defineQueue } from "../queue/define-queue.ts";
 export type {
   Job,
   JobChange,
@@ -25,7 +26,6 @@ export type {
   QueueOptions,
   WorkOptions,
 } from "../queue/types.ts";
-export { defineQueue } from "../queue/view.ts";
 export type { ReadsOf } from "../read-only.ts";
 export type { JobName, JobState } from "../state/queue/index.ts";
 export type { On, WritesOf } from "../transaction.ts";

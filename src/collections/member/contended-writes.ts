@@ -9,7 +9,7 @@ import {
   stayInLine,
   textOfKey,
 } from "../state/index.ts";
-import type { Request } from "./access.ts";
+import type { Request } from "./access-types.ts";
 
 /** Queued calls send a keep-alive once per second. */
 const KEEP_ALIVE_MS = 1_000;

@@ -1,9 +1,9 @@
 import { checkTimeout, type Deadline, MosaikError, type Subscription, wrongCall } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
 import type { Precondition } from "../state/index.ts";
-import type { Access, Request } from "./access.ts";
-import type { TransactionDraft } from "./draft.ts";
+import type { Access, Request } from "./access-types.ts";
 import { conditionFailed } from "./rejection-errors.ts";
+import type { TransactionDraft } from "./transaction-draft.ts";
 
 /** The `Access` of a transaction. Writes go to the draft and return nothing. */
 export class DraftAccess implements Access {

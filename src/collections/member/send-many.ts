@@ -2,8 +2,8 @@ import { atEndOfTurn, checkTimeout, MosaikError, orAborted, type Timer } from ".
 import type { Positioned } from "../../groups/index.ts";
 import type { LeaseOptions, Written } from "../options.ts";
 import type { Operation, WriteAnswer } from "../state/index.ts";
-import type { Access } from "./access.ts";
-import { checkMethodOptions, encodedBytesMax, leasePreconditionsOf, type Method } from "./writes.ts";
+import type { Access } from "./access-types.ts";
+import { checkMethodOptions, encodedBytesMax, leasePreconditionsOf, type Method } from "./write-helpers.ts";
 
 /** The size of one command. Other commands get through between two of them. */
 const OPERATIONS_MAX = 4_096;

@@ -1,6 +1,6 @@
 import { BufferedSubscription, type EventBuffer, type Wait } from "../../env/index.ts";
 import type { Collection, CollectionsState, ItemChange } from "../state/index.ts";
-import type { Resumable } from "./resume.ts";
+import type { Resumable } from "./resume-from-position.ts";
 
 /** Buffers one collection's changes for one reader. */
 export interface ChangeBuffer<T> extends EventBuffer<T> {

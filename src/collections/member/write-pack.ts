@@ -2,8 +2,8 @@ import { queueMicrotask } from "../../env/index.ts";
 import type { CallPacker, PackedCallers, Positioned } from "../../groups/index.ts";
 import type { ByteWriter } from "../../wire/index.ts";
 import type { Operation, RepeatEncoder, UnconditionalWrite, Write } from "../state/index.ts";
-import type { Request } from "./access.ts";
-import type { OpenWrite } from "./open-writes.ts";
+import type { Request } from "./access-types.ts";
+import type { OpenWrite } from "./in-flight-writes.ts";
 
 type Written = Positioned<unknown>;
 type Resolve = (result: Written | Promise<Written>) => void;

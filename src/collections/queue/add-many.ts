@@ -1,5 +1,5 @@
 import type { Wait } from "../../env/index.ts";
-import type { Access } from "../member/access.ts";
+import type { Access } from "../member/access-types.ts";
 import { refusalError } from "../member/rejection-errors.ts";
 import type { SendBatch } from "../member/send-many.ts";
 import {

@@ -9,7 +9,7 @@ import {
   type Timer,
   wrongCall,
 } from "../../env/index.ts";
-import type { Access } from "../member/access.ts";
+import type { Access } from "../member/access-types.ts";
 import {
   type AttemptOutcome,
   CANCELLED,
@@ -27,7 +27,7 @@ import {
 import { type On, transact } from "../transaction.ts";
 import type { AttemptFailures } from "./attempt-failures.ts";
 import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
-import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcomes.ts";
+import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcome-codec.ts";
 import type { Job } from "./types.ts";
 
 const POSTPONED = Symbol.for("mosaik.postponed");

@@ -1,9 +1,9 @@
 import { badOption, kindOf } from "../../env/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { type JobSpec, queueIn, takeTime } from "../state/queue/index.ts";
-import type { QueueHost } from "./host.ts";
 import { durationOf, timeOf } from "./options.ts";
 import { QueueTask } from "./task.ts";
+import type { QueueTaskHost } from "./task-host.ts";
 
 /** The first time after the given one. Infinity if there is none. */
 type NextTime = (afterMs: number) => number;
@@ -69,7 +69,7 @@ export class QueueSchedule extends QueueTask {
   #planned: { readonly afterMs: number; readonly dueMs: number } | undefined;
 
   /** @throws what `next` throws */
-  constructor(host: QueueHost, queue: string, job: JobSpec, next: NextTime) {
+  constructor(host: QueueTaskHost, queue: string, job: JobSpec, next: NextTime) {
     super(host, queue);
     this.interest = { mark: job.id };
     this.#job = job;

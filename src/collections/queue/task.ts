@@ -16,7 +16,7 @@ import {
   type Operation,
   type WriteAnswer,
 } from "../state/index.ts";
-import type { HostedTask, QueueHost } from "./host.ts";
+import type { HostedTask, QueueTaskHost } from "./task-host.ts";
 
 const RETRY_MS = { firstMs: 50, maxMs: 1_000 };
 const COMMAND_TIMEOUT_MS = 10_000;
@@ -30,7 +30,7 @@ export abstract class QueueTask implements HostedTask {
   readonly queue: string;
   abstract readonly interest: HostedTask["interest"];
   readonly closed: Promise<MosaikError | undefined>;
-  protected readonly host: QueueHost;
+  protected readonly host: QueueTaskHost;
   /** Its name in logs. */
   protected abstract readonly role: string;
   #onClosed: (failure: MosaikError | undefined) => void = () => {};
@@ -44,7 +44,7 @@ export abstract class QueueTask implements HostedTask {
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #grace: { readonly stamp: unknown; readonly endsMs: number } | undefined;
 
-  constructor(host: QueueHost, queue: string) {
+  constructor(host: QueueTaskHost, queue: string) {
     this.host = host;
     this.queue = queue;
     this.closed = new Promise((resolve) => {

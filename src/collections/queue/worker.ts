@@ -1,7 +1,7 @@
 import { LIMITS, type MosaikError, mosaikError, type Timer, whenAborted } from "../../env/index.ts";
 import { CapturedContext } from "../../tracing/index.ts";
-import type { Access } from "../member/access.ts";
-import { Heartbeat, readClocks } from "../member/heartbeat.ts";
+import type { Access } from "../member/access-types.ts";
+import { LeaseHeartbeat, readClocks } from "../member/lease-heartbeat.ts";
 import { BATCH_BYTES_MAX } from "../member/send-many.ts";
 import type { CollectionsState, ItemChange, Operation } from "../state/index.ts";
 import {
@@ -23,10 +23,10 @@ import {
 } from "../state/queue/index.ts";
 import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { AttemptFailures } from "./attempt-failures.ts";
-import { HAND_BACK_MS } from "./host.ts";
 import { LocalRateLimits } from "./local-rate-limits.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
 import { QueueTask } from "./task.ts";
+import { HAND_BACK_MS } from "./task-host.ts";
 
 const ENDED_LATE =
   "a handler has outlasted its lease, so its job may run again: if handlers block the event loop, lower `concurrency` or raise `leaseMs`";
@@ -50,7 +50,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly attemptFailures: AttemptFailures;
   readonly interest = "queue";
   protected readonly role = "worker";
-  readonly heartbeat: Heartbeat;
+  readonly heartbeat: LeaseHeartbeat;
   quickStarts = 0;
   readonly #rates: LocalRateLimits | undefined;
   #registration: Registration;
@@ -85,7 +85,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.#registration = this.#newRegistration();
     this.#rates = LocalRateLimits.of(parts);
     this.#slotsMax = settings.concurrency;
-    this.heartbeat = new Heartbeat({
+    this.heartbeat = new LeaseHeartbeat({
       env: access.env,
       renew: (timeoutMs) => this.#renewLease(timeoutMs),
       onSilent: () => this.#abandonAllJobs(),

@@ -1,9 +1,9 @@
-import type { Operation } from "./command.ts";
-import type { KeyedCollection } from "./keyed.ts";
+import type { Operation } from "./command-types.ts";
+import type { KeyedCollection } from "./keyed-collection.ts";
 import { type Put, put, removeEntry } from "./keyed-operations.ts";
 import { KIND } from "./kind-codes.ts";
-import { collectionBytes, entryBytes } from "./memory.ts";
-import { operationType } from "./operation.ts";
+import { collectionBytes, entryBytes } from "./memory-costs.ts";
+import { operationType } from "./operation-type.ts";
 import type { Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 

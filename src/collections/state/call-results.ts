@@ -1,4 +1,4 @@
-import type { WriteAnswer } from "./command.ts";
+import type { WriteAnswer } from "./command-types.ts";
 
 /** A call's answer, or why it was rejected. `isLost` means that the answer was too large to keep. */
 export type CallOutcome = { readonly position: number } & (

@@ -1,5 +1,5 @@
 import { CallResults } from "./call-results.ts";
-import type { Write } from "./command.ts";
+import type { Write } from "./command-types.ts";
 
 /** An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes. */
 const FORGET_AFTER_MS = 600_000;

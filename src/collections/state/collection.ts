@@ -4,11 +4,11 @@ import type { Key } from "../keys.ts";
 import type { Clients } from "./clients.ts";
 import type { Kind } from "./kind-codes.ts";
 
-/** What a store needs to know about a kind of collection. `kinds.ts` has one for each kind. */
+/** What a store needs to know about a kind of collection. `kind-registry.ts` has one for each kind. */
 export interface CollectionFactory {
   /** Creates an empty collection. */
   create(name: string, kind: Kind): Collection;
-  /** The memory of an empty collection, without its name. Like all figures in `memory.ts`, it changes only with the state machine's version. */
+  /** The memory of an empty collection, without its name. Like all figures in `memory-costs.ts`, it changes only with the state machine's version. */
   readonly emptyBytes: number;
   /** An upper bound of the memory of one item, without its key and value. */
   readonly itemBytesMax: number;
@@ -41,7 +41,7 @@ export interface Collection {
   positionOf(key: Key): number;
   /** As `positionOf(key) === position`. A lock may be held at several positions. */
   isAt(key: Key, position: number): boolean;
-  /** When the key, or a holder of it, is due. Undefined if `subject` is no longer there. See `Schedule`. */
+  /** When the key, or a holder of it, is due. Undefined if `subject` is no longer there. See `ExpirySchedule`. */
   dueOf(key: Key, subject: object, clients: Clients): number | undefined;
   /** A copy that a transaction may change. It costs little, however large the collection is. */
   fork(): Collection;

@@ -3,7 +3,7 @@ import { encoded, Replicas } from "../../../test/features/collections/replicas.t
 import { peer } from "../../../test/support/groups/kit.ts";
 import fc from "../../../test/support/property.ts";
 import { SEEDS } from "../../../test/support/seeds.ts";
-import type { Operation } from "./command.ts";
+import type { Operation } from "./command-types.ts";
 import { KIND } from "./kind-codes.ts";
 import { expire, forgetClient, setBound } from "./maintenance-operations.ts";
 

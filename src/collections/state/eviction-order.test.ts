@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { KeyedCollection } from "./keyed.ts";
+import { KeyedCollection } from "./keyed-collection.ts";
 import { KIND } from "./kind-codes.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 

@@ -2,8 +2,8 @@ import type { Key } from "../keys.ts";
 import { ChunkedArray } from "./chunked-array.ts";
 import { textOfKey } from "./key-map.ts";
 import type { ItemMap } from "./layered-map.ts";
-import { LIFETIME_MS_MAX } from "./lifetimes.ts";
-import { entryBytes } from "./memory.ts";
+import { LIFETIME_MS_MAX } from "./lifetime-codec.ts";
+import { entryBytes } from "./memory-costs.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
 /** Each change of the map sorts this many of the initial entries. */

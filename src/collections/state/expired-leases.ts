@@ -1,12 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, keySize, readKey, writeKey } from "../keys.ts";
-import type { Operation } from "./command.ts";
+import type { Operation } from "./command-types.ts";
 import { KeyMap } from "./key-map.ts";
-import type { KeyedCollection } from "./keyed.ts";
+import type { KeyedCollection } from "./keyed-collection.ts";
 import type { Touch } from "./keyed-operations.ts";
 import type { Kind } from "./kind-codes.ts";
-import { type ExpiredLease, readLifetime, writeLifetime } from "./lifetimes.ts";
+import { type ExpiredLease, readLifetime, writeLifetime } from "./lifetime-codec.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
 /** Beyond either amount of memory the older half is forgotten. All members have to agree, so they never change. */

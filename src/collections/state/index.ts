@@ -4,16 +4,17 @@
  * A command (`Write`) has notes, which record what its caller read, and operations. `CollectionsState.apply` removes expired entries at the affected keys,
  * queues the caller if it is another call's turn (`Line`), validates the notes, checks the memory limit, and then applies all operations.
  *
- * Each kind of collection has a file with its data and one with its operations. `kinds.ts` is the registry of all kinds.
+ * Each kind of collection has a file with its data and one with its operations. `kind-registry.ts` is the registry of all kinds.
  */
 
 export { type CachePut, cacheBytesMax } from "./cache-operations.ts";
 export type { CallOutcome } from "./call-results.ts";
 export type { Collection, ContentItem } from "./collection.ts";
-export type { LeasePrecondition, Operation, Precondition, Write, WriteAnswer } from "./command.ts";
+export type { LeasePrecondition, Operation, Precondition, Write, WriteAnswer } from "./command-types.ts";
+export type { ExpirySchedule } from "./expiry-schedule.ts";
 export { textOfKey } from "./key-map.ts";
 export { type Needs, SILENT_MS } from "./key-wait-queue.ts";
-export { KeyedCollection } from "./keyed.ts";
+export { KeyedCollection } from "./keyed-collection.ts";
 export {
   type Add,
   addToKey,
@@ -25,16 +26,15 @@ export {
   touchKey,
 } from "./keyed-operations.ts";
 export { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
-export { assertKind, KINDS } from "./kinds.ts";
+export { assertKind, KINDS } from "./kind-registry.ts";
 export { LayeredStore } from "./layered-store.ts";
 export { LeasedKeyIndex } from "./leased-key-index.ts";
 export { type EndKey, endKey, givesLease } from "./leased-key-operations.ts";
-export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
-export { ListCollection, type ListCursor, type ListItem } from "./list.ts";
+export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetime-codec.ts";
+export { ListCollection, type ListCursor, type ListItem } from "./list-collection.ts";
 export { type ListSplice, type Push, pushItem, spliceItems, type TakeItem, takeItem } from "./list-operations.ts";
+export { type LockClaim, LockCollection, type SeenLock } from "./lock-collection.ts";
 export { type Acquire, acquireLock, type Release, releaseLock } from "./lock-operations.ts";
-export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
-export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
 export {
   EXPIRED_KEYS_MAX,
   expire,
@@ -44,10 +44,10 @@ export {
   setBound,
   stayInLine,
 } from "./maintenance-operations.ts";
-export { entryBytes } from "./memory.ts";
+export { entryBytes } from "./memory-costs.ts";
 export { hasRoom, type MemoryLimit, noRoom } from "./memory-limit.ts";
-export { operationType } from "./operation.ts";
-export { type RankedItem, RankingCollection } from "./ranking.ts";
+export { operationType } from "./operation-type.ts";
+export { type RankedItem, RankingCollection } from "./ranking-collection.ts";
 export {
   type Rank,
   type RankedAnswer,
@@ -62,9 +62,9 @@ export {
   unrankKeys,
 } from "./ranking-operations.ts";
 export { RepeatEncoder, type UnconditionalWrite } from "./repeated-writes.ts";
-export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";
+export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./state-machine.ts";
 export { type ItemChange, type Refusal, Store } from "./store.ts";
 export type { StoredEntry } from "./stored-entry.ts";
-export { OperationTypes } from "./write.ts";
+export { OperationTypes } from "./write-codec.ts";

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
-import type { Write } from "./command.ts";
+import type { Write } from "./command-types.ts";
 import { textOfKey } from "./key-map.ts";
 import type { Store } from "./store.ts";
 

@@ -1,7 +1,7 @@
 import type { Key } from "../keys.ts";
 import { newClient } from "./clients.ts";
 import type { Collection } from "./collection.ts";
-import type { ExpiredLease } from "./lifetimes.ts";
+import type { ExpiredLease } from "./lifetime-codec.ts";
 import { Store } from "./store.ts";
 
 /** A copy-on-write layer over a state, which must not change meanwhile. `bytes` is what the layer adds. Locks cannot be changed here. */

@@ -5,15 +5,15 @@ import { peer } from "../../../test/support/groups/kit.ts";
 import { runtimeOf } from "../../groups/index.ts";
 import { ByteReader } from "../../wire/index.ts";
 import { readExpiredLeases } from "./expired-leases.ts";
-import type { KeyedCollection } from "./keyed.ts";
+import type { KeyedCollection } from "./keyed-collection.ts";
 import type { Delete } from "./keyed-operations.ts";
 import { KIND } from "./kind-codes.ts";
 import { LeasedKeyIndex } from "./leased-key-index.ts";
 import type { Acquire } from "./lock-operations.ts";
-import { collectionsMachine } from "./machine.ts";
 import { expire } from "./maintenance-operations.ts";
 import { captureState } from "./snapshot.ts";
 import type { CollectionsState } from "./state.ts";
+import { collectionsMachine } from "./state-machine.ts";
 
 const LEASE = { leaseMs: 5_000 };
 const OTHER = { client: 2 };

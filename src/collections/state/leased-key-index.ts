@@ -1,12 +1,12 @@
 import type { Key } from "../keys.ts";
 import { ShortestTime } from "../min-duration.ts";
-import type { Operation } from "./command.ts";
+import type { Operation } from "./command-types.ts";
 import { type ExpiredLeases, TOUCH } from "./expired-leases.ts";
 import { textOfKey } from "./key-map.ts";
-import { KeyedCollection } from "./keyed.ts";
+import { KeyedCollection } from "./keyed-collection.ts";
 import { KIND } from "./kind-codes.ts";
 import { type EndKey, endKey, type PutAgain } from "./leased-key-operations.ts";
-import type { ClientLease, LeasedKey, Lifetime } from "./lifetimes.ts";
+import type { ClientLease, LeasedKey, Lifetime } from "./lifetime-codec.ts";
 import type { Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 

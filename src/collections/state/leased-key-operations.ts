@@ -1,12 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import type { Operation } from "./command.ts";
-import { KeyedCollection } from "./keyed.ts";
+import type { Operation } from "./command-types.ts";
+import { KeyedCollection } from "./keyed-collection.ts";
 import { type Put, putEntry, removeEntry } from "./keyed-operations.ts";
 import { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
-import { LIFETIME_MS_MAX } from "./lifetimes.ts";
-import { entryBytes } from "./memory.ts";
-import { operationType } from "./operation.ts";
+import { LIFETIME_MS_MAX } from "./lifetime-codec.ts";
+import { entryBytes } from "./memory-costs.ts";
+import { operationType } from "./operation-type.ts";
 
 // Operations that a process sends to maintain its leased keys. The application's writes are in `keyed-operations.ts`.
 

@@ -1,10 +1,10 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
-import type { Operation } from "./command.ts";
+import type { Operation } from "./command-types.ts";
 import { KIND } from "./kind-codes.ts";
-import type { ListCollection, ListItem } from "./list.ts";
-import { itemBytes } from "./memory.ts";
-import { operationType } from "./operation.ts";
+import type { ListCollection, ListItem } from "./list-collection.ts";
+import { itemBytes } from "./memory-costs.ts";
+import { operationType } from "./operation-type.ts";
 import type { Store } from "./store.ts";
 
 /**

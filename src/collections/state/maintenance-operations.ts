@@ -1,9 +1,9 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import type { Operation, Write } from "./command.ts";
+import type { Operation, Write } from "./command-types.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
-import { operationType } from "./operation.ts";
+import { operationType } from "./operation-type.ts";
 
 // Housekeeping operations that members send for the group itself. They are never queued.
 

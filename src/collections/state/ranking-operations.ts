@@ -1,11 +1,11 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import type { Operation } from "./command.ts";
+import type { Operation } from "./command-types.ts";
 import { KIND } from "./kind-codes.ts";
-import { rankedBytes } from "./memory.ts";
-import { operationType } from "./operation.ts";
-import { type RankedItem, type RankingCollection, readPriority } from "./ranking.ts";
+import { rankedBytes } from "./memory-costs.ts";
+import { operationType } from "./operation-type.ts";
+import { type RankedItem, type RankingCollection, readPriority } from "./ranking-collection.ts";
 import type { Store } from "./store.ts";
 
 /** An item as it appears in an answer. */

@@ -8,12 +8,12 @@ import type { Client } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import { captureExpiredLeases, readExpiredLeases } from "./expired-leases.ts";
 import type { QueuedCall } from "./key-wait-queue.ts";
-import { KeyedCollection } from "./keyed.ts";
+import { KeyedCollection } from "./keyed-collection.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
-import { KINDS } from "./kinds.ts";
+import { KINDS } from "./kind-registry.ts";
 import { hasRoom, type MemoryLimit, noRoom } from "./memory-limit.ts";
 import { CollectionsState } from "./state.ts";
-import type { OperationTypes } from "./write.ts";
+import type { OperationTypes } from "./write-codec.ts";
 
 // A snapshot is a sequence of parts. Each starts with its type.
 const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4 } as const;

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import type { Operation } from "./command.ts";
+import type { Operation } from "./command-types.ts";
 import { KIND } from "./kind-codes.ts";
 import { setBound, stayInLine } from "./maintenance-operations.ts";
 

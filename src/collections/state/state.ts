@@ -2,7 +2,7 @@ import { Rejection } from "../../env/index.ts";
 import type { ApplyContext } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
-import { checkBacklog } from "./backlog.ts";
+import { checkBacklog } from "./backlog-limits.ts";
 import {
   type CachePut,
   cacheBytesMax,
@@ -15,27 +15,27 @@ import {
 import { keptOutcome } from "./call-results.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
-import type { Operation, Precondition, Write, WriteAnswer } from "./command.ts";
+import type { Operation, Precondition, Write, WriteAnswer } from "./command-types.ts";
 import { ExpiredLeases } from "./expired-leases.ts";
+import { ExpirySchedule } from "./expiry-schedule.ts";
 import { KeyWaitQueue, type Needs } from "./key-wait-queue.ts";
-import { KeyedCollection } from "./keyed.ts";
+import { KeyedCollection } from "./keyed-collection.ts";
 import { checkSums, type KeyOperation, removeIfDue } from "./keyed-operations.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
-import { KINDS } from "./kinds.ts";
+import { KINDS } from "./kind-registry.ts";
 import type { LeasedKeyIndex } from "./leased-key-index.ts";
-import type { ExpiredLease, Lifetime } from "./lifetimes.ts";
-import { LockCollection } from "./locks.ts";
-import { addedBytesMax, collectionBytes } from "./memory.ts";
-import { fits } from "./memory-growth.ts";
-import type { OperationType } from "./operation.ts";
+import type { ExpiredLease, Lifetime } from "./lifetime-codec.ts";
+import { LockCollection } from "./lock-collection.ts";
+import { addedBytesMax, collectionBytes } from "./memory-costs.ts";
+import { fits } from "./memory-growth-check.ts";
+import type { OperationType } from "./operation-type.ts";
 import { QueueCollection } from "./queue/collection.ts";
 import { expireInQueue } from "./queue/maintenance.ts";
-import { isStartFollowing } from "./queue/source-operations.ts";
-import { Schedule } from "./schedule.ts";
+import { isStartFollowing } from "./queue/schedule-and-follow-operations.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 import type { Timed } from "./timed-queue.ts";
-import type { OperationTypes } from "./write.ts";
+import type { OperationTypes } from "./write-codec.ts";
 
 const NO_CALLS: readonly number[] = [];
 
@@ -49,9 +49,9 @@ export class CollectionsState extends Store {
   readonly kinds = KINDS;
   readonly line = new KeyWaitQueue();
   readonly lapses = new ExpiredLeases();
-  readonly schedule = new Schedule((item) => this.#expiryTimeOf(item));
+  readonly schedule = new ExpirySchedule((item) => this.#expiryTimeOf(item));
   /** The entries with `expiresAt`, by the wall clock. */
-  readonly deadlines = new Schedule((item) => this.#expiryTimeOf(item));
+  readonly deadlines = new ExpirySchedule((item) => this.#expiryTimeOf(item));
   /** The job queues, so that monitoring never scans the other collections. */
   readonly queues = new Map<string, QueueCollection>();
   readonly #bounds = new Map<PeerId, number>();
@@ -285,7 +285,7 @@ export class CollectionsState extends Store {
     this.ownKeys?.onUntimed(name, subject as Lifetime);
   }
 
-  scheduleOf(subject: object): Schedule {
+  scheduleOf(subject: object): ExpirySchedule {
     return "expiresAt" in subject ? this.deadlines : this.schedule;
   }
 

@@ -11,8 +11,8 @@ import {
   LIFETIME_MS_MAX,
   type Lifetime,
   type LifetimeChange,
-} from "./lifetimes.ts";
-import { collectionBytes } from "./memory.ts";
+} from "./lifetime-codec.ts";
+import { collectionBytes } from "./memory-costs.ts";
 
 /** A change to an item, for watchers. */
 export interface ItemChange {
@@ -175,7 +175,7 @@ export abstract class Store {
   /** Called when an entry that had `expiresAt` got a new lifetime and kept its value. */
   onRenewed(_collection: Collection, _entry: object): void {}
 
-  /** Called when something got a lifetime. @param subject - what is due then. See `Schedule` */
+  /** Called when something got a lifetime. @param subject - what is due then. See `ExpirySchedule` */
   abstract onTimed(collection: string, key: Key, subject: object): void;
   /** Called when a subject of `onTimed` is gone. */
   abstract onUntimed(collection: string, subject: object): void;

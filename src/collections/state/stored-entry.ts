@@ -1,5 +1,5 @@
 import type { Key } from "../keys.ts";
-import type { Lifetime } from "./lifetimes.ts";
+import type { Lifetime } from "./lifetime-codec.ts";
 
 /** An immutable entry. */
 export interface StoredEntry {

@@ -1,7 +1,7 @@
 import { logUnknownOptions, type Subscription, type Wait } from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
-import type { Access } from "../member/access.ts";
-import { NO_OPTIONS } from "../member/writes.ts";
+import type { Access } from "../member/access-types.ts";
+import { NO_OPTIONS } from "../member/write-helpers.ts";
 import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";

@@ -1,7 +1,7 @@
 import { badOption, checkNotPromise, type Subscription } from "../../env/index.ts";
 import type { Schema } from "../../wire/index.ts";
 import { type Key, parseKey } from "../keys.ts";
-import type { Access, Request } from "../member/access.ts";
+import type { Access, Request } from "../member/access-types.ts";
 import { conditionFailed } from "../member/rejection-errors.ts";
 import { sendMany } from "../member/send-many.ts";
 import {
@@ -21,7 +21,7 @@ import {
   requestOf,
   write,
   writeComputed,
-} from "../member/writes.ts";
+} from "../member/write-helpers.ts";
 import {
   type LeaseOptions,
   type Lifetime,
@@ -47,7 +47,7 @@ import {
   touchKey,
 } from "../state/index.ts";
 import type { Values } from "../values.ts";
-import { type EntryChange, EntryChanges, type GapMark } from "./entry-changes.ts";
+import { type EntryChange, EntryChangeBuffer, type GapMark } from "./entry-change-buffer.ts";
 
 const KEYED = { takes: ALL_OPTIONS, spelling: KEYED_SPELLING };
 const METHOD = {
@@ -244,7 +244,7 @@ export class Entries<K extends Key, V, In> {
     const isWanted = where === undefined ? () => true : (key: Key) => where(key as K);
     // Also throws if this member cannot serve reads yet.
     const now = this.#access.read(name, kind);
-    const changes = new EntryChanges(isWanted, eventOf);
+    const changes = new EntryChangeBuffer(isWanted, eventOf);
     if (first !== undefined) changes.push(first);
     if (initial === true) changes.begin(now, (entry) => this.#isUnexpired(entry));
     return this.#access.watch(name, changes, { signal });

@@ -1,7 +1,7 @@
 import { badOption, type Deadline, kindOf, type Options, type Subscription, type Wait } from "../../env/index.ts";
 import type { Reset } from "../../groups/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
-import type { Access } from "../member/access.ts";
+import type { Access } from "../member/access-types.ts";
 import { sendMany } from "../member/send-many.ts";
 import {
   ALL_OPTIONS,
@@ -14,7 +14,7 @@ import {
   NO_OPTIONS,
   OR_FALSE,
   write,
-} from "../member/writes.ts";
+} from "../member/write-helpers.ts";
 import type { LeaseOptions, ValueOptions, WriteOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import {
@@ -27,7 +27,7 @@ import {
   type WriteAnswer,
 } from "../state/index.ts";
 import { Values } from "../values.ts";
-import { ListChanges } from "./list-changes.ts";
+import { ListChangeBuffer } from "./list-change-buffer.ts";
 
 /**
  * An item that was inserted into a list or deleted from it. `index` is its index at that moment.
@@ -213,7 +213,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
       throw badOption("since", `must be the \`position\` of a change, or 0, got ${kindOf(since)}`);
     }
-    const changes = new ListChanges((value) => this.#parts.values.decode(value), this.#readList, since);
+    const changes = new ListChangeBuffer((value) => this.#parts.values.decode(value), this.#readList, since);
     return this.#access.watch(this.#parts.name, changes, { signal });
   }
 

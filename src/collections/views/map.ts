@@ -1,8 +1,8 @@
 import type { Subscription } from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
 import type { Key } from "../keys.ts";
-import type { Access } from "../member/access.ts";
-import { NO_OPTIONS } from "../member/writes.ts";
+import type { Access } from "../member/access-types.ts";
+import { NO_OPTIONS } from "../member/write-helpers.ts";
 import type {
   KeyOptions,
   LeaseOptions,

@@ -3,7 +3,7 @@ import type { Reset } from "../../groups/index.ts";
 import type { Schema } from "../../wire/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
 import { type Key, parseKey } from "../keys.ts";
-import type { Access } from "../member/access.ts";
+import type { Access } from "../member/access-types.ts";
 import {
   asBoolean,
   asNumber,
@@ -14,7 +14,7 @@ import {
   NO_OPTIONS,
   OR_FALSE,
   write,
-} from "../member/writes.ts";
+} from "../member/write-helpers.ts";
 import type { KeyOptions, LeaseOptions, ValueOptions, WatchOptions, WriteOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import {
@@ -30,7 +30,7 @@ import {
   type WriteAnswer,
 } from "../state/index.ts";
 import { Values } from "../values.ts";
-import { type RankingChange, RankingChanges } from "./ranking-changes.ts";
+import { type RankingChange, RankingChangeBuffer } from "./ranking-change-buffer.ts";
 
 /** An item of a priority queue. */
 export type Ranked<K, V> = Readonly<{ key: K; value: V; priority: number }>;
@@ -226,7 +226,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     // Also throws if this member cannot serve reads yet.
     const now = this.#readRanking();
     const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#toRanked(item), position });
-    const changes = new RankingChanges((key) => where(key as K), eventOf);
+    const changes = new RankingChangeBuffer((key) => where(key as K), eventOf);
     if (initial === true) changes.begin(now);
     return this.#access.watch(this.#parts.name, changes, { signal });
   }

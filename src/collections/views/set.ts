@@ -1,7 +1,7 @@
 import type { Subscription } from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
 import type { Key } from "../keys.ts";
-import { NO_OPTIONS } from "../member/writes.ts";
+import { NO_OPTIONS } from "../member/write-helpers.ts";
 import type { KeyOptions, LeaseOptions, Lifetime, WatchOptions, WriteOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";

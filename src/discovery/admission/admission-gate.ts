@@ -4,7 +4,7 @@ import { LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../../wire/index.ts";
 import { decodeEntry, isKnownForm, peekEntry } from "../catalog/index.ts";
 import { decodeNews, decodeTickets, FEATURE, FRAME } from "../gossip/index.ts";
-import { bareCredentials, type Credentials, isThenable, type PeerVerdict } from "./verdict.ts";
+import { bareCredentials, type Credentials, isThenable, type PeerVerdict } from "./evaluate-rule.ts";
 
 /** Frames that may come before a peer's own entry. A peer that does not wait for us sends a digest first. */
 const EARLY = { framesMax: 8, bytesMax: 64 * 1024 };

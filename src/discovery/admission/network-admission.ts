@@ -1,12 +1,12 @@
 import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { type Endpoint, type Gate, LinkRefused, RefusedPeers } from "../../transport/index.ts";
+import { ConfigMismatchReporter, type Endpoint, type Gate, LinkRefused } from "../../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
 import type { Catalog, DirectoryChange, LocalEntry, PeerEntry } from "../catalog/index.ts";
 import { DISCOVERY_PROTOCOL, encodeNews, encodeTickets, FRAME } from "../gossip/index.ts";
 import { type AdmissionRule, asList, describePeer, isRestrictive } from "../options/index.ts";
 import { AdmissionGate, refusalFor } from "./admission-gate.ts";
-import { ADMITTED, bareCredentials, type Credentials, evaluate, type PeerVerdict } from "./verdict.ts";
+import { ADMITTED, bareCredentials, type Credentials, evaluate, type PeerVerdict } from "./evaluate-rule.ts";
 import { VerdictCache } from "./verdict-cache.ts";
 
 /**
@@ -52,7 +52,7 @@ export class NetworkAdmission implements NetworkGate {
   readonly #verdicts: VerdictCache;
   /** The verdicts on tickets that came without an entry. They never admit a peer. */
   readonly #bareVerdicts: VerdictCache;
-  readonly #refusals: RefusedPeers;
+  readonly #refusals: ConfigMismatchReporter;
   /** The peers of the catalog that are not admitted. */
   readonly #hidden = new Set<PeerId>();
   /** The peers that have rejected this node, each with the end of its `LEFT_ALONE_MS`. */
@@ -63,7 +63,7 @@ export class NetworkAdmission implements NetworkGate {
   constructor(init: NetworkAdmissionInit) {
     const { catalog, endpoint } = init;
     this.#init = init;
-    this.#refusals = new RefusedPeers(init.env.clock, init.problems, "admission/");
+    this.#refusals = new ConfigMismatchReporter(init.env.clock, init.problems, "admission/");
     const subject = "the network's `require`";
     this.#verdicts = new VerdictCache({
       ...init,

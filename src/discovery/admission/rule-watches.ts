@@ -2,7 +2,7 @@ import type { Env, Logger, ProblemReporter, Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { type AdmissionRule, isRestrictive } from "../options/index.ts";
-import { ADMITTED, type Credentials, type PeerVerdict } from "./verdict.ts";
+import { ADMITTED, type Credentials, type PeerVerdict } from "./evaluate-rule.ts";
 import { VerdictCache } from "./verdict-cache.ts";
 
 export interface RuleWatchOptions {

@@ -14,7 +14,7 @@ import {
 import type { PeerId } from "../../identity/index.ts";
 import type { Ticket } from "../catalog/index.ts";
 import { issueTicket, TicketObjection, type TicketSource } from "../options/index.ts";
-import { shortLine } from "./verdict.ts";
+import { shortLine } from "./evaluate-rule.ts";
 
 /** The wall clock is read at this interval, because a host may sleep through a long timer, and its clock may be changed. */
 const CHECK_EVERY_MS = 1_000;

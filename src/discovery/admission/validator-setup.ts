@@ -1,6 +1,6 @@
 import { type Logger, orAborted, type ProblemReporter, type Scope, type Timer, withTimeout } from "../../env/index.ts";
 import { TicketObjection, type TicketValidator } from "../options/index.ts";
-import { shortLine } from "./verdict.ts";
+import { shortLine } from "./evaluate-rule.ts";
 
 const RETRY_MS = 1_000;
 /** A `prepare` that takes longer has failed, and is called again. */

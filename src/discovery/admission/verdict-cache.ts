@@ -1,7 +1,6 @@
 import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type AdmissionRule, areSameActivities, asList, isRestrictive } from "../options/index.ts";
-import { cannotEvaluate, ValidatorSetup } from "./validator-setup.ts";
 import {
   ADMITTED,
   areSameCredentials,
@@ -12,7 +11,8 @@ import {
   QUESTION_MS_MAX,
   REFUSED_AGAIN_MS,
   UNDECIDED_AGAIN_MS,
-} from "./verdict.ts";
+} from "./evaluate-rule.ts";
+import { cannotEvaluate, ValidatorSetup } from "./validator-setup.ts";
 
 /** How long an unneeded verdict is kept. A validator may answer after the peer was turned away, and the peer will reconnect. */
 const KEPT_MS = 60_000;

@@ -17,6 +17,6 @@ export {
   writeTickets,
 } from "./entry.ts";
 export { isSameContent, type LocalContent, LocalEntry, sortedTickets } from "./local-entry.ts";
+export { type SignatureCache, signatureCacheOf } from "./signature-cache.ts";
 export type { Departure, DirectoryChange, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
-export { type VerifiedEntries, verifiedEntriesOf } from "./verified-entries.ts";
 export { compareVersions, isNewer } from "./version.ts";

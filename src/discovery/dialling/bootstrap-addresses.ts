@@ -11,11 +11,11 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
+import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-error-texts.ts";
 import { type BootstrapItem, type BootstrapSource, isOurselves, keyOf, newItem, newSource } from "./bootstrap-items.ts";
-import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-texts.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
-import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
-import type { OpenRendezvous } from "./rendezvous.ts";
+import type { OpenRendezvous } from "./rendezvous-types.ts";
+import { isRefusedWith, UNDECIDED_RETRY_MS } from "./retry-after-rejection.ts";
 
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */

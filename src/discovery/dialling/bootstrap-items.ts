@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { isLoopbackAddress } from "../../transport/index.ts";
 import type { BootstrapOption } from "../options/index.ts";
 import type { FoundAddress } from "./find-addresses.ts";
-import type { Rendezvous } from "./rendezvous.ts";
+import type { Rendezvous } from "./rendezvous-types.ts";
 
 /** One address at which a peer may answer. */
 export interface BootstrapSource extends FoundAddress {

@@ -4,8 +4,8 @@ import { LinkRefused, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { STEADY_MS } from "./bootstrap-addresses.ts";
-import { describeFailure } from "./bootstrap-texts.ts";
-import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
+import { describeFailure } from "./bootstrap-error-texts.ts";
+import { isRefusedWith, UNDECIDED_RETRY_MS } from "./retry-after-rejection.ts";
 
 const RETRY_MS = { firstMs: 250, maxMs: 30_000 };
 /** A lost neighbour is dialled more often, because the other layers need to know soon whether it is gone. */

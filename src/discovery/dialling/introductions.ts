@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { PeerAddress } from "../../transport/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
-import { describeFailure } from "./bootstrap-texts.ts";
+import { describeFailure } from "./bootstrap-error-texts.ts";
 
 export interface IntroductionsInit {
   readonly scope: Scope;

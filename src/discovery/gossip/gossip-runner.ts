@@ -11,8 +11,8 @@ import {
   type Now,
   type PeerEntry,
   peekEntry,
+  type SignatureCache,
   splitRanges,
-  type VerifiedEntries,
 } from "../catalog/index.ts";
 import type { DiscoveryCounters } from "./counters.ts";
 import type { KeyConflict } from "./duplicate-identity.ts";
@@ -36,7 +36,7 @@ export interface GossipRunnerInit {
   readonly local: LocalEntry;
   readonly links: LinkTable;
   readonly scope: Scope;
-  readonly verifiedEntries: VerifiedEntries;
+  readonly verifiedEntries: SignatureCache;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly counters: DiscoveryCounters;

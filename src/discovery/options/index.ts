@@ -15,6 +15,7 @@ export {
   type RendezvousItem,
   splitAddresses,
 } from "./options.ts";
+export { isLabelOf, labelPeers, type NamedPeer } from "./peer-display-names.ts";
 export {
   type Activities,
   type Attributes,
@@ -25,8 +26,7 @@ export {
   Peer,
   type PeerRule,
   unmeasuredPeer,
-} from "./peer.ts";
-export { isLabelOf, labelPeers, type NamedPeer } from "./peer-labels.ts";
+} from "./peer-snapshot.ts";
 export {
   type AdmissionRule,
   checkAdmissionRule,
@@ -40,4 +40,4 @@ export {
   type TicketRule,
   type TicketSource,
   type TicketValidator,
-} from "./tickets.ts";
+} from "./ticket-rules.ts";

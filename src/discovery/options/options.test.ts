@@ -4,8 +4,8 @@ import { entryOf, identityOf } from "../../../test/features/discovery/fixtures.t
 import { LIMITS, MosaikError, silentLogger } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { checkAdvertisement, checkAttributes, checkBootstrap, checkPeerRule, checkTags } from "./options.ts";
-import { fits, makePeer } from "./peer.ts";
-import { checkTicketSources, issueTickets } from "./tickets.ts";
+import { fits, makePeer } from "./peer-snapshot.ts";
+import { checkTicketSources, issueTickets } from "./ticket-rules.ts";
 
 function refused(option: string, attempt: () => unknown): void {
   assert.throws(attempt, (error) => MosaikError.is(error, "bad-option") && error.details.option === option);

@@ -24,10 +24,10 @@ import {
   writeRefused,
 } from "../driver/proposer-errors.ts";
 import { StrongRead } from "../driver/strong-read.ts";
-import { bytesOf, type EncodedBatch, encodeBatch } from "../log/batches.ts";
-import { decodeReceipt, type ReceiptParts } from "../log/receipts.ts";
+import { bytesOf, type EncodedBatch, encodeBatch } from "../log/batch-codec.ts";
+import { decodeReceipt, type ReceiptParts } from "../log/receipt-codec.ts";
 import type { BatchOutcome } from "../log/session-table.ts";
-import { valueFormOf } from "../log/versions.ts";
+import { valueFormOf } from "../log/version-agreement.ts";
 import { copyOf } from "../machine/plain/plain-copy.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import type { Positioned } from "../machine/types.ts";

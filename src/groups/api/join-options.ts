@@ -12,7 +12,7 @@ import {
 import { type Secret, secretsOf, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
-import { type CheckedRule, checkGroupRule } from "../peers/group-rule.ts";
+import { type CheckedRule, checkGroupRule } from "../peers/access-rule-options.ts";
 import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
 
 const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVoters storage discard from tuning".split(

@@ -24,7 +24,7 @@ import type {
   QueryResult,
 } from "../machine/types.ts";
 import type { Reset } from "../member/member-events.ts";
-import type { GroupRule } from "../peers/group-rule.ts";
+import type { GroupRule } from "../peers/access-rule-options.ts";
 
 /**
  * The consistency of a query. `strong` (the default) is linearizable: it sees every write that resolved on any member

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { incarnation, memoryStore, peer, store } from "../../../test/support/groups/kit.ts";
 import { LIMITS, VirtualWorld } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { encodeConfiguration } from "../log/entries.ts";
+import { encodeConfiguration } from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import { SessionTable } from "../log/session-table.ts";
 import { ChunkList } from "../machine/plain/plain-chunks.ts";

@@ -1,10 +1,10 @@
 import { type Env, mosaikError } from "../../env/index.ts";
 import type { Entry, LogPosition, SnapshotMark } from "../../raft/index.ts";
 import type { SnapshotReader, Storage } from "../../storage/index.ts";
-import { decodeConfiguration } from "../log/entries.ts";
+import { decodeConfiguration } from "../log/entry-codec.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
-import { Pause } from "../replica/slices.ts";
 import { type ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
+import { Pause } from "../replica/time-slicing.ts";
 import { readChunks } from "./read-chunks.ts";
 
 /** The content of a store, with which a member starts. */

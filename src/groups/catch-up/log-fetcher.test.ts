@@ -7,7 +7,7 @@ import type { Entry, Index, LogPosition } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
-import { DISTANCE_MAX, type MemberStatus } from "../peers/status.ts";
+import { DISTANCE_MAX, type MemberStatus } from "../peers/member-status-codec.ts";
 import { LogFetcher } from "./log-fetcher.ts";
 import { LogServer } from "./log-server.ts";
 

@@ -6,7 +6,7 @@ import { DecodeError } from "../../wire/index.ts";
 import { awaitAnswer } from "../peers/await-answer.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
-import { DISTANCE_MAX } from "../peers/status.ts";
+import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 
 /** A source is dropped if it sends nothing for this long while others report more entries. It may be partitioned without knowing it. */
 const SILENT_MS = 1_000;

@@ -4,7 +4,7 @@ import { incarnation, memoryStore, peer, store } from "../../../test/support/gro
 import { LIMITS, Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Storage } from "../../storage/index.ts";
-import { encodeConfiguration } from "../log/entries.ts";
+import { encodeConfiguration } from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import { SessionTable } from "../log/session-table.ts";
 import { type ChunkCollector, ChunkList } from "../machine/plain/plain-chunks.ts";

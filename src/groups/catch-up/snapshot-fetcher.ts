@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index, SnapshotMark } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { decodeConfiguration } from "../log/entries.ts";
+import { decodeConfiguration } from "../log/entry-codec.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import { awaitAnswer } from "../peers/await-answer.ts";
 import type { Bond } from "../peers/bond.ts";

@@ -7,7 +7,7 @@ import type { Bond } from "../peers/bond.ts";
 import { chunksOf, HASH_BYTES } from "../peers/frame-codecs.ts";
 import type { SnapshotFrame } from "../peers/frames.ts";
 import type { LogPin } from "../replica/log-pins.ts";
-import { Pause } from "../replica/slices.ts";
+import { Pause } from "../replica/time-slicing.ts";
 import { readChunk, readChunks } from "./read-chunks.ts";
 
 /** A snapshot is closed when no member has asked for it for this long. */

@@ -2,15 +2,15 @@ import { type Env, LIMITS, type Logger, orAborted, type Scope, whenAnyAborted } 
 import type { PeerId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
+import type { StateSync, SyncHandlers, SyncSession } from "../machine/custom-sync-options.ts";
 import { ChunkList } from "../machine/plain/plain-chunks.ts";
 import type { MachineInstance, MachineRuntime } from "../machine/runtime.ts";
-import type { StateSync, SyncHandlers, SyncSession } from "../machine/state-sync.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { SnapshotOffer } from "../peers/frame-codecs.ts";
 import type { SyncFrame } from "../peers/frames.ts";
-import { GROUP_FEATURE } from "../peers/shared-links.ts";
-import { Pause } from "../replica/slices.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import { encodeSnapshot, endWithoutChunks, type ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
+import { Pause } from "../replica/time-slicing.ts";
 import { SyncChannel, SyncEnd } from "./sync-channel.ts";
 import { decodeSyncMessage, encodeSyncMessage } from "./sync-messages.ts";
 

@@ -1,11 +1,11 @@
 import { type Env, kindOf, LIMITS, type Logger, type Scope } from "../../env/index.ts";
 import type { IncarnationId, SnapshotReader } from "../../storage/index.ts";
+import type { SyncHandlers } from "../machine/custom-sync-options.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
-import type { SyncHandlers } from "../machine/state-sync.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { SyncFrame, SyncRefusal } from "../peers/frames.ts";
-import { nextTurn } from "../replica/slices.ts";
 import { headPartLength, PART_PREFIX_BYTES } from "../replica/snapshot-format.ts";
+import { nextTurn } from "../replica/time-slicing.ts";
 import { readSnapshot } from "./load-store.ts";
 import type { SnapshotServer } from "./snapshot-server.ts";
 import { bytesOf, decodeSyncMessage, encodeSyncMessage, sessionBytesMax } from "./sync-messages.ts";

@@ -1,6 +1,6 @@
 import type { ListNode } from "../../env/index.ts";
 import type { ByteWriter } from "../../wire/index.ts";
-import type { NumberedBatch } from "../log/batches.ts";
+import type { NumberedBatch } from "../log/batch-codec.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch } from "../replica/replica.ts";
 import type { MemberStats } from "./member-stats.ts";

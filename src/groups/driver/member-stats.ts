@@ -1,12 +1,12 @@
 import { MosaikError } from "../../env/index.ts";
-import { Durations } from "../../metrics/index.ts";
+import { DurationHistogram } from "../../metrics/index.ts";
 
 /** A member's measurements, for the metrics of its group. */
 export class MemberStats {
   /** Calls of this node, from `execute` to their result. */
-  readonly calls: Durations;
+  readonly calls: DurationHistogram;
   /** Event-loop ticks in which the state machine applied commands. */
-  readonly turns: Durations;
+  readonly turns: DurationHistogram;
   /** Failed calls by error code. The common codes start at 0, because Prometheus sees no increase in a counter that starts at 1. */
   readonly failed = new Map<string, number>([
     ["group-offline", 0],
@@ -19,8 +19,8 @@ export class MemberStats {
 
   constructor(nowUs: () => number) {
     this.#nowUs = nowUs;
-    this.calls = new Durations(nowUs);
-    this.turns = new Durations(nowUs);
+    this.calls = new DurationHistogram(nowUs);
+    this.turns = new DurationHistogram(nowUs);
   }
 
   onApplied(beginUs: number): void {

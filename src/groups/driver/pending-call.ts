@@ -1,6 +1,6 @@
 import { type MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
 import type { CommandTrace, Span } from "../../tracing/index.ts";
-import type { CommandBatch } from "../log/batches.ts";
+import type { CommandBatch } from "../log/batch-codec.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/replica.ts";
 import type { MemberStats } from "./member-stats.ts";

@@ -1,6 +1,6 @@
 import { type GroupState, type MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { notAllowed } from "../peers/group-roles.ts";
+import { notAllowed } from "../peers/role-permissions.ts";
 
 /** Why there is no leader, for the errors of calls that needed one. */
 export interface NoLeaderReason {

@@ -1,10 +1,10 @@
 import { LIMITS, LinkedList, type ListNode, type MosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
-import { bytesOf, type CommandBatch, type NumberedBatch } from "../log/batches.ts";
-import { encodeReceipt } from "../log/receipts.ts";
+import { bytesOf, type CommandBatch, type NumberedBatch } from "../log/batch-codec.ts";
+import { encodeReceipt } from "../log/receipt-codec.ts";
 import type { SessionIndex, SessionTable } from "../log/session-table.ts";
-import type { CommandSupport } from "../log/versions.ts";
+import type { CommandSupport } from "../log/version-agreement.ts";
 import { FRAME_COMMANDS_MAX } from "../peers/frame-codecs.ts";
 import { type AppliedBatch, type AppliedRepeats, repeatAt } from "../replica/replica.ts";
 import { CallPack } from "./call-pack.ts";

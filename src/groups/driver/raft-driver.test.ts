@@ -5,7 +5,7 @@ import { clockOf, type Env, mosaikError } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import type { Envelope, MemberId, RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.ts";
-import { ENTRY_GENESIS, encodeGenesis } from "../log/entries.ts";
+import { ENTRY_GENESIS, encodeGenesis } from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import type { MonitorSource } from "./group-monitor.ts";
 import { RaftDriver } from "./raft-driver.ts";

@@ -16,7 +16,7 @@ import {
 } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { FetchedSnapshot } from "../catch-up/snapshot-transfer.ts";
-import { votersOf } from "../log/entries.ts";
+import { votersOf } from "../log/entry-codec.ts";
 import { storeOf } from "../log/member-id.ts";
 import type { ReplicaState } from "../replica/snapshot-format.ts";
 import type { GroupMonitor, MonitorSource } from "./group-monitor.ts";

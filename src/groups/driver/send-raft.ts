@@ -4,14 +4,14 @@ import { bytesOf, type Envelope, type MemberId, type RaftMessage } from "../../r
 import type { IncarnationId } from "../../storage/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bonds } from "../peers/bonds.ts";
-import type { SharedLinks } from "../peers/shared-links.ts";
+import type { SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
 
 export interface RaftSender {
   readonly self: MemberId;
   readonly incarnation: IncarnationId;
   readonly groupId: UniqueId;
   readonly bonds: Bonds;
-  readonly sharedLinks: SharedLinks;
+  readonly sharedLinks: SharedHeartbeatLinks;
   /** The group has been idle for a second. */
   isResting(): boolean;
 }

@@ -6,7 +6,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { LogPosition, MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { memberId } from "../log/member-id.ts";
-import { type MemberStatus, NO_STORE } from "../peers/status.ts";
+import { type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import {
   decideFormation,
   type FormationView,

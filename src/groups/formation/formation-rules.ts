@@ -1,9 +1,9 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { LogPosition, MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import { startOf } from "../log/history-start.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
-import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/status.ts";
+import { startOf } from "../log/start-positions.ts";
+import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 
 /** With `expect: 1`, a member waits this many delays for each member that goes first. The wait is bounded because that member may be unable to form the group. */
 const CONTENDER_DELAYS = 5;

@@ -5,18 +5,17 @@ import type { Entry, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { loadStore, loadStoreOrClose, type StoreContent } from "../catch-up/load-store.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { PendingRestores } from "../driver/pending-restores.ts";
-import { decodeGenesis, ENTRY_GENESIS, encodeGenesis } from "../log/entries.ts";
+import { decodeGenesis, ENTRY_GENESIS, encodeGenesis } from "../log/entry-codec.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
-import { notAllowed } from "../peers/group-roles.ts";
-import { LEFT_MAX } from "../peers/status.ts";
-import type { OwningMember } from "../raft-node/owning-member.ts";
+import { LEFT_MAX } from "../peers/member-status-codec.ts";
+import { notAllowed } from "../peers/role-permissions.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
 import { RaftNode } from "../raft-node/raft-node.ts";
 import type { Replica } from "../replica/replica.ts";
-import { AbandonRule } from "./abandon-rule.ts";
-import { isImported, readImport, snapshotRefused, writeImport } from "./export.ts";
+import { AbandonStoreRule } from "./abandon-store-rule.ts";
 import {
   decideFormation,
   type FormationStep,
@@ -31,6 +30,7 @@ import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
 import { logRecovered, type NewIncarnation, Recovery, reportProbe } from "./recovery.ts";
 import { Restore } from "./restore.ts";
+import { isImported, readImport, snapshotRefused, writeImport } from "./state-export.ts";
 
 /** How long a member waits for each member with a lower ID before forming the group. With `expect: 1`, it waits once. */
 const BOOTSTRAP_DELAY_MS = 1_000;
@@ -60,7 +60,7 @@ export interface GroupFormationOptions {
 
 /**
  * Binds a free store to an incarnation: it forms one, accepts one that names this store, or follows an open one. Also quarantines a store
- * that can never serve again (`AbandonRule`). `formation-rules.ts` has the rules; this class has their timers and writes.
+ * that can never serve again (`AbandonStoreRule`). `formation-rules.ts` has the rules; this class has their timers and writes.
  *
  * A store is durably bound before this member responds on its behalf, and never switches to a different incarnation.
  */
@@ -69,7 +69,7 @@ export class GroupFormation {
   readonly merging: Merging;
   readonly restore: Restore;
   readonly #o: GroupFormationOptions;
-  readonly #abandonRule: AbandonRule;
+  readonly #abandonRule: AbandonStoreRule;
   #storage: Storage | undefined;
   #raftNode: RaftNode | undefined;
   /** The store is being bound, quarantined or replaced. */
@@ -111,7 +111,7 @@ export class GroupFormation {
       onTaken: (raftNode, by) =>
         this.#quarantineStore(raftNode, "it was empty, and its group merged into another incarnation", by),
     });
-    this.#abandonRule = new AbandonRule({
+    this.#abandonRule = new AbandonStoreRule({
       merging: this.merging,
       context,
       directory: options.directory,

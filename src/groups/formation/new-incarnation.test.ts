@@ -2,8 +2,8 @@ import { equal, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { incarnation, memoryStore, peer } from "../../../test/support/groups/kit.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
-import type { MemberContext } from "../driver/context.ts";
-import { Pause } from "../replica/slices.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { Pause } from "../replica/time-slicing.ts";
 import { writeNewIncarnation } from "./new-incarnation.ts";
 
 it("a beginning whose state cannot be given leaves the store free, and its snapshot is given up", async () => {

@@ -1,15 +1,15 @@
 import { hashBytes } from "../../identity/index.ts";
 import type { LogPosition, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StoreOwner } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
-import { encodeConfiguration } from "../log/entries.ts";
-import { encodeIncarnation, START_MAX } from "../log/history-start.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { encodeConfiguration } from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
-import { GROUP_FEATURE } from "../peers/shared-links.ts";
-import { Chunker } from "../replica/chunker.ts";
+import { encodeIncarnation, START_MAX } from "../log/start-positions.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { Pause } from "../replica/slices.ts";
+import { SnapshotChunker } from "../replica/snapshot-chunker.ts";
 import type { ReplicaState } from "../replica/snapshot-format.ts";
+import type { Pause } from "../replica/time-slicing.ts";
 
 /** Terms that lost members may have used. Applications use terms for fencing, so the new incarnation skips them. */
 const TERMS_LEFT_OUT = 1_000;
@@ -78,7 +78,7 @@ export async function writeNewIncarnation(options: {
   const configuration = encodeConfiguration([memberId(context.selfId, storage.storeId)]);
   const writer = await storage.createSnapshot({ ...last, configuration });
   try {
-    const chunker = new Chunker();
+    const chunker = new SnapshotChunker();
     for (const piece of options.pieces) {
       const chunk = chunker.add(piece);
       if (chunk !== undefined) await writer.write(chunk);

@@ -7,7 +7,7 @@ import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, LogPosition } from "../../raft/index.ts";
 import type { MemoryStorage } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import {
   ENTRY_COMMANDS,
   ENTRY_GENESIS,
@@ -18,17 +18,17 @@ import {
   encodeOpen,
   encodeRun,
   encodeSession,
-} from "../log/entries.ts";
+} from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
-import { LOG_FORMAT } from "../log/versions.ts";
+import { LOG_FORMAT } from "../log/version-agreement.ts";
 import { defineMachine } from "../machine/define.ts";
 import { ChunkList } from "../machine/plain/plain-chunks.ts";
 import { runtimeOf } from "../machine/runtime.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
-import { emptyReplica } from "../raft-node/replay.ts";
-import { ExportReader, exportState, readImport } from "./export.ts";
+import { emptyReplica } from "../raft-node/replay-store.ts";
 import type { Seen } from "./formation-rules.ts";
 import { type NewIncarnation, type RecoverForce, Recovery } from "./recovery.ts";
+import { ExportReader, exportState, readImport } from "./state-export.ts";
 
 const BOUND = incarnation("ada");
 const SELF = memberId(peer("ada"), store("ada"));

@@ -1,11 +1,11 @@
 import { isError, MosaikError } from "../../env/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { PendingRestore, PendingRestores } from "../driver/pending-restores.ts";
-import { startOf } from "../log/history-start.ts";
+import { startOf } from "../log/start-positions.ts";
 import type { Replica } from "../replica/replica.ts";
-import { readFacts, readImport } from "./export.ts";
 import { isRestoredFrom } from "./new-incarnation.ts";
+import { readFacts, readImport } from "./state-export.ts";
 
 /** How often an unrestorable backup is checked again, because an operator may replace or delete it. */
 const CHECK_EVERY_MS = 5_000;

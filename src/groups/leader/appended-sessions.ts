@@ -7,7 +7,7 @@ import {
   ENTRY_COMMANDS,
   ENTRY_SESSION,
   ENTRY_SESSION_END,
-} from "../log/entries.ts";
+} from "../log/entry-codec.ts";
 import type { SessionIndex, SessionTable } from "../log/session-table.ts";
 
 interface Opening {

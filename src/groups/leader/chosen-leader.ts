@@ -1,6 +1,6 @@
 import type { Term } from "../../raft/index.ts";
 import type { Bond } from "../peers/bond.ts";
-import { GROUP_FEATURE } from "../peers/shared-links.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 
 /** A leader that transfers leadership because it is shutting down disconnects within this time. */
 const SHUTDOWN_MS = 2_000;

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { peer } from "../../../test/support/groups/kit.ts";
-import { encodeBatch, type NumberedBatch } from "../log/batches.ts";
-import { type CommandSupport, type Support, valueFormOf } from "../log/versions.ts";
+import { encodeBatch, type NumberedBatch } from "../log/batch-codec.ts";
+import { type CommandSupport, type Support, valueFormOf } from "../log/version-agreement.ts";
 import { defineMachine } from "../machine/define.ts";
 import { runtimeOf } from "../machine/runtime.ts";
 import type { Bond } from "../peers/bond.ts";

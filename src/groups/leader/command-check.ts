@@ -1,10 +1,10 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import { ByteReader, type ValueForm } from "../../wire/index.ts";
-import type { Compatibility } from "../driver/compatibility.ts";
-import type { MemberContext } from "../driver/context.ts";
-import type { NumberedBatch } from "../log/batches.ts";
-import { isSameSupport } from "../log/versions.ts";
+import type { CommandCompatibility } from "../driver/command-compatibility.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import type { NumberedBatch } from "../log/batch-codec.ts";
+import { isSameSupport } from "../log/version-agreement.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
@@ -15,7 +15,7 @@ export type CommandsAnswer = Extract<BondFrame, { type: "commands-refused" | "co
 
 type Context = Pick<MemberContext, "runtime" | "selfId"> & {
   readonly compatibility: Pick<
-    Compatibility,
+    CommandCompatibility,
     "own" | "agreedNames" | "logForm" | "areOwnAgreed" | "supportOf" | "want" | "behind"
   >;
 };

@@ -8,7 +8,7 @@ import {
   type ProgressStatus,
   type Raft,
 } from "../../raft/index.ts";
-import { sessionOf } from "../log/entries.ts";
+import { sessionOf } from "../log/entry-codec.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** The longest time by which a follower gets an append late. */

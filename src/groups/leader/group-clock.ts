@@ -1,5 +1,5 @@
 import type { Term } from "../../raft/index.ts";
-import { type Stamp, TIME_MS_MAX } from "../log/entries.ts";
+import { type Stamp, TIME_MS_MAX } from "../log/entry-codec.ts";
 
 /** Two monotonic clocks drift apart by less than this fraction. Leases allow for the same drift. */
 const DRIFT = 0.1;

@@ -7,7 +7,7 @@ import { LIMITS } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import type { NumberedBatch } from "../log/batches.ts";
+import type { NumberedBatch } from "../log/batch-codec.ts";
 import {
   decodeRun,
   decodeSessionEnd,
@@ -18,7 +18,7 @@ import {
   ENTRY_SESSION_END,
   ENTRY_VERSION,
   encodeGenesis,
-} from "../log/entries.ts";
+} from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import { defineMachine } from "../machine/define.ts";
 import { runtimeOf } from "../machine/runtime.ts";

@@ -3,7 +3,8 @@ import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Draft } from "../driver/raft-driver.ts";
-import type { NumberedBatch } from "../log/batches.ts";
+import type { NumberedBatch } from "../log/batch-codec.ts";
+import { EntryArena } from "../log/entry-arena.ts";
 import {
   decodeVersion,
   ENTRY_COMMANDS,
@@ -19,11 +20,10 @@ import {
   encodeSessionEnd,
   encodeVersion,
   timeOf,
-} from "../log/entries.ts";
-import { EntryArena } from "../log/entry-arena.ts";
-import { encodeTermBase } from "../log/no-op-records.ts";
+} from "../log/entry-codec.ts";
+import { encodeTermBase } from "../log/failure-records.ts";
 import type { SessionIndex } from "../log/session-table.ts";
-import type { Support } from "../log/versions.ts";
+import type { Support } from "../log/version-agreement.ts";
 import type { Replica } from "../replica/replica.ts";
 import { AppendedSessions } from "./appended-sessions.ts";
 import type { GroupClock } from "./group-clock.ts";

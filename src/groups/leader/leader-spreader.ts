@@ -1,6 +1,6 @@
 import type { Env, Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { movesOf, type Placement } from "./spread-rule.ts";
+import { movesOf, type Placement } from "./leader-spread-rule.ts";
 
 /** The delay between a change and the next check, and between checks while a transfer has to wait. */
 const CHECK_MS = 2_000;

@@ -5,7 +5,7 @@ import type { MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
 import { LivenessCheck } from "./liveness-check.ts";
-import type { MembershipChange } from "./membership.ts";
+import type { MembershipChange } from "./voter-change-rule.ts";
 
 const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId(peer(name), store(name))) as [
   MemberId,

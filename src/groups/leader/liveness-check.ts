@@ -1,7 +1,7 @@
 import type { MemberId } from "../../raft/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { Bond } from "../peers/bond.ts";
-import type { MembershipChange } from "./membership.ts";
+import type { MembershipChange } from "./voter-change-rule.ts";
 
 /** A live member answers within this time. */
 const ANSWER_TICKS = 1_000 / TICK_MS;

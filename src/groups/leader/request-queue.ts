@@ -1,5 +1,5 @@
 import { LIMITS } from "../../env/index.ts";
-import { bytesOf, type NumberedBatch } from "../log/batches.ts";
+import { bytesOf, type NumberedBatch } from "../log/batch-codec.ts";
 import type { SessionIndex } from "../log/session-table.ts";
 
 /** A session contributes one entry of this many bytes before the next session's turn. */

@@ -1,5 +1,5 @@
 import type { Entry, Raft } from "../../raft/index.ts";
-import { ENTRY_COMMANDS, votersOf } from "../log/entries.ts";
+import { ENTRY_COMMANDS, votersOf } from "../log/entry-codec.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** A restored state is a snapshot at this index. Any other group has its genesis there, and opens later. */

@@ -5,7 +5,7 @@ import type { MemberId, ProgressStatus } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
-import { type MemberStatus, NO_STORE } from "../peers/status.ts";
+import { type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import { type GroupView, VoterManager } from "./voter-manager.ts";
 
 const INCARNATION = store("incarnation") as unknown as IncarnationId;

@@ -4,9 +4,9 @@ import type { Index, MemberId, ProgressStatus } from "../../raft/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import type { RemovalAnswer } from "../peers/frame-codecs.ts";
-import type { GroupRoles } from "../peers/group-roles.ts";
-import { type MemberStatus, NO_STORE } from "../peers/status.ts";
-import { decideMembership, type MembershipChange, votersTarget } from "./membership.ts";
+import { type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
+import type { RolePermissions } from "../peers/role-permissions.ts";
+import { decideMembership, type MembershipChange, votersTarget } from "./voter-change-rule.ts";
 
 /** A learner that lacks at most this many entries counts as caught up. */
 const CAUGHT_UP_ENTRIES = 1_000;
@@ -52,7 +52,7 @@ export interface GroupView {
   /** True if the peer may vote, and its state machine can apply everything that the group agreed on. Undefined until both are known. */
   canVote(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
-  readonly roles?: Pick<GroupRoles, "refuses"> | undefined;
+  readonly roles?: Pick<RolePermissions, "refuses"> | undefined;
   /** True while discovery lists the peer. Discovery drops a killed process after about 10 s. */
   isDiscovered(peer: PeerId): boolean;
 }

@@ -1,4 +1,4 @@
-import { allocateBytes, SHARED_BYTES_MAX } from "./batches.ts";
+import { allocateBytes, SHARED_BYTES_MAX } from "./batch-codec.ts";
 
 const ARENA_BYTES_MAX = 32 * 1024 * 1024;
 /** A log keeps more entries than this by default, so its arenas add little to it. */

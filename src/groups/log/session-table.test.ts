@@ -17,7 +17,7 @@ import {
   encodeRun,
   encodeSession,
   encodeSessionEnd,
-} from "./entries.ts";
+} from "./entry-codec.ts";
 import { encodeSessions } from "./session-codec.ts";
 import { SessionTable } from "./session-table.ts";
 

@@ -17,6 +17,7 @@ import {
   type Schema,
   validate,
 } from "../../wire/index.ts";
+import { checkSync, type StateSync, type SyncHandlers } from "./custom-sync-options.ts";
 import { Overlay } from "./overlay/overlay.ts";
 import { findUnstorable, isSurelyPlain, type UnstorableValue } from "./overlay/unstorable-values.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain/plain-chunks.ts";
@@ -31,9 +32,8 @@ import {
   type TrialOptions,
 } from "./runtime.ts";
 import { signatureOf } from "./signature.ts";
-import { checkSync, type StateSync, type SyncHandlers } from "./state-sync.ts";
 import type { ApplyContext, Command, Machine, NoMachine, Nothing, Query } from "./types.ts";
-import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields } from "./unknown-name.ts";
+import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields } from "./unknown-name-errors.ts";
 
 const SCHEMA = Symbol.for("mosaik.schema");
 

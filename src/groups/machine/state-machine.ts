@@ -1,8 +1,8 @@
 import { badOption, checkFields, checkName, checkSynchronous, kindOf, type Rejection } from "../../env/index.ts";
 import { type Codec, checkCodec, inlineCodec, messagePack } from "../../wire/index.ts";
+import { checkSync, type StateSync, type SyncHandlers } from "./custom-sync-options.ts";
 import { attachRuntime, checkVersion, makeRuntime } from "./runtime.ts";
 import { signatureOf } from "./signature.ts";
-import { checkSync, type StateSync, type SyncHandlers } from "./state-sync.ts";
 import type { ApplyContext, Machine, NotAsync, Nothing } from "./types.ts";
 
 /**

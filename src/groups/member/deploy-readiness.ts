@@ -1,6 +1,6 @@
-import type { MemberContext } from "../driver/context.ts";
-import { votersTarget } from "../leader/membership.ts";
-import { RELEASED_FORMAT } from "../log/versions.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { votersTarget } from "../leader/voter-change-rule.ts";
+import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
 import type { MemberView } from "../raft-node/member-view.ts";

@@ -9,37 +9,37 @@ import {
 } from "../../env/index.ts";
 import type { PeerId, Secret, UniqueId } from "../../identity/index.ts";
 import {
-  CustomCalls,
+  CustomStoreCalls,
   customStorageFactory,
   type IncarnationId,
   type Storage,
   type StorageFactory,
 } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
-import { Compatibility } from "../driver/compatibility.ts";
-import type { MemberContext, MemberOptions, StepOutcome } from "../driver/context.ts";
-import { DiskSpace } from "../driver/disk-space.ts";
+import { CommandCompatibility } from "../driver/command-compatibility.ts";
+import { DiskFullTracker } from "../driver/disk-full-tracker.ts";
+import type { MemberContext, MemberOptions, StepOutcome } from "../driver/member-context.ts";
 import { MemberStats } from "../driver/member-stats.ts";
 import { Proposer } from "../driver/proposer.ts";
 import type { NoLeaderReason } from "../driver/proposer-errors.ts";
 import { ReadRequests } from "../driver/read-requests.ts";
 import { TICK_MS } from "../driver/ticks.ts";
-import { exportState } from "../formation/export.ts";
 import { GroupFormation } from "../formation/group-formation.ts";
 import { LostMembers } from "../formation/lost-members.ts";
+import { exportState } from "../formation/state-export.ts";
+import { LeaderSpreadGroup } from "../leader/leader-spread-group.ts";
 import type { LeaderSpreader } from "../leader/leader-spreader.ts";
-import { SpreadMember } from "../leader/spread-member.ts";
 import { peerOf } from "../log/member-id.ts";
+import type { CheckedRule } from "../peers/access-rule-options.ts";
 import type { Bond } from "../peers/bond.ts";
 import { Bonds, StatusSender } from "../peers/bonds.ts";
 import type { BondFrame } from "../peers/frames.ts";
-import { GroupRoles } from "../peers/group-roles.ts";
-import type { CheckedRule } from "../peers/group-rule.ts";
+import { NO_STORE_HISTORY, storeHistoryOf } from "../peers/known-stores.ts";
+import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import { observersOf } from "../peers/observer-peers.ts";
-import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/status.ts";
-import { NO_STORE_HISTORY, storeHistoryOf } from "../peers/store-history.ts";
+import { RolePermissions } from "../peers/role-permissions.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
 import { type MemberPart, type MemberView, viewOf } from "../raft-node/member-view.ts";
-import type { OwningMember } from "../raft-node/owning-member.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { type MachineFailure, machineFailed } from "../replica/replica.ts";
 import { DeployReadiness } from "./deploy-readiness.ts";
@@ -75,7 +75,7 @@ const ELECTION_TIMEOUTS_MAX = 4;
  */
 export class GroupMember implements OwningMember {
   readonly bonds: Bonds;
-  readonly roles: GroupRoles;
+  readonly roles: RolePermissions;
   readonly proposer: Proposer;
   readonly reads: ReadRequests;
   /** Every operation either reports a change here or waits here, so none has to wake the ticker itself. */
@@ -85,16 +85,16 @@ export class GroupMember implements OwningMember {
   readonly shutdown: Shutdown;
   readonly events: MemberEvents;
   readonly stats: MemberStats;
-  readonly compatibility: Compatibility;
+  readonly compatibility: CommandCompatibility;
   readonly formation: GroupFormation;
-  readonly diskSpace: DiskSpace;
+  readonly diskSpace: DiskFullTracker;
   readonly readiness: DeployReadiness;
   readonly health: Health;
-  readonly spreading: SpreadMember;
+  readonly spreading: LeaderSpreadGroup;
   readonly #o: JoinOptions;
   readonly #stores: StorageFactory;
   /** Undefined for the library's own stores. */
-  readonly #customCalls: CustomCalls | undefined;
+  readonly #customCalls: CustomStoreCalls | undefined;
   /** The id under which other members find this one. */
   readonly #advertisedId: UniqueId;
   readonly #scope: Scope;
@@ -120,13 +120,13 @@ export class GroupMember implements OwningMember {
   constructor(given: JoinOptions) {
     const options = { ...given, problems: this.#makeProblems(given) };
     this.#o = options;
-    this.roles = new GroupRoles({ ...options, ...given.hooks, onChange: (peer) => this.#onVerdictChange(peer) });
+    this.roles = new RolePermissions({ ...options, ...given.hooks, onChange: (peer) => this.#onVerdictChange(peer) });
     const { env, selfId, groupId, directory, logger, support } = options;
     this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
     this.events = new MemberEvents(logger, options.name, this);
     this.#scope = new Scope(env, (cause) => this.shutdown.stop(cause));
     this.#customCalls = options.isCustomStorage
-      ? new CustomCalls(env, options.name, this.#scope.signal, (cause) => this.shutdown.onStorageFailure(cause))
+      ? new CustomStoreCalls(env, options.name, this.#scope.signal, (cause) => this.shutdown.onStorageFailure(cause))
       : undefined;
     this.#stores =
       this.#customCalls === undefined ? options.storage : customStorageFactory(options.storage, this.#customCalls);
@@ -137,7 +137,7 @@ export class GroupMember implements OwningMember {
       onDuties: (count, seenCount) => this.#runDuties(count, seenCount),
       onFailure: (cause) => this.shutdown.stop(cause),
     });
-    this.diskSpace = new DiskSpace({ scope: this.#scope, onChange: () => this.#applyEventAndPublish() });
+    this.diskSpace = new DiskFullTracker({ scope: this.#scope, onChange: () => this.#applyEventAndPublish() });
     const nowUs = (): number => env.clock.monotonicUs();
     this.stats = new MemberStats(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
@@ -147,7 +147,7 @@ export class GroupMember implements OwningMember {
       () => this.#raftNode?.replica.index ?? 0,
       () => this.offline,
     );
-    this.compatibility = new Compatibility({
+    this.compatibility = new CommandCompatibility({
       own: support,
       selfId,
       bonds: () => this.bonds,
@@ -157,7 +157,7 @@ export class GroupMember implements OwningMember {
     this.#leaderRoute = new LeaderRoute(selfId, this.bonds, this.proposer, this.reads);
     const context = this.#makeContext(options);
     this.#context = context;
-    this.spreading = new SpreadMember(context, options.spreader, () => this.#raftNode);
+    this.spreading = new LeaderSpreadGroup(context, options.spreader, () => this.#raftNode);
     this.formation = this.#makeFormation(options);
     const parts = { ...context, member: this, formation: this.formation };
     this.readiness = new DeployReadiness(context);

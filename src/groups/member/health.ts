@@ -2,19 +2,19 @@ import { describePeer } from "../../discovery/index.ts";
 import { type GroupState, isError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import type { CustomCalls, IncarnationId } from "../../storage/index.ts";
+import type { CustomStoreCalls, IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
-import type { MemberContext, MemberOptions } from "../driver/context.ts";
+import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
 import { restoresBefore, type Seen } from "../formation/formation-rules.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
-import { DISTANCE_MAX } from "../peers/status.ts";
+import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
-import type { OwningMember } from "../raft-node/owning-member.ts";
 import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
 import { RoleProblems } from "./role-problems.ts";
-import { PairWarning } from "./two-voter-warning.ts";
+import { TwoVoterWarning } from "./two-voter-warning.ts";
 import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 
 /** Starts and restarts take less than this. A longer wait is logged. */
@@ -31,7 +31,7 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds
   readonly member: OwningMember;
   readonly formation: Pick<GroupFormation, "restore">;
   /** Undefined for the library's own stores. */
-  readonly customCalls: Pick<CustomCalls, "unanswered"> | undefined;
+  readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
   /** Other incarnations of this group that serve too. */
   readonly rivals: () => readonly IncarnationId[];
 }
@@ -46,14 +46,14 @@ export class Health {
   readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
   readonly #silentVoters: UnresponsiveVoters;
   readonly #roleProblems: RoleProblems;
-  readonly #pair: PairWarning;
+  readonly #pair: TwoVoterWarning;
   #leader: PeerId | undefined;
 
   constructor(options: HealthOptions) {
     this.#o = options;
     this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#peerDisplayName(peer) });
-    this.#pair = new PairWarning(options);
+    this.#pair = new TwoVoterWarning(options);
     // A previous member that failed may have left problems behind.
     options.problems.forget();
   }

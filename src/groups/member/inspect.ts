@@ -1,5 +1,5 @@
 import { peerOf } from "../log/member-id.ts";
-import { GROUP_ROLES } from "../peers/group-rule.ts";
+import { GROUP_ROLES } from "../peers/access-rule-options.ts";
 import type { GroupMember } from "./group-member.ts";
 
 /** The state of a member as plain JSON, for `inspect()`. */

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
 import type { Proposer } from "../driver/proposer.ts";
 import type { ReadRequests } from "../driver/read-requests.ts";
-import type { NumberedBatch } from "../log/batches.ts";
+import type { NumberedBatch } from "../log/batch-codec.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { Bonds } from "../peers/bonds.ts";
 import type { BondFrame } from "../peers/frames.ts";

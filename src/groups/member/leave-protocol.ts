@@ -2,14 +2,14 @@ import { type MosaikError, mosaikError, type Outcome, type Timer } from "../../e
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import { supportsSpreading } from "../leader/chosen-leader.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
-import { type GroupRoles, notAllowed } from "../peers/group-roles.ts";
-import type { MemberStatus } from "../peers/status.ts";
-import type { OwningMember } from "../raft-node/owning-member.ts";
+import type { MemberStatus } from "../peers/member-status-codec.ts";
+import { notAllowed, type RolePermissions } from "../peers/role-permissions.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { waitWithin } from "./wait-within.ts";
 
@@ -20,7 +20,7 @@ const CONFIRM_MS = 1_000;
 
 export interface LeaveProtocolOptions
   extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
-  readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "verdictOf">;
+  readonly roles: Pick<RolePermissions, "assertOwn" | "mayVote" | "verdictOf">;
   readonly member: Pick<OwningMember, "raftNode" | "state">;
   /** While the store is being replaced, it is unknown whether this member is a voter. */
   readonly formation: Pick<GroupFormation, "isSucceeding">;

@@ -3,7 +3,7 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, SetAside, Storage } from "../../storage/index.ts";
 import { isSucceeded } from "../formation/formation-rules.ts";
 import type { Bond } from "../peers/bond.ts";
-import type { MemberStatus } from "../peers/status.ts";
+import type { MemberStatus } from "../peers/member-status-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { AppliedCommand } from "../replica/replica.ts";
 import type { GroupMember } from "./group-member.ts";

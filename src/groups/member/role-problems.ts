@@ -1,13 +1,13 @@
 import type { GroupProblems } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { peerOf } from "../log/member-id.ts";
+import { type GroupRole, RULE_BIT } from "../peers/access-rule-options.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { Bonds } from "../peers/bonds.ts";
 import { REFUSED_US, type RejectedMember } from "../peers/formation-blockers.ts";
-import type { GroupRoles } from "../peers/group-roles.ts";
-import { type GroupRole, RULE_BIT } from "../peers/group-rule.ts";
-import { GROUP_FEATURE } from "../peers/shared-links.ts";
-import type { OwningMember } from "../raft-node/owning-member.ts";
+import type { RolePermissions } from "../peers/role-permissions.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
 
 /** A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a warning. */
 const QUIET = { quietMs: 10_000 };
@@ -20,7 +20,7 @@ const OPTIONS: readonly (readonly [GroupRole, string])[] = [
 export interface RoleProblemsOptions {
   readonly group: string;
   readonly selfId: PeerId;
-  readonly roles: GroupRoles;
+  readonly roles: RolePermissions;
   readonly problems: GroupProblems;
   readonly bonds: Bonds;
   readonly member: OwningMember;

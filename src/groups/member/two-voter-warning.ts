@@ -1,4 +1,4 @@
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
 /** A group of three passes through two members while it forms, and in a rolling deploy. That takes less than this. */
@@ -11,7 +11,7 @@ type Context = Pick<MemberContext, "env" | "logger" | "bonds" | "roles" | "expec
  *
  * This is not a `Problem`: health checks expect a working group to have none, and the 0.2.0 CLI fails on unknown codes.
  */
-export class PairWarning {
+export class TwoVoterWarning {
   readonly #c: Context & { readonly group: string };
   #sinceUs: number | undefined;
   #isLogged = false;

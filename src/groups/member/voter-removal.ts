@@ -1,13 +1,13 @@
 import { type MosaikError, mosaikError, type Outcome, type RemoveRefusal } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { RemovalFrame } from "../peers/frames.ts";
-import { notAllowed } from "../peers/group-roles.ts";
-import { GROUP_FEATURE } from "../peers/shared-links.ts";
-import type { OwningMember } from "../raft-node/owning-member.ts";
+import { notAllowed } from "../peers/role-permissions.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
 import { waitWithin } from "./wait-within.ts";
 
 /** The leader forgets a request that is not repeated. */

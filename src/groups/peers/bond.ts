@@ -6,9 +6,9 @@ import type { IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
 import { EntryArena } from "../log/entry-arena.ts";
 import { memberId } from "../log/member-id.ts";
-import type { Support } from "../log/versions.ts";
+import type { Support } from "../log/version-agreement.ts";
 import { type BondFrame, decodeFrame, encodeFrame, RELEASED_KIND_MAX } from "./frames.ts";
-import type { MemberStatus } from "./status.ts";
+import type { MemberStatus } from "./member-status-codec.ts";
 
 export interface BondHandlers {
   /** Called when the peer reports a different store. @returns the reason to reject that store, or undefined */

@@ -7,11 +7,11 @@ import { hash, type PeerId } from "../../identity/index.ts";
 import type { StoreId } from "../../storage/index.ts";
 import type { Endpoint } from "../../transport/index.ts";
 import { CLOSE, type Hello, type Link, type LinkHandlers } from "../../wire/index.ts";
-import { LOG_FORMAT } from "../log/versions.ts";
+import { LOG_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "./bond.ts";
 import { Bonds, type LinkDecision, StatusSender } from "./bonds.ts";
 import { type BondFrame, encodeFrame, encodeHello } from "./frames.ts";
-import { NO_STORE_HISTORY, type StoreHistory } from "./store-history.ts";
+import { NO_STORE_HISTORY, type StoreHistory } from "./known-stores.ts";
 
 const GROUP = hash("group");
 const MACHINE = { name: "m", version: 1, codec: "c" };

@@ -3,17 +3,22 @@ import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../en
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DialError, type Endpoint, isProofOfEnd, LinkRefused, RelayFull } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type LinkClose } from "../../wire/index.ts";
-import { RELEASED_FORMAT } from "../log/versions.ts";
+import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
-import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
 import { FormationBlockers, NO_GROUP_YET, type RejectedMember } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isSignatureRefusal } from "./handshake.ts";
+import { KnownStores } from "./known-stores.ts";
+import { isSameProgress, isSameStatus, type MemberStatus } from "./member-status-codec.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
-import { GROUP_FEATURE, type SharedBond, type SharedLinks } from "./shared-links.ts";
-import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
-import { KnownStores } from "./store-history.ts";
+import {
+  type HelloSide,
+  type ProvenLink,
+  SecretProofTracker,
+  type SecretProofTrackerOptions,
+} from "./secret-proof-tracker.ts";
+import { GROUP_FEATURE, type SharedBond, type SharedHeartbeatLinks } from "./shared-heartbeat-links.ts";
 
 export const GROUP_PROTOCOL = "mosaik/group/1";
 /** The peer with the higher id waits this long for the other to dial, so that most pairs dial only once. */
@@ -73,7 +78,7 @@ const FIRST_DIAL: Readonly<DialState> = {
   isEvaluating: false,
 };
 
-export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
+export interface BondsOptions extends BondHandshakeOptions, SecretProofTrackerOptions {
   readonly env: Env;
   readonly endpoint: Endpoint;
   readonly directory: PeerDirectory;
@@ -81,7 +86,7 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
   readonly settleMs?: number | undefined;
   /** An observer connects to a few members only. */
   readonly isObserver: boolean;
-  readonly sharedLinks: SharedLinks;
+  readonly sharedLinks: SharedHeartbeatLinks;
   /** Nothing changed in this group for a second, and nothing is pending. */
   readonly isResting: () => boolean;
   /** False only if this member's store is open and belongs to no incarnation. */
@@ -103,7 +108,7 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
 export class Bonds {
   /** What the other members can apply, connected or not. Observers are excluded because the group does not wait for them. */
   readonly memberVersions: MemberVersions;
-  readonly secrets: BondSecrets;
+  readonly secrets: SecretProofTracker;
   readonly #o: BondsOptions;
   readonly #bonds = new Map<PeerId, Bond>();
   readonly #attempts = new Map<PeerId, DialState>();
@@ -122,7 +127,7 @@ export class Bonds {
   constructor(options: BondsOptions) {
     this.#o = options;
     this.#observers = observersOf(options.group);
-    this.secrets = new BondSecrets(options);
+    this.secrets = new SecretProofTracker(options);
     this.#handshake = new BondHandshake(options, this.#knownStores, this.secrets);
     this.#blockers = new FormationBlockers(options.env.clock);
     this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);

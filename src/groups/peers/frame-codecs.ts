@@ -4,11 +4,12 @@ import type { PeerId, UniqueId } from "../../identity/index.ts";
 import type { Entry, Index, LogPosition, MemberId, RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId, SnapshotHead, StoreId } from "../../storage/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError, type Field, field } from "../../wire/index.ts";
-import { type NumberedBatch, readBatch, writeBatch } from "../log/batches.ts";
+import { type NumberedBatch, readBatch, writeBatch } from "../log/batch-codec.ts";
 import type { EntryArena } from "../log/entry-arena.ts";
+import type { CommandPlace } from "../log/failure-records.ts";
 import { memberId, peerOf, storeOf } from "../log/member-id.ts";
-import type { CommandPlace } from "../log/no-op-records.ts";
 import { errorSummary, readError, writeError } from "./error-codec.ts";
+import { STORE_HISTORY_IDS_MAX, type StoreHistory } from "./known-stores.ts";
 import {
   readEntries,
   readLogPosition,
@@ -17,7 +18,6 @@ import {
   writeLogPosition,
   writeMessage,
 } from "./raft-codec.ts";
-import { STORE_HISTORY_IDS_MAX, type StoreHistory } from "./store-history.ts";
 
 export const member: Field<MemberId> = field.converted(
   field.record({ peer: field.id<PeerId>(), store: field.id<StoreId>() }),

@@ -37,7 +37,7 @@ import {
   FRAME,
   RELEASED_KIND_MAX,
 } from "./frames.ts";
-import { DISTANCE_MAX, LEFT_MAX, type MemberStatus } from "./status.ts";
+import { DISTANCE_MAX, LEFT_MAX, type MemberStatus } from "./member-status-codec.ts";
 
 const status: fc.Arbitrary<MemberStatus> = fc
   .tuple(

@@ -15,13 +15,13 @@ import {
   taggedDecoder,
   type ValueOf,
 } from "../../wire/index.ts";
-import { TIME_MS_MAX } from "../log/entries.ts";
 import type { EntryArena } from "../log/entry-arena.ts";
-import { readPlaces, writePlaces } from "../log/no-op-records.ts";
-import { readSupport, writeSupport } from "../log/versions.ts";
-import { readBeatFrame, writeBeatFrame } from "./beat-frame.ts";
+import { TIME_MS_MAX } from "../log/entry-codec.ts";
+import { readPlaces, writePlaces } from "../log/failure-records.ts";
+import { readSupport, writeSupport } from "../log/version-agreement.ts";
 import * as codecs from "./frame-codecs.ts";
-import { readStatus, writeStatus } from "./status.ts";
+import { readBeatFrame, writeBeatFrame } from "./heartbeat-frame-codec.ts";
+import { readStatus, writeStatus } from "./member-status-codec.ts";
 
 /** The highest kind that 0.1.0 knows. It skips higher kinds, which may gain fields because their decoders ignore trailing bytes. */
 export const RELEASED_KIND_MAX = 47;

@@ -2,12 +2,12 @@ import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, type Logger, type ProblemReporter } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { CLOSE, type HelloSections, type LinkClose } from "../../wire/index.ts";
-import type { Support } from "../log/versions.ts";
-import type { BondSecrets, HelloSide, ProvenLink } from "./bond-secrets.ts";
+import type { Support } from "../log/version-agreement.ts";
 import { type BondHello, encodeHello } from "./frames.ts";
-import type { GroupRoles } from "./group-roles.ts";
-import type { MemberStatus } from "./status.ts";
-import type { KnownStores, StoreHistory } from "./store-history.ts";
+import type { KnownStores, StoreHistory } from "./known-stores.ts";
+import type { MemberStatus } from "./member-status-codec.ts";
+import type { RolePermissions } from "./role-permissions.ts";
+import type { HelloSide, ProvenLink, SecretProofTracker } from "./secret-proof-tracker.ts";
 
 /** Rejections that are part of normal operation and are not reported. */
 const EXPECTED: ReadonlySet<number> = new Set([
@@ -41,7 +41,7 @@ export interface BondHandshakeOptions {
   readonly machine: BondHello["machine"];
   /** What this member can apply. */
   readonly support: Support;
-  readonly roles: Pick<GroupRoles, "has" | "verdictOf">;
+  readonly roles: Pick<RolePermissions, "has" | "verdictOf">;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly directory: Pick<PeerDirectory, "get">;
@@ -60,10 +60,10 @@ export class BondHandshake {
   readonly #o: BondHandshakeOptions;
   readonly #knownStores: KnownStores;
   readonly #reported = new Set<string>();
-  readonly #secrets: BondSecrets;
+  readonly #secrets: SecretProofTracker;
 
   /** @param knownStores - the stores with which other members connected before */
-  constructor(options: BondHandshakeOptions, knownStores: KnownStores, secrets: BondSecrets) {
+  constructor(options: BondHandshakeOptions, knownStores: KnownStores, secrets: SecretProofTracker) {
     this.#o = options;
     this.#knownStores = knownStores;
     this.#secrets = secrets;

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { peer } from "../../../test/support/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
-import type { Support } from "../log/versions.ts";
+import type { Support } from "../log/version-agreement.ts";
 import { MemberVersions } from "./member-versions.ts";
 
 const support = (format: number, version: number): Support => ({ format, version, commands: ["add"] });

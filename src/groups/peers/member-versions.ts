@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Support } from "../log/versions.ts";
+import type { Support } from "../log/version-agreement.ts";
 
 /** Maximum levels remembered. A deploy produces fewer, but a peer may report anything. */
 const SEEN_MAX = 64;

@@ -2,7 +2,7 @@ import type { PeerDirectory } from "../../discovery/index.ts";
 import { backoffMs, type Env } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Bond } from "./bond.ts";
-import { DISTANCE_MAX, type MemberStatus } from "./status.ts";
+import { DISTANCE_MAX, type MemberStatus } from "./member-status-codec.ts";
 
 /** An observer dials peers until it has this many outgoing connections. */
 const WANTED = 4;

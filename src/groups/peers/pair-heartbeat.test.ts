@@ -1,8 +1,8 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualWorld } from "../../env/index.ts";
-import type { SeatOffer } from "./beat-frame.ts";
 import type { Bond } from "./bond.ts";
+import type { SeatOffer } from "./heartbeat-frame-codec.ts";
 import { PairHeartbeat, type Seat } from "./pair-heartbeat.ts";
 
 test("a follower that got its seat in a reply wakes when the peer falls silent", async () => {

@@ -1,7 +1,7 @@
 import { type Env, LIMITS, type Timer } from "../../env/index.ts";
 import { HibernationHeartbeat } from "../../raft/index.ts";
-import type { BeatFrame, SeatOffer } from "./beat-frame.ts";
 import type { Bond } from "./bond.ts";
+import type { BeatFrame, SeatOffer } from "./heartbeat-frame-codec.ts";
 
 /** All groups wake if no beat of the last this many intervals has been echoed. */
 export const SILENT_BEATS = 3;

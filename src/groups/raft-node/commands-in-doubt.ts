@@ -1,8 +1,8 @@
 import type { Entry, Raft } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/context.ts";
-import { readCommands } from "../log/batches.ts";
-import { decodeRun, ENTRY_COMMANDS } from "../log/entries.ts";
-import { type CommandPlace, doubtsIn } from "../log/no-op-records.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { readCommands } from "../log/batch-codec.ts";
+import { decodeRun, ENTRY_COMMANDS } from "../log/entry-codec.ts";
+import { type CommandPlace, doubtsIn } from "../log/failure-records.ts";
 
 const KEPT_MAX = 256;
 const PROBLEM_LASTS_MS = 300_000;

@@ -4,7 +4,7 @@ import { peer } from "../../../test/support/groups/kit.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { type Difference, DigestComparison, type OwnDigest } from "./digest-comparison.ts";
-import { Digests } from "./digests.ts";
+import { RecentDigests } from "./recent-digests.ts";
 
 const [ADA, BOB, CYD, DAN, EVE] = ["ada", "bob", "cyd", "dan", "eve"].map(peer) as [
   PeerId,
@@ -17,7 +17,7 @@ const [ADA, BOB, CYD, DAN, EVE] = ["ada", "bob", "cyd", "dan", "eve"].map(peer) 
 /** Ada leads; of the others each position's digest comes with a report. */
 class Bench {
   readonly found: Difference[] = [];
-  readonly own = new Digests<OwnDigest>();
+  readonly own = new RecentDigests<OwnDigest>();
   readonly differences: DigestComparison;
 
   constructor(voters: readonly PeerId[]) {

@@ -1,7 +1,7 @@
 import type { PeerId } from "../../identity/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { Digest } from "../peers/frame-codecs.ts";
-import { Digests } from "./digests.ts";
+import { RecentDigests } from "./recent-digests.ts";
 
 /** Members report once per second, so all connected members report within this time. */
 const WAIT_TICKS = 2_500 / TICK_MS;
@@ -35,7 +35,7 @@ export interface Difference {
 }
 
 interface Report {
-  readonly digests: Digests;
+  readonly digests: RecentDigests;
   repairs: number;
   /** The number of digests that were compared so far. */
   compared: number;
@@ -50,7 +50,7 @@ interface Finding {
 /** Compares all members' digests with the leader's, and reports the members that differ. */
 export class DigestComparison {
   readonly #self: PeerId;
-  readonly #own: Digests<OwnDigest>;
+  readonly #own: RecentDigests<OwnDigest>;
   readonly #voters: () => readonly PeerId[];
   readonly #onDifference: (difference: Difference) => void;
   readonly #reports = new Map<PeerId, Report>();
@@ -65,7 +65,7 @@ export class DigestComparison {
 
   constructor(options: {
     self: PeerId;
-    own: Digests<OwnDigest>;
+    own: RecentDigests<OwnDigest>;
     voters: () => readonly PeerId[];
     onDifference: (difference: Difference) => void;
   }) {
@@ -79,7 +79,7 @@ export class DigestComparison {
   onReport(peer: PeerId, repairs: number, digests: readonly Digest[]): void {
     let report = this.#reports.get(peer);
     if (report === undefined || report.repairs !== repairs) {
-      report = { digests: new Digests(), repairs, compared: 0, quietUntilTick: 0 };
+      report = { digests: new RecentDigests(), repairs, compared: 0, quietUntilTick: 0 };
       this.#reports.set(peer, report);
     }
     for (const digest of digests) report.digests.add(digest);

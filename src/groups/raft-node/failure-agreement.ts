@@ -1,10 +1,9 @@
 import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
-import { peerOf } from "../log/member-id.ts";
 import {
   appliedIn,
   type CommandPlace,
@@ -13,9 +12,10 @@ import {
   encodeFailures,
   failuresIn,
   PLACES_MAX,
-} from "../log/no-op-records.ts";
+} from "../log/failure-records.ts";
+import { peerOf } from "../log/member-id.ts";
 import type { SessionIndex } from "../log/session-table.ts";
-import { RELEASED_FORMAT } from "../log/versions.ts";
+import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import { THROWN_MAX, type ThrownCommand } from "../peers/frame-codecs.ts";
 import type { OutcomeFrame } from "../peers/frames.ts";

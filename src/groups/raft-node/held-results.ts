@@ -1,4 +1,4 @@
-import type { CommandPlace } from "../log/no-op-records.ts";
+import type { CommandPlace } from "../log/failure-records.ts";
 
 /**
  * Holds back the results of all commands after a failed one until the log records the failure. Until then a new leader may still apply the command, which would

@@ -1,11 +1,11 @@
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { SeatOffer } from "../peers/beat-frame.ts";
 import type { Bond } from "../peers/bond.ts";
+import type { SeatOffer } from "../peers/heartbeat-frame-codec.ts";
 import { type Seat, SILENT_BEATS, type Sleeper } from "../peers/pair-heartbeat.ts";
 
 /** A group hibernates after it has been idle this long, or for an election timeout. The reports that follow a command are done by then. */

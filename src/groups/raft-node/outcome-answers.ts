@@ -1,5 +1,5 @@
 import type { IncarnationId } from "../../storage/index.ts";
-import type { CommandPlace } from "../log/no-op-records.ts";
+import type { CommandPlace } from "../log/failure-records.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { FailedCommands } from "../replica/failed-commands.ts";
 import type { Replica } from "../replica/replica.ts";

@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { it } from "node:test";
-import { RELEASED_FORMAT } from "../log/versions.ts";
+import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { FailedCommand } from "../replica/replica.ts";
 import { ANSWER_TICKS, OutcomeQuestions } from "./outcome-questions.ts";

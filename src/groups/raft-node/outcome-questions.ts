@@ -1,6 +1,6 @@
 import { TICK_MS } from "../driver/ticks.ts";
-import type { CommandPlace } from "../log/no-op-records.ts";
-import { RELEASED_FORMAT } from "../log/versions.ts";
+import type { CommandPlace } from "../log/failure-records.ts";
+import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { FailedCommand } from "../replica/replica.ts";
 

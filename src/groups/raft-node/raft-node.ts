@@ -15,23 +15,23 @@ import { LeaderHints } from "../catch-up/leader-hints.ts";
 import type { StoreContent } from "../catch-up/load-store.ts";
 import { LogFetcher } from "../catch-up/log-fetcher.ts";
 import { committedLogOf, LogServer } from "../catch-up/log-server.ts";
-import type { MemberContext } from "../driver/context.ts";
 import type { MonitorSource } from "../driver/group-monitor.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import { type Draft, RaftDriver } from "../driver/raft-driver.ts";
 import { sendRaft } from "../driver/send-raft.ts";
 import { ticks } from "../driver/ticks.ts";
-import { AuthorCheck } from "../leader/author-check.ts";
 import { CommandCheck, type CommandsAnswer } from "../leader/command-check.ts";
 import { DelayedAppends } from "../leader/delayed-appends.ts";
 import { GroupClock } from "../leader/group-clock.ts";
 import { LastResortCampaign } from "../leader/last-resort-campaign.ts";
-import { LeadOffer } from "../leader/lead-offer.ts";
 import { LeaderDuties } from "../leader/leader-duties.ts";
-import { votersTarget } from "../leader/membership.ts";
-import type { NumberedBatch } from "../log/batches.ts";
-import { ENTRY_COMMANDS, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION, timeOf, votersOf } from "../log/entries.ts";
-import { startOf } from "../log/history-start.ts";
+import { LeaderTakeover } from "../leader/leader-takeover.ts";
+import { votersTarget } from "../leader/voter-change-rule.ts";
+import { WritePermissionCheck } from "../leader/write-permission-check.ts";
+import type { NumberedBatch } from "../log/batch-codec.ts";
+import { ENTRY_COMMANDS, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION, timeOf, votersOf } from "../log/entry-codec.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
+import { startOf } from "../log/start-positions.ts";
 import type { Bond } from "../peers/bond.ts";
 import { type BondFrame, isSyncFrame } from "../peers/frames.ts";
 import type { FailedCommands } from "../replica/failed-commands.ts";
@@ -54,7 +54,7 @@ export class RaftNode {
   readonly self: MemberId;
   readonly driver: RaftDriver;
   readonly duties: LeaderDuties;
-  readonly authors: AuthorCheck;
+  readonly authors: WritePermissionCheck;
   readonly commands: CommandCheck;
   readonly hibernation: Hibernation;
   readonly #clock: GroupClock;
@@ -64,7 +64,7 @@ export class RaftNode {
   readonly #delayedAppends: DelayedAppends;
   readonly #logServer: LogServer;
   readonly #leaderHints: LeaderHints;
-  readonly #leadOffer: LeadOffer;
+  readonly #leadOffer: LeaderTakeover;
   readonly #lastResortLead: LastResortCampaign;
   readonly #source: MonitorSource;
   /** For each peer, the connection and store that Raft knows. */
@@ -119,7 +119,7 @@ export class RaftNode {
         this.#onlineAt = { term, index };
       },
     });
-    this.authors = new AuthorCheck(context, this.duties, () => this.voters);
+    this.authors = new WritePermissionCheck(context, this.duties, () => this.voters);
     this.commands = new CommandCheck(context, this.duties);
     this.#leaderHints = new LeaderHints({
       isObserver: context.isObserver,
@@ -137,7 +137,7 @@ export class RaftNode {
     this.#fetcher = this.#makeFetcher();
     this.hibernation = new Hibernation(context, this);
     this.#lastResortLead = new LastResortCampaign(context.timing);
-    this.#leadOffer = new LeadOffer({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
+    this.#leadOffer = new LeaderTakeover({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
     if (!this.replica.isOpen) this.#findOpenEntry();
     this.#wasOpen = this.isOpen;
     this.#setClockFromLog();

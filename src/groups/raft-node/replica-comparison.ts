@@ -1,19 +1,19 @@
 import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry, type Index } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
 import { isPeriodOver, TICK_MS } from "../driver/ticks.ts";
+import { COMPARISON, isComparison } from "../log/failure-records.ts";
 import { peerOf } from "../log/member-id.ts";
-import { COMPARISON, isComparison } from "../log/no-op-records.ts";
 import type { Bond } from "../peers/bond.ts";
 import { DIGESTS_MAX } from "../peers/frame-codecs.ts";
 import { type ComparisonFrame, MAJORITY_MAX } from "../peers/frames.ts";
-import { digestOf } from "../replica/digest.ts";
 import type { AppliedBatch, AppliedRepeats, Replica } from "../replica/replica.ts";
+import { digestOf } from "../replica/result-digest.ts";
 import { READING_MS_MAX, stateDigest } from "../replica/state-digest.ts";
 import { type Difference, DigestComparison, type OwnDigest } from "./digest-comparison.ts";
-import { Digests } from "./digests.ts";
+import { RecentDigests } from "./recent-digests.ts";
 
 const REPORT_TICKS = 1_000 / TICK_MS;
 /** Digests are sampled in windows of group time, so that all members sample the same commands. */
@@ -65,7 +65,7 @@ export interface ReplicaComparisonOptions {
  */
 export class ReplicaComparison {
   readonly #o: ReplicaComparisonOptions;
-  readonly #own = new Digests<OwnDigest>();
+  readonly #own = new RecentDigests<OwnDigest>();
   readonly #differences: DigestComparison;
   /** The latest differences that this member detected as the leader. Shown by `inspect()`. */
   readonly found: Difference[] = [];
@@ -225,7 +225,7 @@ export class ReplicaComparison {
     return (this.#o.context.env.clock.monotonicUs() - sinceUs) / 1_000;
   }
 
-  /** Warns once, until a comparison succeeds. This is not a `Problem`, for the same reasons as `PairWarning`. */
+  /** Warns once, until a comparison succeeds. This is not a `Problem`, for the same reasons as `TwoVoterWarning`. */
   #warnNotCompared(reason: keyof typeof NOT_COMPARED): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;

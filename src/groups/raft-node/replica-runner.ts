@@ -3,10 +3,10 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Entry, Index, LogPosition, SnapshotMark } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { StoreContent } from "../catch-up/load-store.ts";
-import type { MemberContext } from "../driver/context.ts";
 import type { MonitorSource } from "../driver/group-monitor.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { Draft, RaftDriver } from "../driver/raft-driver.ts";
-import { appliedIn, type CommandPlace } from "../log/no-op-records.ts";
+import { appliedIn, type CommandPlace } from "../log/failure-records.ts";
 import type { MachineInstance } from "../machine/runtime.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
@@ -16,9 +16,9 @@ import { type AppliedBatch, type FailedCommand, Replica, type ReplicaEvents } fr
 import type { ReplicaState } from "../replica/snapshot-format.ts";
 import { CommandsInDoubt } from "./commands-in-doubt.ts";
 import { FailureAgreement } from "./failure-agreement.ts";
-import { FailureLog } from "./failure-log.ts";
+import { FailureLogger } from "./failure-logger.ts";
 import { HeldResults } from "./held-results.ts";
-import { copyState, rebuild, recordedIn } from "./replay.ts";
+import { copyState, rebuild, recordedIn } from "./replay-store.ts";
 import { ReplicaComparison } from "./replica-comparison.ts";
 import { Snapshots } from "./snapshots.ts";
 import { StateRepair } from "./state-repair.ts";
@@ -59,7 +59,7 @@ export class ReplicaRunner {
   readonly #agreement: FailureAgreement;
   readonly comparison: ReplicaComparison;
   readonly #repair: StateRepair;
-  readonly #log: FailureLog;
+  readonly #log: FailureLogger;
   /** Stored snapshots before this index hold a previous state, which was wrong. */
   #storedFrom: Index = 0;
   /** Failures of entries before this index are forgotten. */
@@ -99,7 +99,7 @@ export class ReplicaRunner {
     });
     this.#applier = this.#makeApplier(options);
     this.inDoubt = new CommandsInDoubt(context, driver.raft);
-    this.#log = new FailureLog(context.logger, context.name);
+    this.#log = new FailureLogger(context.logger, context.name);
     this.#agreement = new FailureAgreement({
       context,
       incarnation,

@@ -1,8 +1,8 @@
 import type { Env, Scope } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { Bond } from "../peers/bond.ts";
-import { nextTurn } from "../replica/slices.ts";
 import type { WritingTurns } from "../replica/snapshotter.ts";
+import { nextTurn } from "../replica/time-slicing.ts";
 
 /** A smaller snapshot is written within a few slices, which is not worth waiting for. */
 const TURN_BYTES_MIN = 1024 * 1024;

@@ -1,12 +1,12 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, MemberId } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
-import { LeaderPin } from "../catch-up/leader-pin.ts";
+import { LeaderLogPin } from "../catch-up/leader-log-pin.ts";
 import { SnapshotFetcher } from "../catch-up/snapshot-fetcher.ts";
 import { SnapshotServer } from "../catch-up/snapshot-server.ts";
 import { StateSyncer } from "../catch-up/state-syncer.ts";
 import { SyncProvider } from "../catch-up/sync-provider.ts";
-import type { MemberContext } from "../driver/context.ts";
+import type { MemberContext } from "../driver/member-context.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MachineInstance } from "../machine/runtime.ts";
 import type { Bond } from "../peers/bond.ts";
@@ -25,7 +25,7 @@ export class Snapshots {
   /** Undefined if the state machine has no custom sync. */
   readonly #syncer: StateSyncer | undefined;
   /** Undefined for an observer, which can get the log from any member. */
-  readonly #leaderPin: LeaderPin | undefined;
+  readonly #leaderPin: LeaderLogPin | undefined;
   readonly #bonds: MemberContext["bonds"];
   readonly #leader: () => Bond | undefined;
   /** The store may be quarantined by now, so its failures do not matter. */
@@ -79,7 +79,7 @@ export class Snapshots {
     const progress = (): number => this.#fetcher.progress + (this.#syncer?.progress ?? 0);
     this.#leaderPin = context.isObserver
       ? undefined
-      : new LeaderPin({ ...common, leader: this.#leader, commit, progress });
+      : new LeaderLogPin({ ...common, leader: this.#leader, commit, progress });
     this.#fetcher = new SnapshotFetcher({
       ...common,
       runtime,

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { clockOf, type Scope } from "../../env/index.ts";
-import { Durations } from "../../metrics/index.ts";
+import { DurationHistogram } from "../../metrics/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { Applier } from "./applier.ts";
 import type { Replica } from "./replica.ts";
@@ -29,7 +29,7 @@ function setUp(entryUs = 0) {
     replica: replica as unknown as Replica,
     scope,
     snapshotter: { isDue: () => false } as unknown as Snapshotter,
-    turns: new Durations(() => 0),
+    turns: new DurationHistogram(() => 0),
     onApplied: () => {},
     onDamage: () => {},
     onProgress: () => told.push(replica.index),

@@ -1,5 +1,5 @@
 import type { Index } from "../../raft/index.ts";
-import type { CommandPlace } from "../log/no-op-records.ts";
+import type { CommandPlace } from "../log/failure-records.ts";
 
 /** What a command threw. Anything can be thrown, even `undefined`. */
 export interface Thrown {

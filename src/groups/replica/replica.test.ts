@@ -19,7 +19,7 @@ import {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-} from "../log/entries.ts";
+} from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import { defineMachine } from "../machine/define.ts";
 import { runtimeOf } from "../machine/runtime.ts";

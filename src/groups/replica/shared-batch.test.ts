@@ -5,7 +5,7 @@ import { incarnation, peer, store } from "../../../test/support/groups/kit.ts";
 import fc from "../../../test/support/property.ts";
 import { clockOf, LIMITS, Rejection, type Scope } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
-import { Durations } from "../../metrics/index.ts";
+import { DurationHistogram } from "../../metrics/index.ts";
 import { ENTRY_NOOP, type Entry } from "../../raft/index.ts";
 import {
   ENTRY_COMMANDS,
@@ -18,9 +18,9 @@ import {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-} from "../log/entries.ts";
+} from "../log/entry-codec.ts";
+import { COMPARISON } from "../log/failure-records.ts";
 import { memberId } from "../log/member-id.ts";
-import { COMPARISON } from "../log/no-op-records.ts";
 import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
 import { defineStateMachine } from "../machine/state-machine.ts";
 import type { ApplyContext } from "../machine/types.ts";
@@ -98,7 +98,7 @@ function play(
     replica,
     scope: { after: (_ms: number, callback: () => void) => later.push(callback) } as unknown as Scope,
     snapshotter: snapshotter as unknown as Snapshotter,
-    turns: new Durations(() => 0),
+    turns: new DurationHistogram(() => 0),
     onApplied: ignore,
     onProgress: ignore,
     onDamage: (resume) => later.push(() => replica.adoptRebuilt(rebuild()), resume),

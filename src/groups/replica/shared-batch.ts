@@ -1,7 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Index, LogPosition } from "../../raft/index.ts";
-import type { CommandBatch } from "../log/batches.ts";
-import { decodeRun, ENTRY_COMMANDS } from "../log/entries.ts";
+import type { CommandBatch } from "../log/batch-codec.ts";
+import { decodeRun, ENTRY_COMMANDS } from "../log/entry-codec.ts";
 import type { SessionIndex, SessionTable } from "../log/session-table.ts";
 
 /** The commands of one call, with what their contexts need. */

@@ -11,7 +11,7 @@ import {
 } from "../../wire/index.ts";
 import { encodeSessions, readSessions } from "../log/session-codec.ts";
 import type { SessionTable } from "../log/session-table.ts";
-import { readSupport, type Support, valueFormOf, writeSupport } from "../log/versions.ts";
+import { readSupport, type Support, valueFormOf, writeSupport } from "../log/version-agreement.ts";
 import { type ChunkCollector, PlainPieces } from "../machine/plain/plain-chunks.ts";
 
 // A snapshot's data is a sequence of length-prefixed parts: the facts, the session table, the state machine's chunks, and an end marker.

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { batchOf, encodeCommand } from "../../../test/support/groups/fixtures.ts";
 import { incarnation, memoryStore, peer, store } from "../../../test/support/groups/kit.ts";
 import { type Logger, mosaikError, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
-import { Durations } from "../../metrics/index.ts";
+import { DurationHistogram } from "../../metrics/index.ts";
 import type { Entry, Raft } from "../../raft/index.ts";
 import type { SnapshotWriter, Storage } from "../../storage/index.ts";
 import {
@@ -15,7 +15,7 @@ import {
   encodeOpen,
   encodeRun,
   encodeSession,
-} from "../log/entries.ts";
+} from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import { defineMachine } from "../machine/define.ts";
 import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
@@ -122,7 +122,7 @@ class Bench {
       replica: this.replica,
       scope: this.scope,
       snapshotter: this.snapshotter,
-      turns: new Durations(() => 0),
+      turns: new DurationHistogram(() => 0),
       onApplied: () => {},
       onProgress: () => {},
       onDamage: () => {},

@@ -1,11 +1,11 @@
 import { type Env, LIMITS, type Logger, MosaikError, type Scope, Slices } from "../../env/index.ts";
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import { MemoryStorage, type SnapshotPlace, type SnapshotWriter, type Storage } from "../../storage/index.ts";
-import { encodeConfiguration } from "../log/entries.ts";
-import { Chunker, inChunks } from "./chunker.ts";
+import { encodeConfiguration } from "../log/entry-codec.ts";
 import { applyPins, ENTRY_OVERHEAD_BYTES, type LogPin } from "./log-pins.ts";
 import type { Replica } from "./replica.ts";
-import { nextTurn } from "./slices.ts";
+import { inChunks, SnapshotChunker } from "./snapshot-chunker.ts";
+import { nextTurn } from "./time-slicing.ts";
 
 /** The default of `snapshotEveryEntries`. */
 const EVERY_ENTRIES = 16_384;
@@ -360,7 +360,7 @@ export class Snapshotter {
 /** Writes the chunks of a snapshot one after the other. */
 class ChunkWriter {
   readonly #opening: Promise<SnapshotWriter>;
-  readonly #chunker = new Chunker();
+  readonly #chunker = new SnapshotChunker();
   #written: Promise<void> = Promise.resolve();
   waitingBytes = 0;
 

@@ -1,7 +1,7 @@
 import { BACKGROUND_SLICES, type Env, type Scope, Slices } from "../../env/index.ts";
-import { digestOfChunk } from "./digest.ts";
 import type { Replica } from "./replica.ts";
-import { nextTurn } from "./slices.ts";
+import { digestOfChunk } from "./result-digest.ts";
+import { nextTurn } from "./time-slicing.ts";
 
 /** The longest that commands may be blocked. They are blocked on all members at the same time. */
 export const READING_MS_MAX = 200;

@@ -2,7 +2,7 @@ import type { NetworkGate } from "../../discovery/index.ts";
 import type { PeerId, Secret } from "../../identity/index.ts";
 import type { CountingEndpoint } from "../../transport/index.ts";
 import { INSPECTION_PROTOCOL } from "../frames.ts";
-import type { AdmissionReport, PeerReport, RotationReport } from "../node-report.ts";
+import type { AdmissionReport, PeerReport, RotationReport } from "../node-report-schema.ts";
 
 /** Peers in each list of a report. */
 const LISTED_MAX = 64;

@@ -16,8 +16,8 @@ import {
   REFUSAL,
   type ReadRequest,
 } from "../frames.ts";
+import { type InspectorLink, ReadRefusal } from "./answer-collection-read.ts";
 import { credentialsOf, InspectorGate, type InspectorGateOptions, NOT_LOCAL } from "./inspector-gate.ts";
-import { type InspectorLink, ReadRefusal } from "./read-answer.ts";
 
 export interface InspectionServerOptions extends InspectorGateOptions {
   /** The document on a topic, as plain JSON. Undefined for an unknown topic. */

@@ -1,6 +1,6 @@
 import { bareCredentials, type Credentials, type NetworkGate, type PeerVerdict } from "../../discovery/index.ts";
 import { type Clock, LIMITS, type ProblemReporter, type Scope } from "../../env/index.ts";
-import { isLoopbackAddress, RefusedPeers } from "../../transport/index.ts";
+import { ConfigMismatchReporter, isLoopbackAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { ShownTickets } from "../frames.ts";
 
@@ -35,13 +35,13 @@ const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet;
 /** Applies the network's `require` to visitors. The endpoint cuts the links of a visitor whose admission ends. */
 export class InspectorGate {
   readonly #o: InspectorGateOptions;
-  readonly #refusals: RefusedPeers;
+  readonly #refusals: ConfigMismatchReporter;
   /** The oldest comes first. Each has the function that ends its deadline. */
   readonly #waiting = new Map<Link, () => void>();
 
   constructor(options: InspectorGateOptions) {
     this.#o = options;
-    this.#refusals = new RefusedPeers(options.clock, options.problems, "admission/visitor/");
+    this.#refusals = new ConfigMismatchReporter(options.clock, options.problems, "admission/visitor/");
   }
 
   /** Whether a visitor may come from this address at all. */

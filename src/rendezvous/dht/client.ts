@@ -1,10 +1,10 @@
 import { assert, LIMITS } from "../../env/index.ts";
 import type { SearchOptions } from "../types.ts";
+import { type DhtEntrance, enter } from "./bootstrap-routers.ts";
 import { type Holder, type LookupResult, Neighborhood } from "./lookup.ts";
 import type { Item } from "./messages.ts";
 import { Queries } from "./queries.ts";
 import { type DhtRecord, SlotKeys } from "./records.ts";
-import { type DhtEntrance, enter } from "./routers.ts";
 import { isSameItem, type SlotEntry, type SlotTable } from "./slots.ts";
 
 /** `Rendezvous.close` must resolve within 700 ms. */

@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/index.ts";
+import { countsOnce, type DhtEntrance, usableContacts } from "./bootstrap-routers.ts";
 import { addressOf, type Contact, distanceOf } from "./contacts.ts";
 import type { Item } from "./messages.ts";
 import type { Queries, QueryOutcome } from "./queries.ts";
-import { countsOnce, type DhtEntrance, usableContacts } from "./routers.ts";
 
 /** An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has in flight. */
 const CLOSEST = 8;

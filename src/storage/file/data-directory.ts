@@ -2,16 +2,16 @@ import { statSync } from "node:fs";
 import { dirname, resolve as resolvePath } from "node:path";
 import { type Env, MosaikError, mosaikError, type Timer } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
-import { Durations } from "../../metrics/index.ts";
+import { DurationHistogram } from "../../metrics/index.ts";
 import type { StorageFactory } from "../types.ts";
 import { type DirectoryGuard, type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { DiskThreads } from "./disk-threads.ts";
-import { startError } from "./errors.ts";
 import { type FileSystem, isNoRoom, readWhole, writeWhole } from "./file-system.ts";
 import { IDENTITY, isOtherIdentity, loadOrCreateSecret, restoreSecret } from "./identity-file.ts";
 import { folderSizes, freeBytes, onNodePool, realFileSystem } from "./real-file-system.ts";
-import { type SegmentSizes, USUAL_SIZES } from "./segment-space.ts";
+import { type SegmentSizes, USUAL_SIZES } from "./segment-write-planner.ts";
 import { GROUPS, openStore } from "./store-folder.ts";
+import { startError } from "./translate-errors.ts";
 
 /** How often the lock file and the identity file are checked, and restored if a cleanup job deleted them. */
 const CHECK_EVERY_MS = 5_000;
@@ -21,7 +21,7 @@ const NOTES_BYTES_MAX = 4 * 1_024 * 1_024;
 
 /** Disk metrics of a node's data directory. */
 export interface DiskStats {
-  readonly syncs: Durations;
+  readonly syncs: DurationHistogram;
   /** Measured every few seconds. Undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
   /** The size of each group's store, measured as often, or up to two minutes apart if there are many. */
@@ -63,7 +63,7 @@ export interface DataDirectory {
  */
 export async function openDataDirectory(env: Env, path: string): Promise<DataDirectory> {
   const directory = resolvePath(path);
-  const syncs = new Durations(() => env.clock.monotonicUs());
+  const syncs = new DurationHistogram(() => env.clock.monotonicUs());
   const threads = new DiskThreads(env, onNodePool);
   const files = realFileSystem(threads.run, syncs);
   let lock: DirectoryLock;
@@ -84,7 +84,11 @@ export async function openDataDirectory(env: Env, path: string): Promise<DataDir
 class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly path: string;
   readonly storage: StorageFactory;
-  readonly disk: { readonly syncs: Durations; freeBytes: number | undefined; groupBytes: ReadonlyMap<string, number> };
+  readonly disk: {
+    readonly syncs: DurationHistogram;
+    freeBytes: number | undefined;
+    groupBytes: ReadonlyMap<string, number>;
+  };
   #isMeasuring = false;
   #checksUntilSizes = 0;
   readonly #env: Env;
@@ -114,7 +118,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     files: FileSystem;
     path: string;
     lock: DirectoryLock;
-    syncs: Durations;
+    syncs: DurationHistogram;
     threads: DiskThreads;
   }) {
     this.path = path;

@@ -33,7 +33,7 @@ import { connect, createServer, type Server } from "node:net";
 import { type Env, mosaikError } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { codeOf, type FileLocation, isNoRoom, isSystemError } from "./file-system.ts";
-import { type SocketFolder, socketFolder } from "./socket-folder.ts";
+import { type SocketFolder, socketFolder } from "./short-socket-path.ts";
 
 const NAME = /^lock-[0-9a-f]{8}\.sock$/;
 const SPARE = "spare";

@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { atEndOfTurn, type Env, type Timer } from "../../env/index.ts";
-import { TickShare } from "./event-loop-share.ts";
+import { FileIoThrottle } from "./file-io-throttle.ts";
 import { JobSlots } from "./job-slots.ts";
 import type { DiskJob, JobRunner } from "./system-calls.ts";
 import { SlotState, THREAD_PROGRAM, type ThreadData } from "./thread-program.ts";
@@ -54,7 +54,7 @@ export class DiskThreads {
     const shared = {
       env,
       start,
-      share: new TickShare(env.clock),
+      share: new FileIoThrottle(env.clock),
       fallBack: (job: DiskJob) => this.#runInNodePool(job),
     };
     this.#log = new Lane({ ...shared, firstLifetimeMs: Number.POSITIVE_INFINITY });
@@ -84,7 +84,7 @@ export class DiskThreads {
 interface LaneOptions {
   readonly env: Env;
   readonly start: StartThread;
-  readonly share: TickShare;
+  readonly share: FileIoThrottle;
   readonly fallBack: JobRunner;
   readonly firstLifetimeMs: number;
 }

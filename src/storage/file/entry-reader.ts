@@ -1,6 +1,6 @@
 import type { Entry, Index, Term } from "../../raft/index.ts";
 import { CorruptionError } from "./frames.ts";
-import { ENTRY_HEAD_BYTES, readEntry } from "./records.ts";
+import { ENTRY_HEAD_BYTES, readEntry } from "./record-codec.ts";
 import type { SegmentLog } from "./segment-log.ts";
 import type { StoreView } from "./store-view.ts";
 

@@ -15,13 +15,13 @@ import type {
   Successor,
 } from "../types.ts";
 import { readEntries } from "./entry-reader.ts";
-import { storageError } from "./errors.ts";
 import { snapshotName } from "./file-names.ts";
 import { CorruptionError } from "./frames.ts";
-import type { SnapshotRef } from "./records.ts";
+import type { SnapshotRef } from "./record-codec.ts";
 import { SharedFile, SnapshotFile, SnapshotFileWriter } from "./snapshot-file.ts";
 import { closeParts, type StoreParts } from "./store-parts.ts";
 import type { PlannedChange, StoreView } from "./store-view.ts";
+import { storageError } from "./translate-errors.ts";
 import { type DurableState, WriteQueue } from "./write-queue.ts";
 
 /** The parts of a store, and the operations on its folder. */

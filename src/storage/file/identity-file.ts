@@ -1,8 +1,8 @@
 import { type Env, mosaikError } from "../../env/index.ts";
 import { ID_BYTES } from "../../identity/index.ts";
 import { crc32c } from "./crc32c.ts";
-import { startError } from "./errors.ts";
 import { type FileSystem, readWhole, writeWhole } from "./file-system.ts";
+import { startError } from "./translate-errors.ts";
 
 export const IDENTITY = "identity";
 const MAGIC = Buffer.from("mosaikid");

@@ -1,6 +1,6 @@
 import nodeFs from "node:fs";
 import { isError } from "../../env/index.ts";
-import type { Durations } from "../../metrics/index.ts";
+import type { DurationHistogram } from "../../metrics/index.ts";
 import { codeOf, type FileLocation, type FileSystem, type OpenFile, type OpenMode } from "./file-system.ts";
 import {
   type DiskJob,
@@ -38,7 +38,7 @@ function expect(cause: unknown, ...codes: readonly string[]): void {
 class RealFile implements OpenFile {
   path: string;
   readonly #run: JobRunner;
-  readonly #syncs: Durations | undefined;
+  readonly #syncs: DurationHistogram | undefined;
   readonly #descriptor: number;
   #identity: FileStats | undefined;
   #unsyncedBytes = 0;
@@ -48,7 +48,7 @@ class RealFile implements OpenFile {
 
   constructor(
     run: JobRunner,
-    syncs: Durations | undefined,
+    syncs: DurationHistogram | undefined,
     { descriptor, path }: { descriptor: number; path: string },
   ) {
     this.#run = run;
@@ -177,7 +177,7 @@ export const onNodePool: JobRunner = (job) => poolRunner(nodeFs)(job);
  *
  * @param syncs - records the duration of each sync of a file. Default: not measured
  */
-export function realFileSystem(run: JobRunner = onNodePool, syncs?: Durations): FileSystem {
+export function realFileSystem(run: JobRunner = onNodePool, syncs?: DurationHistogram): FileSystem {
   const one: RunCall = (...call) => run({ calls: [call] });
   return {
     open: async (path, mode) => new RealFile(run, syncs, { descriptor: await openDescriptor(one, path, mode), path }),

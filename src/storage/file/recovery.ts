@@ -14,9 +14,9 @@ import {
   walkFrames,
 } from "./frames.ts";
 import { RecordReader } from "./record-bytes.ts";
-import { afterRecord, type EntryHead, type ReadRecord, readRecord, type StoreMetadata } from "./records.ts";
+import { afterRecord, type EntryHead, type ReadRecord, readRecord, type StoreMetadata } from "./record-codec.ts";
 import type { FoundTail, LogEnd } from "./segment-log.ts";
-import { OPENING_BYTES } from "./segment-space.ts";
+import { OPENING_BYTES } from "./segment-write-planner.ts";
 import { openSnapshotFile, SnapshotFile } from "./snapshot-file.ts";
 
 const SEGMENT_BYTES_MAX = LIMITS.storageWriteBytesMax + LIMITS.segmentBytesMax;

@@ -1,12 +1,12 @@
 import { assert, type Env, mosaikError } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
+import { misplaced } from "./check-file-paths.ts";
 import { NEXT_SEGMENT, segmentName } from "./file-names.ts";
 import type { FileRemover } from "./file-remover.ts";
 import { type FileSystem, isSystemError, type OpenFile } from "./file-system.ts";
 import { FRAME_ALIGN_BYTES, FRAME_HEAD_BYTES, SEGMENT_HEAD_BYTES, sealFrame, writeSegmentHead } from "./frames.ts";
-import { misplaced } from "./misplaced-files.ts";
 import { RecordWriter } from "./record-bytes.ts";
-import { type LogRecord, type StoreMetadata, writeRecord } from "./records.ts";
+import { type LogRecord, type StoreMetadata, writeRecord } from "./record-codec.ts";
 
 const ZEROS = Buffer.alloc(1024 * 1024);
 /** How long a check that the tail is still under its path stays valid. A check for each frame would cost a twentieth of the throughput. */

@@ -4,14 +4,14 @@
  */
 import { LIMITS, mosaikError } from "../../env/index.ts";
 import type { SnapshotHead, SnapshotPlace, SnapshotReader } from "../types.ts";
+import { findDeleted, rewrite } from "./check-file-paths.ts";
 import { crc32c } from "./crc32c.ts";
-import { refusal } from "./errors.ts";
 import { snapshotName } from "./file-names.ts";
 import type { FileRemover } from "./file-remover.ts";
 import { codeOf, type FileSystem, isSystemError, type OpenFile } from "./file-system.ts";
 import { CorruptionError, NewerVersion } from "./frames.ts";
-import { findDeleted, rewrite } from "./misplaced-files.ts";
-import type { SnapshotRef } from "./records.ts";
+import type { SnapshotRef } from "./record-codec.ts";
+import { refusal } from "./translate-errors.ts";
 
 const MAGIC = Buffer.from("mosaiksn");
 const VERSION = 1;

@@ -2,15 +2,15 @@
 import type { Env } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { SetAside } from "../types.ts";
+import { missingStore } from "./check-file-paths.ts";
 import type { DirectoryGuard } from "./directory-lock.ts";
-import { storageError } from "./errors.ts";
 import { DAMAGED, NEXT_SEGMENT, REASON } from "./file-names.ts";
 import { FileStorage } from "./file-storage.ts";
 import { type FileSystem, writeWhole } from "./file-system.ts";
-import { missingStore } from "./misplaced-files.ts";
 import { CorruptStoreError, type Recovered, recover } from "./recovery.ts";
-import type { SegmentSizes } from "./segment-space.ts";
+import type { SegmentSizes } from "./segment-write-planner.ts";
 import { createParts, reopenParts, resumeParts, type StoreFolder, type StoreParts } from "./store-parts.ts";
+import { storageError } from "./translate-errors.ts";
 
 const REASON_CHARACTERS_MAX = 1_000;
 /** The folders for stores in use, and for stores that are written to replace them. */

@@ -3,16 +3,16 @@ import { isDeepStrictEqual } from "node:util";
 import type { Env } from "../../env/index.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
 import type { StoreId } from "../types.ts";
+import { checkNames, checkPath, findDeleted, missingStore, rewrite } from "./check-file-paths.ts";
 import type { DirectoryGuard } from "./directory-lock.ts";
 import { NEXT_SEGMENT, sequenceOf } from "./file-names.ts";
 import { FileRemover } from "./file-remover.ts";
 import { codeOf, type FileSystem, type OpenFile } from "./file-system.ts";
 import { CorruptionError } from "./frames.ts";
-import { checkNames, checkPath, findDeleted, missingStore, rewrite } from "./misplaced-files.ts";
-import type { StoreMetadata } from "./records.ts";
+import type { StoreMetadata } from "./record-codec.ts";
 import { CorruptStoreError, ownerOf, type Recovered, recover } from "./recovery.ts";
 import { SegmentLog } from "./segment-log.ts";
-import { type SegmentSizes, SegmentSpace } from "./segment-space.ts";
+import { type SegmentSizes, SegmentWritePlanner } from "./segment-write-planner.ts";
 import { openSnapshotFile, type SharedFile, type SnapshotFolder } from "./snapshot-file.ts";
 import { StoreView } from "./store-view.ts";
 import type { DurableState, WriteParts } from "./write-queue.ts";
@@ -60,7 +60,7 @@ export async function createParts(place: StoreFolder): Promise<StoreParts> {
   const remover = new FileRemover(files);
   const log = new SegmentLog({ ...place, remover, checkOwner: () => place.hold.checkOwner() });
   await closeUnless(log, () => beginSegment(log, marks, sizes.bytesMin));
-  const segmentSpace = new SegmentSpace(sizes, sizes.bytesMin, log.position);
+  const segmentSpace = new SegmentWritePlanner(sizes, sizes.bytesMin, log.position);
   return partsOf(place, { remover, log, segmentSpace, view: new StoreView(marks), snapshot: undefined });
 }
 
@@ -92,7 +92,7 @@ export async function resumeParts(
     for (const name of recovered.strays) if (!isWanted(name)) await remover.remove(`${folder}/${name}`);
     if (tail.bytes.length - tail.end < sizes.reserveBytes / 16) {
       // The segment barely has space for a vote, so start the next one now.
-      bytes = new SegmentSpace(sizes, bytes, tail.end).nextBytes(0);
+      bytes = new SegmentWritePlanner(sizes, bytes, tail.end).nextBytes(0);
       await beginSegment(log, marks, bytes);
     }
     await log.append(opening.records, () => {});
@@ -103,7 +103,7 @@ export async function resumeParts(
     remover,
     log,
     view,
-    segmentSpace: new SegmentSpace(sizes, bytes, log.position),
+    segmentSpace: new SegmentWritePlanner(sizes, bytes, log.position),
     snapshot: file,
   });
 }

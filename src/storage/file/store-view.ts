@@ -2,7 +2,7 @@ import { assert } from "../../env/index.ts";
 import type { Entry, HardState, Index, LogPosition, Term } from "../../raft/index.ts";
 import type { SnapshotHead, StorageWrite } from "../types.ts";
 import { EntryIndex, type EntryPlace } from "./entry-index.ts";
-import { afterRecord, type LogRecord, type SnapshotRef, type StoreMetadata } from "./records.ts";
+import { afterRecord, type LogRecord, type SnapshotRef, type StoreMetadata } from "./record-codec.ts";
 
 /** The records for a change that is valid after all earlier ones. */
 export interface PlannedChange {

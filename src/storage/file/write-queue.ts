@@ -1,12 +1,12 @@
 import { type Env, LIMITS, type MosaikError, queueMicrotask } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { refusal, storageError } from "./errors.ts";
 import { snapshotName } from "./file-names.ts";
 import type { FileRemover } from "./file-remover.ts";
-import { recordBytesMax, type StoreMetadata } from "./records.ts";
+import { recordBytesMax, type StoreMetadata } from "./record-codec.ts";
 import type { LogEnd, SegmentLog } from "./segment-log.ts";
-import { FRAME_OVERHEAD_BYTES, type SegmentSpace } from "./segment-space.ts";
+import { FRAME_OVERHEAD_BYTES, type SegmentWritePlanner } from "./segment-write-planner.ts";
 import type { PlannedChange, StoreView } from "./store-view.ts";
+import { refusal, storageError } from "./translate-errors.ts";
 
 /** The pause between attempts to allocate space on a full disk. */
 const ROOM_RETRY_MS = 1_000;
@@ -39,7 +39,7 @@ export interface WriteParts {
   readonly folder: string;
   readonly remover: FileRemover;
   readonly log: SegmentLog;
-  readonly segmentSpace: SegmentSpace;
+  readonly segmentSpace: SegmentWritePlanner;
   readonly view: StoreView;
   /** Rejects if a file of the store is not under its path any more. */
   readonly confirmPlaces: () => Promise<void>;
@@ -55,7 +55,7 @@ export interface WriteParts {
 export class WriteQueue {
   readonly #o: WriteParts;
   readonly #log: SegmentLog;
-  readonly #segmentSpace: SegmentSpace;
+  readonly #segmentSpace: SegmentWritePlanner;
   readonly #view: StoreView;
   /** Writes that wait for disk space. */
   #waiting: Request[] = [];

@@ -3,14 +3,14 @@ import { posix } from "node:path";
 import { badOption, wrongCall } from "../../env/index.ts";
 import { guestKernel, measureBoot } from "../measure/index.ts";
 import type { MeasurementRule } from "../measurements.ts";
-import { FolderCopier } from "./folders.ts";
+import { FolderCopier } from "./folder-copier.ts";
 import { APPLETS, COMMAND_LINE, dhcpScript, ETC_FILES, initScript } from "./guest-scripts.ts";
 import { GuestTree } from "./guest-tree.ts";
 import { type ImageOptions, type ImageSettings, imageSettings } from "./image-options.ts";
 import { InputFiles } from "./input-files.ts";
 import { type KernelModule, kernelModules } from "./kernel-modules.ts";
 import { launchScript } from "./launch-script.ts";
-import { addNode, readExecutable } from "./libraries.ts";
+import { addNode, readExecutable } from "./shared-libraries.ts";
 
 /**
  * Packs a Node.js service as a TDX guest, and calculates its measurements. It runs on Linux, reads only local files, and produces identical bytes

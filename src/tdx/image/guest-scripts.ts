@@ -1,6 +1,6 @@
 // What runs in the guest before the service. The host controls the console, DHCP and fw_cfg, so nothing from them may ever be run.
 import type { ImageSettings } from "./image-options.ts";
-import { GUEST_LIBRARIES, GUEST_NODE } from "./libraries.ts";
+import { GUEST_LIBRARIES, GUEST_NODE } from "./shared-libraries.ts";
 
 /** The kernel's command line, which RTMR2 covers. */
 export const COMMAND_LINE: string = [

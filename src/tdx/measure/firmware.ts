@@ -1,7 +1,7 @@
 /** MRTD, from the table in which a firmware tells the host how to load it (Intel's TDX Virtual Firmware Design Guide). */
 import { createHash } from "node:crypto";
 import { DecodeError } from "../../wire/index.ts";
-import { guidBytes, partOf } from "./layout.ts";
+import { guidBytes, partOf } from "./binary-helpers.ts";
 
 const TABLE_FOOTER = guidBytes("96b582de-1fb2-45f7-baea-a366c55a082d");
 const METADATA_ENTRY = guidBytes("e47a6535-984a-4798-865e-4685a7bf8ec2");

@@ -3,4 +3,4 @@
  *
  * An image must contain, and measure, the kernel that `guestKernel` returns instead of the original.
  */
-export { type BootFiles, guestKernel, measureBoot } from "./boot.ts";
+export { type BootFiles, guestKernel, measureBoot } from "./measure-boot.ts";

@@ -1,7 +1,7 @@
 /** The digest under which the firmware measures a kernel. A bzImage is also a PE file, and the digest is its Authenticode hash. */
 import { DecodeError } from "../../wire/index.ts";
-import { sha384 } from "./events.ts";
-import { guidBytes, offsetsOf, partOf } from "./layout.ts";
+import { guidBytes, offsetsOf, partOf } from "./binary-helpers.ts";
+import { sha384 } from "./measured-boot-events.ts";
 
 const CC_MEASUREMENT_PROTOCOL = guidBytes("96751a3d-72f4-41a6-a794-ed5d0e67ae6b");
 const TCG2_PROTOCOL = guidBytes("607f766c-7455-42be-930b-e4d76db2720f");

@@ -1,6 +1,6 @@
 /** A decoder for the `.lzma` format with a stated size, which Node.js lacks. It follows the specification in the LZMA SDK. */
 import { DecodeError } from "../../wire/index.ts";
-import { partOf } from "./layout.ts";
+import { partOf } from "./binary-helpers.ts";
 
 const HEADER_BYTES = 13;
 /** States below this one follow a literal. */

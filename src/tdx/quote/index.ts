@@ -4,7 +4,7 @@
  * `@phala/dcap-qvl` gives the verdict, in a worker thread. It is slow, so `prechecks.ts` first rejects whatever no genuine processor has signed.
  */
 export type { Collateral, CollateralSource } from "./collateral.ts";
-export { type ParsedQuote, parseQuote } from "./layout.ts";
 export { RecentValues } from "./lru-cache.ts";
+export { type ParsedQuote, parseQuote } from "./parse-quote.ts";
 export { QuoteVerifier, type TcbStatus, type VerifiedQuote } from "./verifier.ts";
 export { type RootOptions, verifyQuote } from "./verify-quote.ts";

@@ -15,8 +15,8 @@ import {
 } from "../../tickets/certificates/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { PlatformKind } from "./collateral.ts";
-import type { ParsedQuote } from "./layout.ts";
 import { RecentValues } from "./lru-cache.ts";
+import type { ParsedQuote } from "./parse-quote.ts";
 
 const SGX_EXTENSION = "1.2.840.113741.1.13.1";
 const FMSPC = `${SGX_EXTENSION}.4`;

@@ -5,11 +5,11 @@ import { type ParsedCertificate, readPemCertificates } from "../../tickets/certi
 import type { Measurements } from "../measurements.ts";
 import { type CollateralSource, type DatedCollateral, undecided } from "./collateral.ts";
 import { CollateralCache, type CollateralSupply } from "./collateral-cache.ts";
-import { checkServiceUrl, fetchCollateral } from "./collateral-service.ts";
-import { parseQuote } from "./layout.ts";
+import { checkServiceUrl, fetchCollateral } from "./fetch-collateral.ts";
+import { locateQvl } from "./locate-qvl-package.ts";
 import { RecentValues } from "./lru-cache.ts";
+import { parseQuote } from "./parse-quote.ts";
 import { hashOf, QuoteScreen } from "./prechecks.ts";
-import { locateQvl } from "./qvl-package.ts";
 import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
 
 /** A verdict lasts between one and two times this. If many ended together, their peers would be disconnected while they wait for the thread. */

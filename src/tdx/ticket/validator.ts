@@ -26,7 +26,7 @@ import {
   type VerifiedQuote,
 } from "../quote/index.ts";
 import { decodeTdxTicket, reportDataFor, TDX_CLASS, type TdxTicketContent, type TdxTicketTimes } from "./format.ts";
-import { type AllowedRegisters, checkAccept, differingRegisters } from "./rules.ts";
+import { type AllowedRegisters, checkAccept, differingRegisters } from "./measurement-rules.ts";
 
 const STATUSES: readonly TcbStatus[] = [
   "UpToDate",

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { constants, createPublicKey, type KeyObject, verify } from "node:crypto";
 import { countPemBlocks, pemBlocks, problemWithKeyText } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { isSoundRsaKey } from "../values.ts";
+import { isSoundRsaKey } from "../validation-helpers.ts";
 import { type CertificateFields, namesIssuer, readFields } from "./fields.ts";
 
 /** A parsed certificate. Nothing in it is verified. */

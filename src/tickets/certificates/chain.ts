@@ -1,5 +1,5 @@
 // Certificate path validation (RFC 5280, section 6). Name constraints and unknown critical extensions are rejected.
-import { CLOCK_TOLERANCE_MS } from "../values.ts";
+import { CLOCK_TOLERANCE_MS } from "../validation-helpers.ts";
 import { isSignedBy, type ParsedCertificate } from "./certificate.ts";
 import { namesIssuer } from "./fields.ts";
 

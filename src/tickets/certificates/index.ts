@@ -6,6 +6,6 @@
 export { isSignedBy, type ParsedCertificate, readCertificate, readPemCertificates } from "./certificate.ts";
 export { contentOf, itemsOf, objectIdOf, readValue, TAG } from "./der.ts";
 export { extensionOf, readFields, readTime } from "./fields.ts";
-export { decodeProof, encodeProof } from "./proof.ts";
 export { certificateTicket } from "./ticket.ts";
+export { decodeProof, encodeProof } from "./ticket-codec.ts";
 export { certificateValidator } from "./validator.ts";

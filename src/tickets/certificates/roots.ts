@@ -1,8 +1,8 @@
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
 import { isPem, savedText } from "../../identity/index.ts";
-import { readSmallFile } from "../host/files.ts";
-import { checkOptionalTexts } from "../values.ts";
+import { readSmallFile } from "../host/read-credential-file.ts";
+import { checkOptionalTexts } from "../validation-helpers.ts";
 import { type ParsedCertificate, readPemCertificates, unreadBlockOf, whyNoCertificates } from "./certificate.ts";
 import { problemWithAuthority } from "./chain.ts";
 

@@ -3,12 +3,12 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, runningEnv } from "../../env/index.ts";
 import { isPem, type PeerId, pemBlocks, problemWithKeyText } from "../../identity/index.ts";
-import { readSmallFile } from "../host/files.ts";
-import { checkText } from "../values.ts";
+import { readSmallFile } from "../host/read-credential-file.ts";
+import { checkText } from "../validation-helpers.ts";
 import { isSignedBy, type ParsedCertificate, readPemCertificates, whyNoCertificates } from "./certificate.ts";
 import { type CertificateChain, endOfPath, problemWithLeaf, problemWithTime } from "./chain.ts";
 import { namesIssuer } from "./fields.ts";
-import { CERTIFICATE_CLASS, encodeProof, signProof } from "./proof.ts";
+import { CERTIFICATE_CLASS, encodeProof, signProof } from "./ticket-codec.ts";
 
 /** A certificate may last for years. The ticket expires sooner, so the node picks up a replaced certificate within this time. */
 const TICKET_MS_MAX = 3_600_000;

@@ -8,7 +8,7 @@ import { Certificate, type CertificateInit, x509 } from "../../../test/support/a
 import { isBadOption, isRefusal, isUndecided, OTHER_PEER, PEER } from "../../../test/support/access/verdicts.ts";
 import type { Ticket } from "../../discovery/index.ts";
 import { certificateTicket, certificateValidator, decodeProof, encodeProof } from "./index.ts";
-import { CERTIFICATE_CLASS, signProof } from "./proof.ts";
+import { CERTIFICATE_CLASS, signProof } from "./ticket-codec.ts";
 
 const HOUR = 3_600_000;
 const TOLERANCE = 30_000;

@@ -2,13 +2,13 @@ import { type Ticket, TicketObjection, type TicketValidator } from "../../discov
 import { checkFields, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { CLOCK_TOLERANCE_MS, checkOptionalTexts } from "../values.ts";
+import { CLOCK_TOLERANCE_MS, checkOptionalTexts } from "../validation-helpers.ts";
 import { readCertificate } from "./certificate.ts";
 import { type CertificateChain, endOfChain, problemWithLeaf } from "./chain.ts";
 import { type CertificateFields, readFields } from "./fields.ts";
-import { Intermediates } from "./intermediates.ts";
-import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./proof.ts";
+import { IntermediateCache } from "./intermediate-cache.ts";
 import { rootReader, type TrustedRoots } from "./roots.ts";
+import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./ticket-codec.ts";
 
 /**
  * Accepts a ticket from `certificateTicket` if its certificate chains to one of the roots. Checks the validity periods, CA flags,
@@ -28,7 +28,7 @@ export function certificateValidator(
   checkFields(rule, "rule", ["roots", "names"], { ca: "use `roots`" });
   const readRoots = rootReader(rule.roots);
   const names = checkOptionalTexts("names", rule.names);
-  const intermediates = new Intermediates();
+  const intermediates = new IntermediateCache();
   // `describe` follows each admission, and would parse the same leaf again.
   const leaves = new WeakMap<Ticket, CertificateFields>();
   return {
@@ -79,7 +79,7 @@ function validate(
   return new Date(Math.min(endMs, proof.untilMs) + CLOCK_TOLERANCE_MS);
 }
 
-function decode(data: Uint8Array, intermediates: Intermediates): Decoded {
+function decode(data: Uint8Array, intermediates: IntermediateCache): Decoded {
   try {
     const proof = decodeProof(data);
     return {

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 import { savedText } from "../../identity/index.ts";
-import { fieldAt, type JsonObject, parseJsonObject } from "../values.ts";
+import { fieldAt, type JsonObject, parseJsonObject } from "../validation-helpers.ts";
 
 export interface JsonRequest {
   /** Aborts the request. The caller owns the deadline. */

@@ -6,7 +6,7 @@ import https from "node:https";
 import { BlockList, isIP, type Socket } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { runningEnv, withAnySignal } from "../../env/index.ts";
-import { fieldAt } from "../values.ts";
+import { fieldAt } from "../validation-helpers.ts";
 import { type HttpAnswer, isVerified, readAnswer, reasonOf, requestJson, unreachable } from "./https.ts";
 
 /** The other routes start after this long without an answer. Two such delays fit in the timeout of a fetch. */

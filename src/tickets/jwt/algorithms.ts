@@ -1,6 +1,6 @@
 import type { Buffer } from "node:buffer";
 import { constants, createHmac, type KeyObject, type SigningOptions, sign, timingSafeEqual, verify } from "node:crypto";
-import { isSoundRsaKey } from "../values.ts";
+import { isSoundRsaKey } from "../validation-helpers.ts";
 
 /** How `node:crypto` computes each algorithm that uses a key pair. */
 const SIGNATURES = {

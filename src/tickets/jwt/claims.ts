@@ -1,7 +1,7 @@
 import { asList, TicketObjection } from "../../discovery/index.ts";
 import { badOption, kindOf } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { fieldAt, isJsonObject, type JsonObject } from "../values.ts";
+import { fieldAt, isJsonObject, type JsonObject } from "../validation-helpers.ts";
 
 export const JWT_CLASS = UniqueId.from("mosaik/tickets/jwt/1");
 

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import { type PeerId, problemWithTokenText, savedToken, UniqueId } from "../../identity/index.ts";
-import { checkDuration, checkOptionalText, checkOptionalTexts, checkText } from "../values.ts";
+import { checkDuration, checkOptionalText, checkOptionalTexts, checkText } from "../validation-helpers.ts";
 import { audienceOf, checkClaimsOption, JWT_CLASS, namesAnyPeer, timeOf } from "./claims.ts";
 import { checkSigningKey, type JwtKey } from "./keys.ts";
 import { decodeJwt, encodeJwt } from "./token.ts";

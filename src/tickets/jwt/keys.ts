@@ -4,7 +4,7 @@ import { types } from "node:util";
 import { asList } from "../../discovery/index.ts";
 import { badOption, kindOf, LIMITS } from "../../env/index.ts";
 import { isPem, parseKeyJson, pemBlocks, problemWithKeyText, savedText } from "../../identity/index.ts";
-import { fieldAt, isJsonObject, type JsonObject } from "../values.ts";
+import { fieldAt, isJsonObject, type JsonObject } from "../validation-helpers.ts";
 import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
 import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
 

@@ -4,9 +4,9 @@ import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
 import { isLoopback } from "../../transport/index.ts";
 import { bodyOf } from "../host/https.ts";
-import { type Pod, readPod } from "../host/pod.ts";
+import { type Pod, readPod } from "../host/kubernetes-pod.ts";
 import { getThroughProxy } from "../host/proxy.ts";
-import { fieldAt } from "../values.ts";
+import { fieldAt } from "../validation-helpers.ts";
 import type { KeySet } from "./key-set.ts";
 import { readPublishedKeys } from "./keys.ts";
 

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
-import { type JsonObject, parseJsonObject } from "../values.ts";
+import { type JsonObject, parseJsonObject } from "../validation-helpers.ts";
 import { isKnownAlgorithm, type SignatureKey, signWith } from "./algorithms.ts";
 
 /** A parsed compact JWS. Nothing in it is verified. */

@@ -1,7 +1,7 @@
 import { type Ticket, TicketObjection, type TicketValidator } from "../../discovery/index.ts";
 import { badOption, checkFields, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
-import { CLOCK_TOLERANCE_MS, checkDuration, checkOptionalText, checkOptionalTexts } from "../values.ts";
+import { CLOCK_TOLERANCE_MS, checkDuration, checkOptionalText, checkOptionalTexts } from "../validation-helpers.ts";
 import { isHmac } from "./algorithms.ts";
 import { type ClaimRule, checkClaims, checkClaimsOption, JWT_CLASS } from "./claims.ts";
 import { IssuerKeys } from "./issuer-keys.ts";

@@ -1,7 +1,7 @@
 import { assert, type Env } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { ByteStreamHandlers } from "../../wire/index.ts";
-import type { CircuitRoute } from "../splices.ts";
+import type { CircuitRoute } from "../relay-splices.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
 import type { MemorySession, Pipe, PipeSignal, PipeSource, PipeTarget } from "./pipe.ts";
 

@@ -1,6 +1,6 @@
 import { type Env, mosaikError } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
-import type { TransportLimits } from "../admission.ts";
+import type { TransportLimits } from "../connection-limits.ts";
 import type { Address, Protocol, Transport } from "../types.ts";
 import { MemoryConnection, type MemoryEndOwner } from "./connection.ts";
 import type { NetworkConditions } from "./network-conditions.ts";

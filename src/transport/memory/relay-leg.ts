@@ -1,5 +1,5 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { Leg } from "../splices.ts";
+import type { Leg } from "../relay-splices.ts";
 import type { MemoryConnection } from "./connection.ts";
 import type { PipeSignal } from "./pipe.ts";
 

@@ -1,10 +1,10 @@
 import { assert, type Env, mosaikError, type Timer, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { formatAddress, parseAddress } from "../address.ts";
-import { Admission, type Slot, type TransportLimits, transportLimits } from "../admission.ts";
-import { dialInOrder, withDeadline } from "../dialing.ts";
+import { ConnectionLimits, type Slot, type TransportLimits, transportLimits } from "../connection-limits.ts";
+import { dialInOrder, withDeadline } from "../dial-helpers.ts";
 import { EXPORTER_SECRET_BYTES, KeyExporter } from "../key-exporter.ts";
-import { routeOf, Splices } from "../splices.ts";
+import { RelaySplices, routeOf } from "../relay-splices.ts";
 import {
   type Address,
   type Circuit,
@@ -72,12 +72,12 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   /** The address at the last `refresh`. */
   #knownAddress: Address;
   readonly #limits: TransportLimits;
-  readonly #admission: Admission;
+  readonly #admission: ConnectionLimits;
   readonly #ends = new Set<MemoryConnection>();
   readonly #dialling = new Map<MemoryConnection, Dialling>();
   readonly #accepted = new Map<MemoryConnection, Accepted>();
   readonly #legs = new Map<MemoryConnection, MemoryLeg>();
-  readonly #splices: Splices<MemoryLeg>;
+  readonly #splices: RelaySplices<MemoryLeg>;
   #listening: Listening | undefined;
   #isClosed = false;
   #onceEmpty: (() => void) | undefined;
@@ -90,8 +90,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#knownAddress = address;
     this.peerId = identity.peerId;
     this.#limits = transportLimits(limits);
-    this.#admission = new Admission(this.#limits);
-    this.#splices = new Splices(env, (one, other) => joinLegs(this.peerId, one, other));
+    this.#admission = new ConnectionLimits(this.#limits);
+    this.#splices = new RelaySplices(env, (one, other) => joinLegs(this.peerId, one, other));
   }
 
   get localAddresses(): readonly Address[] {

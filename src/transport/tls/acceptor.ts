@@ -3,15 +3,15 @@ import { type SecureContext, TLSSocket } from "node:tls";
 import { badOption, type Env, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort } from "../address.ts";
-import { Admission, type Slot, type TransportLimits } from "../admission.ts";
-import { type CircuitRoute, type Splices, TOKEN_MARK } from "../splices.ts";
+import { ConnectionLimits, type Slot, type TransportLimits } from "../connection-limits.ts";
+import { type CircuitRoute, type RelaySplices, TOKEN_MARK } from "../relay-splices.ts";
 import type { Address, Protocol, TransportCounters } from "../types.ts";
 import { plainHost, TlsConnection } from "./connection.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
 import type { OpenSockets } from "./open-sockets.ts";
-import { checkPeer } from "./peer-check.ts";
 import { readToken, TcpLeg } from "./relay-leg.ts";
 import { EventReader } from "./socket-reader.ts";
+import { checkPeer } from "./verify-peer.ts";
 
 const NO_IPV6: readonly string[] = ["EAFNOSUPPORT", "EADDRNOTAVAIL"];
 
@@ -24,7 +24,7 @@ export interface AcceptorOptions {
   readonly protocols: readonly Protocol[];
   readonly onConnection: (connection: TlsConnection) => void;
   readonly sockets: OpenSockets;
-  readonly splices: Splices<TcpLeg>;
+  readonly splices: RelaySplices<TcpLeg>;
 }
 
 /** The other end of a socket that waits for its handshake. */
@@ -45,7 +45,7 @@ interface Client extends CircuitRoute {
  */
 export class Acceptor {
   readonly #options: AcceptorOptions;
-  readonly #admission: Admission;
+  readonly #admission: ConnectionLimits;
   readonly #queue: HandshakeQueue;
   readonly #server: Server;
   #isClosed = false;
@@ -53,7 +53,7 @@ export class Acceptor {
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
-    this.#admission = new Admission(options.limits);
+    this.#admission = new ConnectionLimits(options.limits);
     this.#queue = new HandshakeQueue(options.env, LIMITS.handshakesPerTurnMax);
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (tcp) => this.#onTcpConnection(tcp));
   }

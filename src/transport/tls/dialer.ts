@@ -3,14 +3,14 @@ import { connect as connectTls, type SecureContext, type TLSSocket } from "node:
 import { type Env, LIMITS } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort, isLoopback, parseAddress } from "../address.ts";
-import { withDeadline } from "../dialing.ts";
-import type { CircuitRoute } from "../splices.ts";
+import { withDeadline } from "../dial-helpers.ts";
+import type { CircuitRoute } from "../relay-splices.ts";
 import { type Address, DialError, type HostProbe, type Protocol } from "../types.ts";
 import { TlsConnection } from "./connection.ts";
 import { systemResolver } from "./host-resolver.ts";
 import type { OpenSockets } from "./open-sockets.ts";
-import { checkPeer } from "./peer-check.ts";
 import { SharedBufferReader, type SocketReader } from "./socket-reader.ts";
+import { checkPeer } from "./verify-peer.ts";
 
 export interface DialerOptions {
   readonly env: Env;

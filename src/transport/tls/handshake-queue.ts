@@ -6,7 +6,7 @@ import { FairQueue } from "../fair-queue.ts";
  * Starts a few TLS handshakes per event-loop tick, round-robin by client address.
  *
  * Answering a ClientHello blocks for a few milliseconds of key exchange and signing, so a thousand simultaneous
- * clients would otherwise stall the process. `Admission` limits how many handshakes are queued.
+ * clients would otherwise stall the process. `ConnectionLimits` limits how many handshakes are queued.
  */
 export class HandshakeQueue {
   readonly #env: Env;

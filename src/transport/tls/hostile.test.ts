@@ -12,7 +12,7 @@ import {
 import { never, newIdentity, PROTOCOL } from "../../../test/features/transport/conformance-kit.ts";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
-import type { TransportLimits } from "../admission.ts";
+import type { TransportLimits } from "../connection-limits.ts";
 import { type Address, type Connection, DialError, type DialFailure, type Transport } from "../types.ts";
 import { makeCredentials, peerIdOf, type TlsCredentials } from "./certificate.ts";
 import { tlsTransport } from "./transport.ts";

@@ -6,8 +6,8 @@ import { setImmediate as tick } from "node:timers/promises";
 import { newIdentity, PROTOCOL } from "../../../test/features/transport/conformance-kit.ts";
 import { realEnv } from "../../env/index.ts";
 import { parseAddress } from "../address.ts";
-import type { TransportLimits } from "../admission.ts";
-import { TOKEN_BYTES, TOKEN_MARK } from "../splices.ts";
+import type { TransportLimits } from "../connection-limits.ts";
+import { TOKEN_BYTES, TOKEN_MARK } from "../relay-splices.ts";
 import { tlsTransport } from "./transport.ts";
 
 /** Starts a relay. Its clients are plain TCP sockets, because a relay does not look at what follows the token. */

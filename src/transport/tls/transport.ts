@@ -4,9 +4,9 @@ import type { SecureContext } from "node:tls";
 import { assert, badOption, type Env, type MosaikError, mosaikError, OpenWaits, type Timer } from "../../env/index.ts";
 import type { Identity, PeerId } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort, parseAddress, serviceNameOf } from "../address.ts";
-import { type TransportLimits, transportLimits } from "../admission.ts";
-import { dialInOrder, withDeadline } from "../dialing.ts";
-import { routeOf, Splices } from "../splices.ts";
+import { type TransportLimits, transportLimits } from "../connection-limits.ts";
+import { dialInOrder, withDeadline } from "../dial-helpers.ts";
+import { RelaySplices, routeOf } from "../relay-splices.ts";
 import {
   type Address,
   type Circuit,
@@ -26,7 +26,7 @@ import type { TlsConnection } from "./connection.ts";
 import { type DialerOptions, dialAddress, dialThrough, probeHost, resolveHost, sendToken } from "./dialer.ts";
 import { OpenSockets } from "./open-sockets.ts";
 import { joinLegs, type TcpLeg } from "./relay-leg.ts";
-import { resolveService } from "./service-records.ts";
+import { resolveService } from "./resolve-srv.ts";
 
 export interface TlsTransportOptions {
   readonly env: Env;
@@ -64,7 +64,7 @@ class TlsTransport implements Transport {
   readonly #sockets = new OpenSockets();
   readonly #connections = new Set<TlsConnection>();
   readonly #dials = new OpenWaits();
-  readonly #splices: Splices<TcpLeg>;
+  readonly #splices: RelaySplices<TcpLeg>;
   #context: SecureContext | undefined;
   #isListening = false;
   #acceptor: Acceptor | undefined;
@@ -91,7 +91,7 @@ class TlsTransport implements Transport {
     this.#env = env;
     this.#identity = identity;
     this.#limits = transportLimits(limits);
-    this.#splices = new Splices(env, joinLegs);
+    this.#splices = new RelaySplices(env, joinLegs);
   }
 
   get localAddresses(): readonly Address[] {

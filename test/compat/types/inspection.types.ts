@@ -1,6 +1,6 @@
 // What the compiler must infer and reject in status reports and in the table of problem codes. Checked by tsc; nothing here runs.
 import type { ProblemCode } from "../../../src/env/index.ts";
-import type { GroupReport } from "../../../src/inspection/node-report.ts";
+import type { GroupReport } from "../../../src/inspection/node-report-schema.ts";
 import { PROBLEM_KINDS } from "../../../src/inspection/problem-kinds.ts";
 
 export const hidden: GroupReport = { id: "", state: "online", voters: 1, votersConnected: 1 };

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { Server, type ServerOptions } from "socket.io";
 import { Adapter } from "socket.io-adapter";
 import { socketAdapter } from "../../../src/adapters/index.ts";
-import { pack, unpack } from "../../../src/adapters/socket-io/values.ts";
+import { pack, unpack } from "../../../src/adapters/socket-io/value-serialization.ts";
 import { defineStream } from "../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 

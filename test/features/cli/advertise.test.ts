@@ -3,7 +3,7 @@ import { it } from "node:test";
 import type { CliCall } from "../../../src/cli/cli-command.ts";
 import { COMMANDS } from "../../../src/cli/commands/index.ts";
 import { asPeer } from "../../../src/cli/join-network.ts";
-import { parseCall } from "../../../src/cli/parse.ts";
+import { parseCall } from "../../../src/cli/parse-arguments.ts";
 import { Settings } from "../../../src/cli/settings.ts";
 import { Network } from "../../../src/index.ts";
 

@@ -3,7 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { describe, it } from "node:test";
 import { COMMANDS } from "../../../src/cli/commands/index.ts";
-import { optionsOf } from "../../../src/cli/parse.ts";
+import { optionsOf } from "../../../src/cli/parse-arguments.ts";
 import { mosaik } from "./mosaik.ts";
 
 const scripts = new Map<string, string>();

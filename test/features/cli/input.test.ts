@@ -1,7 +1,7 @@
 import { throws } from "node:assert/strict";
 import { it } from "node:test";
 import { callService } from "../../../src/cli/commands/call.ts";
-import { parseCall } from "../../../src/cli/parse.ts";
+import { parseCall } from "../../../src/cli/parse-arguments.ts";
 import { parseValue } from "../../../src/cli/typed-json.ts";
 
 it("says why a value is not JSON, without showing it", () => {

@@ -2,7 +2,7 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { EXIT } from "../../../src/cli/cli-command.ts";
-import { failureOf } from "../../../src/cli/failure.ts";
+import { failureOf } from "../../../src/cli/cli-failure.ts";
 import { mosaikError } from "../../../src/env/index.ts";
 import { defineList, defineMap, Network } from "../../../src/index.ts";
 import { runMain } from "./in-process.ts";

@@ -6,7 +6,7 @@ import { it } from "node:test";
 import type { CliCommand } from "../../../src/cli/cli-command.ts";
 import { COMMANDS } from "../../../src/cli/commands/index.ts";
 import { optionLines, paragraphsOf, wrap } from "../../../src/cli/help.ts";
-import { usageOf } from "../../../src/cli/parse.ts";
+import { usageOf } from "../../../src/cli/parse-arguments.ts";
 import { NETWORK_OPTIONS } from "../../../src/cli/settings.ts";
 import { ROOT } from "../../support/root.ts";
 

@@ -2,11 +2,11 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
+import { keyIn, possibleKeys } from "../../../src/cli/key-arguments.ts";
 import { jsonText, Output } from "../../../src/cli/output.ts";
 import { withProgress } from "../../../src/cli/progress.ts";
 import { durationMs } from "../../../src/cli/settings.ts";
 import { parseValue, tagged } from "../../../src/cli/typed-json.ts";
-import { keyIn, possibleKeys } from "../../../src/cli/typed-keys.ts";
 import type { Key } from "../../../src/index.ts";
 
 describe("a value", () => {

@@ -10,7 +10,7 @@ import {
   OPERATION_TYPES,
   type Write,
 } from "../../../src/collections/state/index.ts";
-import { writeCodec } from "../../../src/collections/state/write.ts";
+import { writeCodec } from "../../../src/collections/state/write-codec.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
 import { UniqueId } from "../../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";

@@ -17,8 +17,8 @@ import {
   touchKey,
   type Write,
 } from "../../../src/collections/state/index.ts";
-import type { OperationType } from "../../../src/collections/state/operation.ts";
-import { OperationTypes } from "../../../src/collections/state/write.ts";
+import type { OperationType } from "../../../src/collections/state/operation-type.ts";
+import { OperationTypes } from "../../../src/collections/state/write-codec.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
 import {
   ENTRY_COMMANDS,
@@ -31,7 +31,7 @@ import {
   encodeRun,
   encodeSession,
   encodeVersion,
-} from "../../../src/groups/log/entries.ts";
+} from "../../../src/groups/log/entry-codec.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import { type AppliedBatch, Replica, type ReplicaEvents, repeatAt } from "../../../src/groups/replica/replica.ts";
 import { UniqueId } from "../../../src/identity/index.ts";

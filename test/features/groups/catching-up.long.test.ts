@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { type GroupCode, THIS_CODE } from "../../../src/groups/index.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { defineStateMachine, type Group } from "../../../src/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";

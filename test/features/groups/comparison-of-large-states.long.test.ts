@@ -1,6 +1,6 @@
 // The comparison of states whose digest takes a long time.
 import { deepEqual, equal } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { defineStateMachine } from "../../../src/groups/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { told } from "../../support/groups/problem-kit.ts";

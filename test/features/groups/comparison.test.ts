@@ -1,6 +1,6 @@
 // Replicas that come to different states, since a command depends on more than the state and its input.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { type AnyMachine, defineMachine, type Group, type GroupCode } from "../../../src/groups/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";

@@ -1,6 +1,6 @@
 import type { DirectoryChange, PeerDirectory, PeerEntry } from "../../../src/discovery/index.ts";
 import { type Env, type Logger, type Options, Problems, silentLogger, VirtualWorld } from "../../../src/env/index.ts";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import {
   type AnyMachine,
   type Group,

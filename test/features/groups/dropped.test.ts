@@ -1,9 +1,9 @@
 // A command that its caller sent while all members could apply it. While it waits for a leader, the group drops the command, since others lack it.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { MosaikError } from "../../../src/env/index.ts";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { defineMachine, type Group, type GroupCode, type LeadershipPreference } from "../../../src/groups/index.ts";
-import { RELEASED_FORMAT } from "../../../src/groups/log/versions.ts";
+import { RELEASED_FORMAT } from "../../../src/groups/log/version-agreement.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { type AnyMachine, scenario } from "../../support/groups/nodes.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
-import { ExportReader } from "../../../src/groups/formation/export.ts";
+import { ExportReader } from "../../../src/groups/formation/state-export.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 
 const Tokens = defineMap<string, number>("tokens");

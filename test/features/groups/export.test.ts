@@ -2,7 +2,7 @@ import { deepEqual, equal, notEqual, ok, rejects, throws } from "node:assert/str
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { MosaikError, Scope } from "../../../src/env/index.ts";
-import { checkExport, ExportReader } from "../../../src/groups/formation/export.ts";
+import { checkExport, ExportReader } from "../../../src/groups/formation/state-export.ts";
 import { type AnyMachine, defineMachine, defineStateMachine } from "../../../src/groups/index.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { SimDisk } from "../../../src/storage/index.ts";

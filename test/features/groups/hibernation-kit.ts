@@ -1,7 +1,7 @@
 import { ok } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import type { GroupCode, GroupTuning } from "../../../src/groups/index.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { Counter, type Counters, type NodeOptions, type Nodes } from "../../support/groups/nodes.ts";
 
 export const NAMES = ["ada", "bob", "cyd"] as const;

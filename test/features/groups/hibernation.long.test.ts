@@ -1,5 +1,5 @@
 import { deepEqual, ok } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { asleep, type Handles, joinLedBy, leaderOf, NAMES, startAll, untilAsleep } from "./hibernation-kit.ts";
 

@@ -10,7 +10,7 @@ import {
   encodeHello,
   FRAME,
 } from "../../../src/groups/peers/frames.ts";
-import type { MemberStatus } from "../../../src/groups/peers/status.ts";
+import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { hashBytes, Identity, type PeerId, UniqueId } from "../../../src/identity/index.ts";
 import type { RaftMessage } from "../../../src/raft/index.ts";
 import type { StoreId } from "../../../src/storage/index.ts";

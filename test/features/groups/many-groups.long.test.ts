@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
-import { RELEASED_FORMAT } from "../../../src/groups/log/versions.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
+import { RELEASED_FORMAT } from "../../../src/groups/log/version-agreement.ts";
 import { hashBytes, Identity } from "../../../src/identity/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";

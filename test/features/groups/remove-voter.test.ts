@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { MosaikError } from "../../../src/index.ts";
 import { type Counters, scenario } from "../../support/groups/nodes.ts";
 

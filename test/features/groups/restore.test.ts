@@ -7,7 +7,7 @@ import {
   type PendingRestore,
   type PendingRestores,
 } from "../../../src/groups/index.ts";
-import { ENTRY_VERSION } from "../../../src/groups/log/entries.ts";
+import { ENTRY_VERSION } from "../../../src/groups/log/entry-codec.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { over, told } from "../../support/groups/problem-kit.ts";

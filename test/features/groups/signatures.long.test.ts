@@ -1,5 +1,5 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { defineMachine, type Group } from "../../../src/groups/index.ts";
 import { SimDisk } from "../../../src/storage/sim/sim-disk.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";

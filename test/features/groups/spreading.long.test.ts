@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import type { OpenOptions } from "../../../src/groups/index.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { hashBytes, Identity, type PeerId } from "../../../src/identity/index.ts";
 import { defineService } from "../../../src/services/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";

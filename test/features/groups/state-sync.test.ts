@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import { runtimeOf, THIS_CODE } from "../../../src/groups/index.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { defineMachine, defineStateMachine, type StateSync } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import {

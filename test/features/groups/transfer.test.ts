@@ -1,6 +1,6 @@
 import { equal, ok, rejects } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { Counter, type Counters, type NodeOptions, type Nodes, scenario } from "../../support/groups/nodes.ts";
 

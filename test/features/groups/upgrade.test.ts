@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { THIS_CODE } from "../../../src/groups/api/groups.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import {
   type AnyMachine,
   defineMachine,
@@ -8,7 +8,7 @@ import {
   type OpenOptions,
   type RoleOptions,
 } from "../../../src/groups/index.ts";
-import { LOG_FORMAT, RELEASED_FORMAT } from "../../../src/groups/log/versions.ts";
+import { LOG_FORMAT, RELEASED_FORMAT } from "../../../src/groups/log/version-agreement.ts";
 import { SimDisk, simStorageFactory } from "../../../src/storage/sim/sim-disk.ts";
 import { type NodeOptions, type Nodes, scenario } from "../../support/groups/nodes.ts";
 

@@ -9,7 +9,7 @@ import type { Bond } from "../../../src/groups/peers/bond.ts";
 import type { Bonds } from "../../../src/groups/peers/bonds.ts";
 import type { RaftNode } from "../../../src/groups/raft-node/raft-node.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
-import { lead } from "../../../src/operate/lead.ts";
+import { lead } from "../../../src/operate/transfer-leadership.ts";
 import { NO_ROLES, peer, statusOf, store } from "../../support/groups/kit.ts";
 
 const memberOf = (name: string) => memberId(peer(name), store(name));

@@ -1,7 +1,7 @@
 /** What must hold in the state of queues after every command. Everything that the state keeps up to date step by step is counted again here. */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { type CollectionsState, KINDS, ListCollection } from "../../../src/collections/state/index.ts";
-import { collectionBytes } from "../../../src/collections/state/memory.ts";
+import { collectionBytes } from "../../../src/collections/state/memory-costs.ts";
 import {
   JOB_STATES,
   type JobRecord,

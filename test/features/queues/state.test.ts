@@ -18,7 +18,7 @@ import {
 } from "../../../src/collections/state/index.ts";
 import * as q from "../../../src/collections/state/queue/index.ts";
 import { restoreState } from "../../../src/collections/state/snapshot.ts";
-import { writeCodec } from "../../../src/collections/state/write.ts";
+import { writeCodec } from "../../../src/collections/state/write-codec.ts";
 import { Rejection } from "../../../src/env/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
 import { SEEDS } from "../../support/seeds.ts";

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { SeededRandom, VirtualWorld } from "../../../src/env/index.ts";
 import { type PeerId, UniqueId, verifySignature } from "../../../src/identity/index.ts";
 import { bdecode, bencode, type Encodable } from "../../../src/rendezvous/dht/bencode.ts";
+import { enter, usableContacts } from "../../../src/rendezvous/dht/bootstrap-routers.ts";
 import { problemOf } from "../../../src/rendezvous/dht/client.ts";
 import { newClientId } from "../../../src/rendezvous/dht/contacts.ts";
 import { Neighborhood } from "../../../src/rendezvous/dht/lookup.ts";
@@ -15,7 +16,6 @@ import {
   fittingAddresses,
   SlotKeys,
 } from "../../../src/rendezvous/dht/records.ts";
-import { enter, usableContacts } from "../../../src/rendezvous/dht/routers.ts";
 import type { DatagramOptions, HostAndPort } from "../../../src/transport/index.ts";
 import { DecodeError } from "../../../src/wire/index.ts";
 import { compactContacts } from "../../sim/stories/simulated-dht.ts";

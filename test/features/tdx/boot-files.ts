@@ -1,5 +1,5 @@
 /** Tiny files that `measureBoot` accepts. They do not boot. */
-import { guidBytes } from "../../../src/tdx/measure/layout.ts";
+import { guidBytes } from "../../../src/tdx/measure/binary-helpers.ts";
 
 export const RTMR_DRIVER = "f062221e-c607-44c2-b0b4-c3886331d351";
 export const TPM_DRIVER = "fdff263d-5f68-4591-87ba-b768f445a9af";

@@ -3,7 +3,7 @@ import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { CollateralCache } from "../../../src/tdx/quote/collateral-cache.ts";
-import { checkServiceUrl, fetchCollateral } from "../../../src/tdx/quote/collateral-service.ts";
+import { checkServiceUrl, fetchCollateral } from "../../../src/tdx/quote/fetch-collateral.ts";
 import { readCertificate } from "../../../src/tickets/certificates/index.ts";
 import { pemOf, revocationList } from "./certificates.ts";
 import { CollateralService, type ServiceReply } from "./collateral-service.ts";

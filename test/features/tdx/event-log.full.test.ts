@@ -1,7 +1,7 @@
 /** The event log and the quote of one real TDX guest, from the folder that MOSAIK_TDX_SAMPLES names. */
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { extendedRegister, firmwareEvents } from "../../../src/tdx/measure/events.ts";
+import { extendedRegister, firmwareEvents } from "../../../src/tdx/measure/measured-boot-events.ts";
 import { parseQuote } from "../../../src/tdx/quote/index.ts";
 import { EVENT_TYPE, parseEventLog } from "./event-log.ts";
 import { sample } from "./samples.ts";

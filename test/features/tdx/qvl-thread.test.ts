@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LIMITS } from "../../../src/env/index.ts";
-import { locateQvl } from "../../../src/tdx/quote/qvl-package.ts";
+import { locateQvl } from "../../../src/tdx/quote/locate-qvl-package.ts";
 import { type QvlJob, QvlThread } from "../../../src/tdx/quote/qvl-thread.ts";
 import { verdictOf } from "./verdicts.ts";
 

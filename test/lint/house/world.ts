@@ -47,7 +47,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/env\/real\/running-env\.ts$/, names: names("node:timers") },
   { path: /^src\/env\/logging\/stderr-logger\.ts$/, names: names("Date process") },
   // While a command runs, this file replaces them by the group's time and random numbers.
-  { path: /^src\/groups\/machine\/determinism\.ts$/, names: names("globalThis Date Math") },
+  { path: /^src\/groups\/machine\/deterministic-globals\.ts$/, names: names("globalThis Date Math") },
   // `checkMachine` changes the time zone and the default locale while it runs.
   { path: /^src\/env\/real\/simulated-locale\.ts$/, names: names("globalThis Date Intl process") },
   // The end of a turn, which is the same in every run.
@@ -79,11 +79,11 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   },
   { path: /^src\/storage\/file\/data-directory\.ts$/, names: names("node:fs node:path") },
   {
-    path: /^src\/storage\/file\/(directory-lock|socket-folder)\.ts$/,
+    path: /^src\/storage\/file\/(directory-lock|short-socket-path)\.ts$/,
     names: names("node:fs node:net node:os process"),
   },
   // Checks what the runtime supports and permits.
-  { path: /^src\/network\/runtime\.ts$/, names: names("node:fs node:tls process") },
+  { path: /^src\/network\/check-runtime\.ts$/, names: names("node:fs node:tls process") },
   // The socket of a data directory, on both sides.
   { path: /^src\/operate\/(admin-server|admin-client)\.ts$/, names: names("node:fs node:net process") },
   // Decides only which buffer holds an entry, which nothing can observe.
@@ -106,11 +106,11 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // Key servers, the files of certificates, and the pod of this process.
   { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https node:net") },
   { path: /^src\/tickets\/host\/proxy\.ts$/, names: names("node:http node:https node:net process fetch globalThis") },
-  { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },
-  { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
+  { path: /^src\/tickets\/host\/read-credential-file\.ts$/, names: names("node:fs") },
+  { path: /^src\/tickets\/host\/kubernetes-pod\.ts$/, names: names("process") },
   // Quotes are verified in a worker thread, by a package that the application installs. Collateral has dates.
   { path: /^src\/tdx\/quote\/(collateral|verify-quote)\.ts$/, names: names("Date node:timers") },
-  { path: /^src\/tdx\/quote\/qvl-package\.ts$/, names: names("node:module process") },
+  { path: /^src\/tdx\/quote\/locate-qvl-package\.ts$/, names: names("node:module process") },
   { path: /^src\/tdx\/quote\/qvl-thread\.ts$/, names: names("node:worker_threads node:timers process") },
   // A guest gets its quotes through configfs, and tickets expire at dates.
   { path: /^src\/tdx\/ticket\/guest-files\.ts$/, names: names("node:fs/promises") },
@@ -121,7 +121,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.
-  { path: /^src\/network\/worker-process\.ts$/, names: names("process globalThis node:net") },
+  { path: /^src\/network\/process-manager-support\.ts$/, names: names("process globalThis node:net") },
   { path: /^src\/network\/worker-slots\.ts$/, names: names("node:fs node:fs/promises node:path") },
   // A command line is not part of the library that it runs.
   {

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import * as entries from "../../../src/groups/log/entries.ts";
+import * as entries from "../../../src/groups/log/entry-codec.ts";
 import * as sessions from "../../../src/groups/log/session-table.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../../src/groups/peers/frames.ts";

@@ -15,7 +15,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 async function recordMessages(): Promise<object> {
   const frames: typeof import("../../../src/groups/peers/frames.ts") = await load("groups/bonds/frames.js");
-  const entries: typeof import("../../../src/groups/log/entries.ts") = await load("groups/entries/entries.js");
+  const entries: typeof import("../../../src/groups/log/entry-codec.ts") = await load("groups/entries/entries.js");
   const format: typeof import("../../../src/groups/replica/snapshot-format.ts") = await load(
     "groups/replica/snapshot-format.js",
   );

@@ -1,8 +1,8 @@
-import type { CommandBatch } from "../../../src/groups/log/batches.ts";
+import type { CommandBatch } from "../../../src/groups/log/batch-codec.ts";
 import type { SessionRecord } from "../../../src/groups/log/session-table.ts";
-import type { Support } from "../../../src/groups/log/versions.ts";
+import type { Support } from "../../../src/groups/log/version-agreement.ts";
 import type { BondFrame, BondHello } from "../../../src/groups/peers/frames.ts";
-import type { MemberStatus } from "../../../src/groups/peers/status.ts";
+import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { hash, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../../src/raft/index.ts";
 import type { IncarnationId, StoreId } from "../../../src/storage/index.ts";
@@ -132,7 +132,7 @@ export const FRAMES: Readonly<Record<string, BondFrame>> = {
   "snapshot-chunk": { type: "snapshot-chunk", ...bound, index: 64, chunk: 1, data: bytes(1, 2, 3) },
 };
 
-type EntryCodec = typeof import("../../../src/groups/log/entries.ts");
+type EntryCodec = typeof import("../../../src/groups/log/entry-codec.ts");
 
 /** How each kind of entry is written and read. */
 export const ENTRIES: Readonly<

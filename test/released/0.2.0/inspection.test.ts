@@ -1,9 +1,9 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
+import { readCollection } from "../../../src/inspection/collection-schema.ts";
+import { readEvents } from "../../../src/inspection/event-schema.ts";
+import { readHistory } from "../../../src/inspection/history-codec.ts";
 import { clusterStatusOf, readReport, storedValue } from "../../../src/inspection/index.ts";
-import { readCollection } from "../../../src/inspection/read-collection.ts";
-import { readEvents } from "../../../src/inspection/reported-events.ts";
-import { readHistory } from "../../../src/inspection/reported-history.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { missingIn, recording } from "../recordings.ts";
 import { inspect } from "./inspection.ts";

@@ -3,13 +3,13 @@ import * as catalog from "../../../src/discovery/catalog/entry.ts";
 import type { PeerEntry } from "../../../src/discovery/catalog/index.ts";
 import * as gossip from "../../../src/discovery/gossip/messages.ts";
 import { PROBE_FRAME, PROBE_PROTOCOL } from "../../../src/discovery/round-trips/probes.ts";
-import * as noOps from "../../../src/groups/log/no-op-records.ts";
+import * as noOps from "../../../src/groups/log/failure-records.ts";
 import * as sessions from "../../../src/groups/log/session-table.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
+import { RULE_BIT } from "../../../src/groups/peers/access-rule-options.ts";
 import { GROUP_PROTOCOL } from "../../../src/groups/peers/bonds.ts";
 import * as group from "../../../src/groups/peers/frames.ts";
-import { RULE_BIT } from "../../../src/groups/peers/group-rule.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import * as snapshots from "../../../src/groups/replica/snapshot-format.ts";
 import {
   hash,

@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
+import { readCollection } from "../../../src/inspection/collection-schema.ts";
 import { clusterStatusOf, readReport } from "../../../src/inspection/index.ts";
-import { readCollection } from "../../../src/inspection/read-collection.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { missingIn, recording } from "../recordings.ts";
 import { inspect } from "./inspection.ts";

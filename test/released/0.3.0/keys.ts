@@ -1,7 +1,7 @@
 // What 0.3.0 derives asynchronously: a TDX ticket from a quote, and the key of mDNS and the DHT from a secret.
 import { UniqueId } from "../../../src/identity/index.ts";
 import { REAL_HOST } from "../../../src/rendezvous/real-host.ts";
-import { keyOf } from "../../../src/rendezvous/searches.ts";
+import { keyOf } from "../../../src/rendezvous/search-per-secret.ts";
 import { tdxTicket } from "../../../src/tdx/index.ts";
 import { PEER } from "../../support/access/verdicts.ts";
 import { onVirtualTime } from "../0.2.0/tickets.ts";

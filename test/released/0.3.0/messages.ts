@@ -1,10 +1,10 @@
 // One sample of each message that 0.3.0 added or extended.
 import { decodeEntry, encodeEntry } from "../../../src/discovery/catalog/entry.ts";
 import type { PeerEntry } from "../../../src/discovery/catalog/index.ts";
-import { encodeIncarnation, startOf } from "../../../src/groups/log/history-start.ts";
-import * as noOps from "../../../src/groups/log/no-op-records.ts";
+import * as noOps from "../../../src/groups/log/failure-records.ts";
+import { encodeIncarnation, startOf } from "../../../src/groups/log/start-positions.ts";
 import * as group from "../../../src/groups/peers/frames.ts";
-import { GROUP_FEATURE } from "../../../src/groups/peers/shared-links.ts";
+import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { hash, hashBytes, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import * as inspection from "../../../src/inspection/frames.ts";
 import { ENTRY_NOOP, type Entry } from "../../../src/raft/index.ts";
@@ -14,7 +14,7 @@ import * as mdns from "../../../src/rendezvous/mdns/packets.ts";
 import { ServiceRecords } from "../../../src/rendezvous/mdns/records.ts";
 import * as service from "../../../src/services/messages.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
-import { TOKEN_BYTES, TOKEN_MARK } from "../../../src/transport/splices.ts";
+import { TOKEN_BYTES, TOKEN_MARK } from "../../../src/transport/relay-splices.ts";
 import { encodeMessagePack } from "../../../src/wire/index.ts";
 import { HELLO } from "../0.1.0/samples.ts";
 import { fromHex, hex } from "../recordings.ts";

@@ -1,6 +1,6 @@
 import { type Env, Scope, silentLogger, type VirtualWorld } from "../../../src/env/index.ts";
 import { loadSnapshot } from "../../../src/groups/catch-up/load-store.ts";
-import type { MemberContext } from "../../../src/groups/driver/context.ts";
+import type { MemberContext } from "../../../src/groups/driver/member-context.ts";
 import type { RaftDriver } from "../../../src/groups/driver/raft-driver.ts";
 import {
   ENTRY_COMMANDS,
@@ -11,7 +11,7 @@ import {
   encodeOpen,
   encodeRun,
   encodeSession,
-} from "../../../src/groups/log/entries.ts";
+} from "../../../src/groups/log/entry-codec.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import { defineMachine } from "../../../src/groups/machine/define.ts";
 import { runtimeOf } from "../../../src/groups/machine/runtime.ts";
@@ -21,7 +21,7 @@ import { decodeFrame, encodeFrame } from "../../../src/groups/peers/frames.ts";
 import { ReplicaRunner } from "../../../src/groups/raft-node/replica-runner.ts";
 import type { AppliedBatch } from "../../../src/groups/replica/replica.ts";
 import { hash, type UniqueId } from "../../../src/identity/index.ts";
-import { Durations } from "../../../src/metrics/index.ts";
+import { DurationHistogram } from "../../../src/metrics/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../../src/raft/index.ts";
 import type { MemoryStorage } from "../../../src/storage/index.ts";
 import { batchOf, encodeCommand } from "../../support/groups/fixtures.ts";
@@ -262,7 +262,7 @@ export class FailureWorld {
       problems: { begin: ignore },
       snapshotEveryEntries: 1,
       compatibility: { own: { format: undefined } },
-      stats: { turns: new Durations(() => 0) },
+      stats: { turns: new DurationHistogram(() => 0) },
       proposer: {
         onBatch: (batch: AppliedBatch) => this.#note(batch),
         onSession: ignore,

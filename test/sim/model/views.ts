@@ -1,6 +1,6 @@
 import { decideFormation, type Seen, shouldSetAside } from "../../../src/groups/formation/formation-rules.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
-import type { MemberStatus } from "../../../src/groups/peers/status.ts";
+import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { incarnation as incarnationId, peer, statusOf, store as storeId } from "../../support/groups/kit.ts";
 import {
   hasVoter,

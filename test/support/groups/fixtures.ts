@@ -1,6 +1,6 @@
 // What tests of this folder share. No part of the product.
 
-import { type CommandBatch, encodeBatch, readCommands } from "../../../src/groups/log/batches.ts";
+import { type CommandBatch, encodeBatch, readCommands } from "../../../src/groups/log/batch-codec.ts";
 import type { DecodedCommand, MachineRuntime } from "../../../src/groups/machine/runtime.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
 

@@ -1,12 +1,12 @@
 import { fail, ok } from "node:assert/strict";
 import { type Env, LIMITS, VirtualWorld } from "../../../src/env/index.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
+import { checkGroupRule } from "../../../src/groups/peers/access-rule-options.ts";
 import { chunksOf, HASH_BYTES } from "../../../src/groups/peers/frame-codecs.ts";
 import type { SnapshotFrame } from "../../../src/groups/peers/frames.ts";
-import { GroupRoles } from "../../../src/groups/peers/group-roles.ts";
-import { checkGroupRule } from "../../../src/groups/peers/group-rule.ts";
-import { SharedLinks } from "../../../src/groups/peers/shared-links.ts";
-import type { MemberStatus } from "../../../src/groups/peers/status.ts";
+import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
+import { RolePermissions } from "../../../src/groups/peers/role-permissions.ts";
+import { SharedHeartbeatLinks } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import { hash, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../../src/raft/index.ts";
 import { type IncarnationId, MemoryStorage, type StoreId } from "../../../src/storage/index.ts";
@@ -22,9 +22,9 @@ export const store = (name: string): StoreId => hash(`store/${name}`) as UniqueI
 export const incarnation = (name: string): IncarnationId => hash(`incarnation/${name}`) as UniqueId as IncarnationId;
 
 /** The shared links of a node whose groups never hibernate. */
-export function sharedLinks(): SharedLinks {
+export function sharedLinks(): SharedHeartbeatLinks {
   const env = new VirtualWorld({ seed: 1 }).env("ada");
-  return new SharedLinks({ env, timers: env, selfId: peer("ada"), mayHibernate: false });
+  return new SharedHeartbeatLinks({ env, timers: env, selfId: peer("ada"), mayHibernate: false });
 }
 
 const names = fc.constantFrom("ada", "bob", "cyd", "dan", "eve", "fay", "gil");
@@ -197,7 +197,7 @@ export function statusOf(change: Partial<MemberStatus>): MemberStatus {
 }
 
 /** The roles of a group without `require`. */
-export const NO_ROLES = new GroupRoles({
+export const NO_ROLES = new RolePermissions({
   name: "group",
   selfId: peer("self"),
   rule: checkGroupRule(undefined),

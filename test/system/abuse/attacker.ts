@@ -4,7 +4,7 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { LIMITS } from "../../../src/env/index.ts";
 import { decodeHello as decodeBondHello, encodeHello as encodeBondHello } from "../../../src/groups/peers/frames.ts";
-import type { MemberStatus } from "../../../src/groups/peers/status.ts";
+import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { hash, hashBytes, Identity, Secret, UniqueId } from "../../../src/identity/index.ts";
 import type { IncarnationId, StoreId } from "../../../src/storage/index.ts";
 import { EXPORTER_SECRET_BYTES, KeyExporter } from "../../../src/transport/key-exporter.ts";

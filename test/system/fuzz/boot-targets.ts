@@ -1,4 +1,4 @@
-import { measuringDrivers } from "../../../src/tdx/measure/drivers.ts";
+import { measuringDrivers } from "../../../src/tdx/measure/detect-firmware-drivers.ts";
 import { parseFirmware } from "../../../src/tdx/measure/firmware.ts";
 import { initrdAddress, kernelDigests, parseKernel } from "../../../src/tdx/measure/kernel.ts";
 import { compressedSection, LZMA_STREAMS, TDVF_AT, tinyFirmware, tinyKernel } from "../../features/tdx/boot-files.ts";

@@ -9,7 +9,7 @@ import {
   type Write,
 } from "../../../src/collections/state/index.ts";
 import { captureState, restoreState } from "../../../src/collections/state/snapshot.ts";
-import { writeCodec } from "../../../src/collections/state/write.ts";
+import { writeCodec } from "../../../src/collections/state/write-codec.ts";
 import { Rejection } from "../../../src/env/index.ts";
 import { runtimeOf } from "../../../src/groups/machine/runtime.ts";
 import { UniqueId } from "../../../src/identity/index.ts";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { MosaikError } from "../../../src/env/index.ts";
-import { ExportReader } from "../../../src/groups/formation/export.ts";
+import { ExportReader } from "../../../src/groups/formation/state-export.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { encodeSnapshot } from "../../../src/groups/replica/snapshot-format.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";

@@ -13,7 +13,7 @@ import {
 } from "../../../src/storage/file/frames.ts";
 import { decodeSecret, encodeSecret } from "../../../src/storage/file/identity-file.ts";
 import { RecordWriter } from "../../../src/storage/file/record-bytes.ts";
-import { ENTRY_HEAD_BYTES, type LogRecord, readEntry, writeRecord } from "../../../src/storage/file/records.ts";
+import { ENTRY_HEAD_BYTES, type LogRecord, readEntry, writeRecord } from "../../../src/storage/file/record-codec.ts";
 import { Replay } from "../../../src/storage/file/recovery.ts";
 import { decodeSnapshotHead, headBytes, headSum } from "../../../src/storage/file/snapshot-file.ts";
 import type { IncarnationId, StoreId } from "../../../src/storage/index.ts";

@@ -12,11 +12,11 @@ import {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-} from "../../../src/groups/log/entries.ts";
+} from "../../../src/groups/log/entry-codec.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import { encodeSessions } from "../../../src/groups/log/session-codec.ts";
 import { SessionTable } from "../../../src/groups/log/session-table.ts";
-import type { Support } from "../../../src/groups/log/versions.ts";
+import type { Support } from "../../../src/groups/log/version-agreement.ts";
 import { PlainStateBuilder, plainChunks } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { runtimeOf } from "../../../src/groups/machine/runtime.ts";
 import {
@@ -33,9 +33,9 @@ import {
   decodeHello,
   encodeHello,
 } from "../../../src/groups/peers/frames.ts";
+import type { StoreHistory } from "../../../src/groups/peers/known-stores.ts";
+import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { readEntries, readMessage, writeEntries, writeMessage } from "../../../src/groups/peers/raft-codec.ts";
-import type { MemberStatus } from "../../../src/groups/peers/status.ts";
-import type { StoreHistory } from "../../../src/groups/peers/store-history.ts";
 import type { FormerIncarnation } from "../../../src/groups/replica/snapshot-format.ts";
 import { encodeSnapshot, SnapshotDecoder } from "../../../src/groups/replica/snapshot-format.ts";
 import type { PeerId } from "../../../src/identity/index.ts";

@@ -1,4 +1,6 @@
 import type { PeerId, UniqueId } from "../../../src/identity/index.ts";
+import { readCollection, storedValue } from "../../../src/inspection/collection-schema.ts";
+import { readEvents } from "../../../src/inspection/event-schema.ts";
 import {
   decodeQuestion,
   decodeShown,
@@ -8,9 +10,7 @@ import {
   parseAnswer,
   TOPIC,
 } from "../../../src/inspection/frames.ts";
-import { type GroupReport, readReport, type StreamReport } from "../../../src/inspection/node-report.ts";
-import { readCollection, storedValue } from "../../../src/inspection/read-collection.ts";
-import { readEvents } from "../../../src/inspection/reported-events.ts";
+import { type GroupReport, readReport, type StreamReport } from "../../../src/inspection/node-report-schema.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { rowTargets } from "./table-targets.ts";
 import { type FuzzTarget, id, text } from "./target.ts";

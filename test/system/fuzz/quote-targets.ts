@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { TicketObjection } from "../../../src/discovery/index.ts";
 import { readList } from "../../../src/tdx/quote/collateral.ts";
-import { parseQuote } from "../../../src/tdx/quote/layout.ts";
+import { parseQuote } from "../../../src/tdx/quote/parse-quote.ts";
 import { QuoteScreen } from "../../../src/tdx/quote/prechecks.ts";
 import { type ParsedCertificate, readPemCertificates } from "../../../src/tickets/certificates/index.ts";
 import type { FuzzTarget } from "./target.ts";

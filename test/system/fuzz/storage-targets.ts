@@ -13,7 +13,7 @@ import {
   type SnapshotRef,
   type StoreMetadata,
   writeRecord,
-} from "../../../src/storage/file/records.ts";
+} from "../../../src/storage/file/record-codec.ts";
 import type { IncarnationId, StoreId } from "../../../src/storage/index.ts";
 import { DecodeError } from "../../../src/wire/index.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";

@@ -8,7 +8,7 @@ import { decodeProof, encodeProof, readCertificate, readFields } from "../../../
 import { audienceOf, JWT_CLASS, jwtValidator } from "../../../src/tickets/jwt/index.ts";
 import { checkSigningKey, readPublishedKeys } from "../../../src/tickets/jwt/keys.ts";
 import { encodeJwt } from "../../../src/tickets/jwt/token.ts";
-import { parseJsonObject } from "../../../src/tickets/values.ts";
+import { parseJsonObject } from "../../../src/tickets/validation-helpers.ts";
 import { PEER } from "../../support/access/verdicts.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { type FuzzTarget, text } from "./target.ts";

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Admissions } from "./admissions.tsx";
 import { Collections } from "./collections.tsx";
 import { Events } from "./events.tsx";
-import { follow, type PageState, takeToken } from "./feed.ts";
+import { follow, type PageState, takeToken } from "./follow-updates.ts";
 import { Groups } from "./groups.tsx";
 import { History } from "./history.tsx";
 import { Locks } from "./locks.tsx";

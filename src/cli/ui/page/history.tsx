@@ -1,7 +1,7 @@
 import type { EventSummary } from "../../../inspection/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import type { PageGroupHistory } from "../page-history.ts";
+import type { PageGroupHistory } from "../history-chart-data.ts";
 import { countOf, useFirst } from "./parts.tsx";
 import { delayOf, extremesOf, minutesOf, PLOT, pathsOf, twoDigitsOf } from "./plot.ts";
 

@@ -1,6 +1,6 @@
 import type { DashboardData } from "../dashboard-data.ts";
-import { consumptionsOf } from "./consumptions.ts";
 import { Bar, countOf, namesOf, useFirst } from "./parts.tsx";
+import { consumptionsOf } from "./stream-consumer-rows.ts";
 
 const SHOWN = 12;
 

@@ -1,5 +1,5 @@
 import type { DashboardData } from "../dashboard-data.ts";
-import type { PageState } from "./feed.ts";
+import type { PageState } from "./follow-updates.ts";
 import { Command, Sentence, Sign } from "./parts.tsx";
 
 /** The headline, which shows whether the network needs attention. */

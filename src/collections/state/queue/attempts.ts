@@ -1,9 +1,9 @@
 import { backoffMs, LIMITS } from "../../../env/index.ts";
 import type { QueueCollection } from "./collection.ts";
 import type { QueueEdit } from "./edit.ts";
-import { deleteJob, endJob, replaceJob } from "./lifecycle.ts";
-import { backlogBytesLeft } from "./memory.ts";
-import { nextStartMs, startsLeft, withStarts } from "./rate.ts";
+import { deleteJob, endJob, replaceJob } from "./job-lifecycle.ts";
+import { backlogBytesLeft } from "./memory-budget.ts";
+import { nextStartMs, startsLeft, withStarts } from "./rate-limit.ts";
 import {
   JobDraft,
   type JobRecord,

@@ -7,8 +7,9 @@ import { type ItemMap, LayeredMap } from "../layered-map.ts";
 import type { SortedIndex } from "../sorted-index.ts";
 import type { Store } from "../store.ts";
 import { byCaller, byChild, byName, bySlot, forkIndexes, laneDueMs, newIndexes, type QueueIndexes } from "./indexes.ts";
-import { recordBytes } from "./memory.ts";
-import { NO_STARTS } from "./rate.ts";
+import { recordBytes } from "./memory-budget.ts";
+import { NO_STARTS } from "./rate-limit.ts";
+import { readRecord, type SnapshotRecord, writeRecord } from "./record-codec.ts";
 import {
   type EdgeRecord,
   JOB_STATES,
@@ -21,7 +22,6 @@ import {
   type WaiterRecord,
   type WorkerRecord,
 } from "./records.ts";
-import { readRecord, type SnapshotRecord, writeRecord } from "./snapshot-records.ts";
 
 /** The keys under which a queue is in the leader's two schedules. A worker is there under its id. */
 export const ALARM = { wall: "wall", group: "group" } as const;

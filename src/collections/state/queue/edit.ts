@@ -1,7 +1,7 @@
 import { KIND } from "../kind-codes.ts";
 import type { Store } from "../store.ts";
 import { type QueueCollection, queueIn } from "./collection.ts";
-import { NO_STARTS } from "./rate.ts";
+import { NO_STARTS } from "./rate-limit.ts";
 import type { JobDraft, JobRecord, LaneRecord, QueueRecord } from "./records.ts";
 
 type LaneChange = Partial<Pick<LaneRecord, "isFull" | "restsUntilMs" | "starts">> & {

@@ -8,9 +8,9 @@ export {
   WORKER_LOST,
 } from "./attempts.ts";
 export { QueueCollection, queueIn } from "./collection.ts";
-export { encodedSpecBytesMax } from "./encoding.ts";
+export { encodedSpecBytesMax } from "./field-codecs.ts";
+export { CANCELLED } from "./job-lifecycle.ts";
 export * from "./job-operations.ts";
-export { CANCELLED } from "./lifecycle.ts";
 export {
   backlogBytesMax,
   bulkBytesMax,
@@ -19,8 +19,8 @@ export {
   newJobBytes,
   QUEUE_BYTES,
   recordBytes,
-} from "./memory.ts";
-export { NO_STARTS, nextStartMs, type Rate, type RateWindow, withStarts } from "./rate.ts";
+} from "./memory-budget.ts";
+export { NO_STARTS, nextStartMs, type Rate, type RateWindow, withStarts } from "./rate-limit.ts";
 export * from "./records.ts";
-export * from "./source-operations.ts";
+export * from "./schedule-and-follow-operations.ts";
 export * from "./worker-operations.ts";

@@ -1,13 +1,13 @@
 import { LIMITS } from "../../../env/index.ts";
 import { DecodeError } from "../../../wire/index.ts";
-import type { Operation } from "../command.ts";
+import type { Operation } from "../command-types.ts";
 import { KIND } from "../kind-codes.ts";
-import { operationType } from "../operation.ts";
+import { operationType } from "../operation-type.ts";
 import type { Store } from "../store.ts";
 import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
-import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./encoding.ts";
-import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./lifecycle.ts";
+import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./field-codecs.ts";
+import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./job-lifecycle.ts";
 import { dropFinished } from "./maintenance.ts";
 import {
   backlogBytesLeft,
@@ -17,9 +17,9 @@ import {
   newJobBytes,
   QUEUE_BYTES,
   waiterBytes,
-} from "./memory.ts";
+} from "./memory-budget.ts";
 import { JOB_STATES, type JobRecord, type JobSpec, type JobState, type Retention } from "./records.ts";
-import { removeMark } from "./source-operations.ts";
+import { removeMark } from "./schedule-and-follow-operations.ts";
 
 // What producers and operators do to a queue. Like all its operations, these are sent only once the group is at version 2.
 

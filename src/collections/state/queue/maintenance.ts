@@ -5,9 +5,9 @@ import { removeWorker } from "./attempts.ts";
 import { ALARM, QueueCollection } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { laneDueMs } from "./indexes.ts";
-import { makeDue } from "./lifecycle.ts";
-import { FINISHED_SHARE } from "./memory.ts";
-import { NO_STARTS } from "./rate.ts";
+import { makeDue } from "./job-lifecycle.ts";
+import { FINISHED_SHARE } from "./memory-budget.ts";
+import { NO_STARTS } from "./rate-limit.ts";
 import type { JobRecord, Retention } from "./records.ts";
 
 /** The leader's `expire` for a queue. @param key - one of `ALARM`, or the id of a worker */

@@ -1,5 +1,5 @@
 import type { PeerId } from "../../../identity/index.ts";
-import type { Rate, RateWindow } from "./rate.ts";
+import type { Rate, RateWindow } from "./rate-limit.ts";
 
 // What a queue stores. Every record is immutable, and a change replaces it. Times are by the wall clock, unless they say otherwise.
 

@@ -1,8 +1,8 @@
 import { LIMITS } from "../../../env/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/index.ts";
-import type { Operation } from "../command.ts";
+import type { Operation } from "../command-types.ts";
 import { KIND } from "../kind-codes.ts";
-import { operationType } from "../operation.ts";
+import { operationType } from "../operation-type.ts";
 import { type AttemptOutcome, endAttempt, HANDED_BACK, releaseSlot, removeWorker, takeJobs } from "./attempts.ts";
 import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
@@ -15,8 +15,8 @@ import {
   readResult,
   writeFailure,
   writeRegistration,
-} from "./encoding.ts";
-import { endJob } from "./lifecycle.ts";
+} from "./field-codecs.ts";
+import { endJob } from "./job-lifecycle.ts";
 import { dropFinished } from "./maintenance.ts";
 import { JobDraft, type Registration, type WorkerRecord } from "./records.ts";
 

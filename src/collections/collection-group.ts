@@ -1,0 +1,191 @@
+import {
+  allowUnhandled,
+  bindMethods,
+  Closer,
+  checkSynchronous,
+  checkWait,
+  type Deadline,
+  logUnknownOptions,
+  type MosaikError,
+  type Options,
+  type Receipt,
+  requireCalls,
+  showAs,
+  type Wait,
+} from "../env/index.ts";
+import type { Group, GroupWhen, NotAsync } from "../groups/index.ts";
+import { type CollectionDefinition, openCollection } from "./definition.ts";
+import type { Access } from "./member/access-types.ts";
+import type { CollectionsMember } from "./member/collections-member.ts";
+import { DEADLINE } from "./member/write-helpers.ts";
+import type { LeaseOptions, Written } from "./options.ts";
+import type { ReadsOf } from "./read-only.ts";
+import type { CollectionsMachine } from "./state/index.ts";
+import { type On, transact } from "./transaction.ts";
+
+/** A handle to a group of collections. It has all features of a `Group` except custom commands, which need a group with a custom state machine. */
+export interface CollectionGroup
+  extends Omit<Group, "execute" | "executeMany" | "feed" | "feedMany" | "query" | "watch" | "when"> {
+  /**
+   * Returns a view of a collection. Views are created synchronously, as often as you like, and need no closing. The first write creates the collection.
+   *
+   * @throws `definition-conflict` if the group has a collection with this name but of a different kind
+   */
+  collection<C>(definition: CollectionDefinition<C>): C;
+  /** Returns a read-only view. */
+  collection<C>(definition: CollectionDefinition<C>, options: { readonly readOnly: true }): ReadsOf<C>;
+  /** Waits until reads on this node reflect every write that had resolved on any node before this call. */
+  sync(options?: Deadline): Promise<void>;
+  /**
+   * Writes to several collections atomically. Write with `on(orders).set(…)`. Later reads inside `run` see the write, but other code does not until it
+   * commits.
+   *
+   * `run` must be synchronous. Its reads of this group's collections are tracked, including absent keys. Reading the size or the order tracks the whole
+   * collection. The group validates the reads even if nothing is written, and `run` is called again if any of them changed, so it should have no side
+   * effects. If it throws, nothing is written and the call rejects with that error. A `signal` or `timeoutMs` on any write applies to the whole transaction.
+   *
+   * @throws the errors of `Group.execute`
+   * @throws `lease-lost` if the transaction or one of its writes required a lease that is no longer held
+   * @throws `condition-failed`: an `ifPosition` did not match, or a `defineOnce` value was already set. Nothing is written
+   */
+  transaction<R extends NotAsync>(run: (on: On) => R, options?: LeaseOptions): Written<R>;
+  /**
+   * `matches` evaluates `condition` now and after each change, until it returns true. For example, `when.matches(() => arrived.size >= 3)` is a barrier.
+   */
+  readonly when: GroupWhen & { matches(condition: () => boolean, options?: Wait): Promise<void> };
+}
+
+/** @param release - called when the handle closes. Resolves once what it shares with other handles is closed, if it was the last one */
+export function collectionGroup(
+  group: Group<CollectionsMachine>,
+  member: CollectionsMember,
+  timeoutMs: number,
+  release: () => Promise<void>,
+): CollectionGroup {
+  return new Handle(group, member, timeoutMs, release);
+}
+
+/** Implements `CollectionGroup`, and delegates the common methods to the underlying `Group`. */
+class Handle implements CollectionGroup {
+  readonly #group: Group<CollectionsMachine>;
+  readonly #member: CollectionsMember;
+  readonly #access: Access;
+  readonly #release: () => Promise<void>;
+  readonly #closer: Closer;
+  readonly when: CollectionGroup["when"];
+
+  constructor(
+    group: Group<CollectionsMachine>,
+    member: CollectionsMember,
+    timeoutMs: number,
+    release: () => Promise<void>,
+  ) {
+    this.#access = member.access(timeoutMs);
+    this.#group = group;
+    this.#member = member;
+    this.#release = release;
+    this.#closer = new Closer({ method: "group.close", logger: this.#access.logger });
+    const matches = (condition: () => boolean, wait: Wait = {}): Promise<void> =>
+      this.#access.allowUnhandled(this.#waitForCondition(condition, wait), wait);
+    this.when = requireCalls({ ...group.when, matches });
+    bindMethods(this);
+    showAs(this, () => JSON.parse(JSON.stringify(group)));
+  }
+
+  get id(): Group["id"] {
+    return this.#group.id;
+  }
+  get name(): string {
+    return this.#group.name;
+  }
+  get closed(): Promise<MosaikError | undefined> {
+    return this.#group.closed;
+  }
+  get state(): Group["state"] {
+    return this.#group.state;
+  }
+  get leader(): Group["leader"] {
+    return this.#group.leader;
+  }
+  get isLeader(): boolean {
+    return this.#group.isLeader;
+  }
+  get position(): number {
+    return this.#group.position;
+  }
+  get voters(): number {
+    return this.#group.voters;
+  }
+  get votersConnected(): number {
+    return this.#group.votersConnected;
+  }
+  get term(): number {
+    return this.#group.term;
+  }
+  get logEnd(): Group["logEnd"] {
+    return this.#group.logEnd;
+  }
+  get members(): Group["members"] {
+    return this.#group.members;
+  }
+
+  collection<C>(definition: CollectionDefinition<C>, options?: Options<{ readOnly: boolean }>): C {
+    return openCollection(definition, this.#access, options);
+  }
+
+  sync(options: Deadline = {}): Promise<void> {
+    logUnknownOptions(options, [...DEADLINE, "atLeast"], { method: "sync", logger: this.#access.logger });
+    const { signal, timeoutMs } = { ...options };
+    const read = this.#group
+      .query("nothing", { signal, timeoutMs, consistency: "strong" })
+      .then(() => this.#member.onSynced());
+    return this.#access.allowUnhandled(read, options);
+  }
+
+  transaction<R extends NotAsync>(run: (on: On) => R, options: LeaseOptions = {}): Written<R> {
+    this.#member.assertAlone("transaction");
+    return transact(this.#access, run, options);
+  }
+
+  outcomeOf(receipt: Receipt, options?: Deadline): ReturnType<Group["outcomeOf"]> {
+    logUnknownOptions(options, DEADLINE, { method: "outcomeOf", logger: this.#access.logger });
+    return this.#member.outcomeOf(receipt, options);
+  }
+  whileLeader(...input: Parameters<Group["whileLeader"]>): Promise<void> {
+    return this.#group.whileLeader(...input);
+  }
+  transferLeadership(...input: Parameters<Group["transferLeadership"]>): Promise<void> {
+    return this.#group.transferLeadership(...input);
+  }
+  removeVoter(...input: Parameters<Group["removeVoter"]>): Promise<void> {
+    return this.#group.removeVoter(...input);
+  }
+  update(...input: Parameters<Group["update"]>): Promise<void> {
+    return this.#group.update(...input);
+  }
+  leave(options?: Wait): Promise<void> {
+    // A `join` in the meantime keeps the member open, so this handle has to release its share.
+    return allowUnhandled(
+      this.#group.leave(options).then(() => this.close()),
+      options?.signal,
+    );
+  }
+  export(options?: Wait): AsyncIterable<Uint8Array> {
+    return this.#group.export(options);
+  }
+  recover(options: Parameters<Group["recover"]>[0]): Promise<void> {
+    return this.#group.recover(options);
+  }
+  close(options?: Wait): Promise<void> {
+    return this.#closer.close(options, () => this.#release().then(() => this.#group.close()));
+  }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #waitForCondition(condition: () => boolean, wait: Wait): Promise<void> {
+    checkWait(wait, { method: "group.when.matches", logger: this.#access.logger });
+    checkSynchronous("condition", condition);
+    await this.#member.until(() => condition() || undefined, wait);
+  }
+}

@@ -1,0 +1,114 @@
+import type { Deadline, Env, Logger, Subscription, Wait } from "../../env/index.ts";
+import type { Positioned } from "../../groups/index.ts";
+import type { Key } from "../keys.ts";
+import type { QueueTaskHost } from "../queue/task-host.ts";
+import type { Collection, Kind, Operation, Precondition, StoredEntry, WriteAnswer } from "../state/index.ts";
+import type { CacheHeadroom } from "./cache-headroom.ts";
+import type { Leases } from "./leases.ts";
+import type { TransactionDraft } from "./transaction-draft.ts";
+import type { ChangeBuffer } from "./watches.ts";
+
+/** How an application has defined a collection. The replicated state has no trace of an empty collection, or of a codec. */
+export interface Opened {
+  readonly kind: Kind;
+  readonly hasCodec?: boolean;
+  /** Set for a queue, because `cancel` carries it. */
+  readonly keepDoneMs?: number | undefined;
+}
+
+/** What a call asks of the group: operations that apply only if the notes still hold. */
+export interface Request<R> {
+  readonly operations: readonly Operation[];
+  /** Default: none. */
+  readonly notes?: readonly Precondition[] | undefined;
+  /** Makes the caller's result. */
+  readonly resultOf: (answer: WriteAnswer) => R;
+  /** The result if a condition does not hold. Without it the call rejects. */
+  readonly otherwise?: { readonly result: R } | undefined;
+  /** It was computed from the state, so it is computed again after a conflict. */
+  readonly isComputed?: boolean;
+  /** It was validated against the replica, so it is built again if it had to wait for this member to come online. */
+  readonly readsReplica?: boolean;
+  /** Its operations depend on the group's version, so it waits until that is known, and is then built again. */
+  readonly needsVersion?: boolean;
+  /** Set if its notes hold positions: see `Access.history`. They then count as changed once it aborts. */
+  readonly history?: AbortSignal | undefined;
+  /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
+  readonly failure?: { readonly error: unknown };
+  /** The `failure` is final once this process writes this key again, because a retry would apply after that later write. */
+  readonly orderedAt?: { readonly collection: string; readonly key: Key };
+  /** It removes items that only its answer holds afterwards. */
+  readonly isTake?: boolean | undefined;
+  /** The caller's values, which the error includes if the group rejects them. Default: none. */
+  readonly values?: readonly unknown[] | undefined;
+}
+
+/**
+ * How views read and write one group's collections. In a transaction, reads are tracked and writes are buffered until it ends.
+ */
+export interface Access {
+  /** The member that this access belongs to. */
+  readonly owner: object;
+  readonly env: Env;
+  /** The timeout of a call that gives none. */
+  readonly timeoutMs: number;
+  /** Writes go to a transaction's draft. */
+  readonly isDraft?: true;
+  readonly logger: Logger;
+  /** Records how the application has defined a collection. */
+  onOpened?(name: string, definition: Opened): void;
+  /** This member has been online, so it can serve reads. */
+  readonly isReady: boolean;
+  /**
+   * The collection as it is now. Undefined: it is empty.
+   *
+   * @param key - the only key that the caller reads. Undefined if it reads several keys, the size or the order
+   * @throws `not-ready`; `definition-conflict` if the collection is of another kind
+   */
+  read(name: string, kind: Kind, key?: Key): Collection | undefined;
+  /** The collection as it is now, without making a transaction depend on it. Undefined also before this member was online. */
+  peek(name: string): Collection | undefined;
+  /** Whether a call of this process that writes this key has no result yet. Always false in a transaction. */
+  isWriting(name: string, key: Key): boolean;
+  /** Aborts when the state that reads see now belongs to a history that has ended, and the next one counts positions from 1 again. */
+  readonly history: AbortSignal;
+  /** Checks that the collection is not of a different kind. @throws as `read` */
+  checkKind(name: string, kind: Kind): void;
+  /** Throws inside a transaction. For calls that send several commands. */
+  assertAlone(method: string): void;
+  /** Returns the same outcome, but an error caused by a close does not crash the process if the application does not await it. */
+  allowUnhandled<T>(call: Promise<T>, wait: Wait): Promise<T>;
+  /** What is left of a lifetime, by the clock that ends it. Undefined: it has no end. */
+  leftMs(lifetime: StoredEntry["lifetime"]): number | undefined;
+  /**
+   * Sends a request. `request` is called again only if it `isComputed`, `readsReplica` or `needsVersion`.
+   *
+   * @throws what `request` throws; the errors of `Group.execute`; `group-full`, `definition-conflict`
+   */
+  write<R>(request: () => Request<R>, options: Deadline): Promise<Positioned<R>>;
+  /**
+   * A shortcut for `write` that needs no request, for one operation without conditions or a signal, whose answer is the result.
+   *
+   * @returns undefined if it sent nothing, because the write may have to wait or fail. Call `write` then
+   */
+  tryWrite?(
+    operation: Operation,
+    values: Request<unknown>["values"],
+    timeoutMs: number | undefined,
+  ): Promise<Positioned<unknown>> | undefined;
+  /** Limits the writes of caches while the group is at version 1. */
+  readonly headroom: CacheHeadroom;
+  /** Takes locks for this process. @throws `bad-option` in a transaction */
+  readonly leases: Pick<Leases, "acquire" | "tryAcquire">;
+  /** Runs the workers and other tasks of job queues. */
+  readonly queues: QueueTaskHost;
+  /** Runs `work`, whose reads and writes go to a draft. @throws `bad-option` in a transaction */
+  draft<R>(work: (draft: TransactionDraft) => R): {
+    readonly draft: TransactionDraft;
+    readonly outcome: { result: R } | { error: unknown };
+  };
+  /** Waits until `probe` returns a value. It is called after each change. */
+  until<T>(probe: () => T | undefined, wait: Wait): Promise<T>;
+  /** Subscribes to a collection's changes. The buffer receives them and turns them into the reader's events. */
+  watch<T>(name: string, buffer: ChangeBuffer<T>, wait: Wait): Subscription<T>;
+}

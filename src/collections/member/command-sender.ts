@@ -1,0 +1,517 @@
+import {
+  type Deadline,
+  type Env,
+  MosaikError,
+  mosaikError,
+  type Receipt,
+  tryWithin,
+  type Wait,
+  whenAnyAborted,
+} from "../../env/index.ts";
+import { type CallPacker, type Group, mayStayUnhandledIn, type Positioned, writeRefused } from "../../groups/index.ts";
+import { commandTracer } from "../../tracing/index.ts";
+import {
+  type CallOutcome,
+  type CollectionsMachine,
+  type CollectionsState,
+  type EndKey,
+  endKey,
+  givesLease,
+  type LeasePrecondition,
+  OPERATION_TYPES,
+  type Operation,
+  type Precondition,
+  RepeatEncoder,
+  SILENT_MS,
+  type Write,
+  type WriteAnswer,
+} from "../state/index.ts";
+import type { Request } from "./access-types.ts";
+import { ContendedWrites } from "./contended-writes.ts";
+import { InFlightWrites, type OpenWrite } from "./in-flight-writes.ts";
+import { LateAnswers, type LateCall } from "./late-answers.ts";
+import { conditionFailed, type Refused, refusalError } from "./rejection-errors.ts";
+import { asIs, isAnswerAsIs } from "./write-helpers.ts";
+import { type FailedWrite, type PackEvents, WritePack } from "./write-pack.ts";
+
+/** How long to wait for a replica to take a snapshot. */
+const RESTORED_MS = 1_000;
+/** Longer attempts do not predict the next one, because the leader may have failed. */
+const ATTEMPT_MS_MAX = 1_000;
+
+/** The share of its timeout that a call spends queued. A later turn might end without a result, after blocking other calls for nothing. */
+const WAIT_PART = 0.7;
+
+export interface CommandSenderOptions {
+  readonly env: Env;
+  readonly group: Pick<Group<CollectionsMachine>, "state" | "position" | "execute" | "outcomeOf">;
+  /** Undefined for a stand-in for a group, which has only `execute`. */
+  readonly packer?: CallPacker | undefined;
+  /** The state that reads see. @throws `not-ready` also while that is of a history which has ended */
+  readonly state: () => CollectionsState;
+  /** The state of the replica. Undefined while it is being replaced. */
+  readonly live: () => CollectionsState | undefined;
+  /** The wall clock, if commands have to carry it. */
+  readonly wallMs?: (attempt: Attempt) => number | undefined;
+  /** Waits until `probe` returns a value. It is called after each change. What it throws rejects the wait. */
+  readonly until: <T>(probe: () => T | undefined, wait: Wait) => Promise<T>;
+}
+
+/** The contents of one command. `resultOf` is kept because the application may ask for the result later. */
+type Attempt = Pick<Request<unknown>, "notes" | "operations"> &
+  Partial<Pick<Request<unknown>, "resultOf" | "values" | "failure" | "isTake" | "history">>;
+
+/** A call that may have to be sent several times. */
+interface WriteCall<R> {
+  /** Builds the request again, for a retry. */
+  readonly request: () => Request<R>;
+  /** Holds the request of the first attempt. */
+  readonly open: OpenWrite<Request<R>>;
+  /** The number of its first attempt. */
+  readonly first: number;
+  readonly signal: AbortSignal | undefined;
+  /** When the application made the call, on the monotonic clock. */
+  readonly beginUs: number;
+  readonly timeoutMs: number;
+  /** What the application awaits. */
+  promise: Promise<Positioned<R>> | undefined;
+}
+
+/** What became of one command. */
+type WriteOutcome = { readonly position: number } & ({ readonly answer: WriteAnswer } | Refused);
+
+const NO_PRECONDITIONS: readonly Precondition[] = [];
+/** Never holds. The command of a call that fails ends with it, so the group confirms the other notes and still records the call as rejected. */
+const NEVER: LeasePrecondition = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
+
+/** Sends this process's commands, and retries them after conflicts. */
+export class CommandSender {
+  /** This process's client ID in the group. */
+  readonly client: number;
+  readonly open = new InFlightWrites();
+  /** By unsettled call, the operations that would delete the leased keys that it writes. */
+  readonly leasedKeyEnds = new Map<number, readonly EndKey[]>();
+  readonly #o: CommandSenderOptions;
+  readonly #mayStayUnhandled: ReturnType<typeof mayStayUnhandledIn>;
+  #calls = 0;
+  /** The outcomes of all calls up to this one are known. */
+  #settled = 0;
+  /** Later calls of which the same is true. */
+  readonly #settledEarly = new Set<number>();
+  readonly #late = new LateAnswers((call) => this.#markCallSettled(call));
+  readonly #turns: ContendedWrites;
+  readonly #encoder: RepeatEncoder;
+  /** The latest pack, while it has calls. */
+  #pack: WritePack | undefined;
+  readonly #packEvents: PackEvents = {
+    onApplied: (first, last) => {
+      for (let call = first; call <= last; call++) this.#markCallSettled(call);
+    },
+    onFailed: (pack, write) => this.#retryPackedWrite(pack, write),
+    onEmpty: (pack) => {
+      this.open.delete(pack.open as OpenWrite);
+      if (this.#pack === pack) this.#pack = undefined;
+    },
+  };
+
+  constructor(options: CommandSenderOptions) {
+    this.#o = options;
+    this.#mayStayUnhandled = mayStayUnhandledIn(options.group);
+    this.client = 1 + Buffer.from(options.env.random.bytes(6)).readUIntBE(0, 6);
+    this.#encoder = new RepeatEncoder(OPERATION_TYPES, this.client);
+    const send = (operations: readonly Operation[], timeoutMs: number) => this.send(operations, { timeoutMs });
+    this.#turns = new ContendedWrites({ ...options, client: this.client, send });
+  }
+
+  /** See `Access.write`. */
+  write<R>(
+    request: () => Request<R>,
+    { signal, timeoutMs: ownMs }: Deadline,
+    defaultMs: number,
+  ): Promise<Positioned<R>> {
+    const beginUs = this.#nowUs;
+    const timeoutMs = ownMs ?? defaultMs;
+    let call: WriteCall<R> | undefined;
+    try {
+      const now = request();
+      if (now.operations.length === 0 && (now.notes ?? NO_PRECONDITIONS).length === 0) {
+        return Promise.resolve({ position: this.#o.group.position, result: now.resultOf(true) });
+      }
+      if (now.isTake === true) this.#late.assertRoom();
+      const isHeld = this.#turns.admit(now, timeoutMs > 0);
+      const mayPack = !isHeld && signal === undefined && isUnconditional(now);
+      const packed = mayPack ? this.#addToPack(now.operations[0] as Operation, now.values, timeoutMs) : undefined;
+      if (packed !== undefined) return packed as Promise<Positioned<R>>;
+      // Numbered only now, because `request` and `admit` may have sent something, and calls must be sent in order.
+      call = {
+        request,
+        open: this.open.add(now),
+        first: ++this.#calls,
+        signal,
+        beginUs,
+        timeoutMs,
+        promise: undefined,
+      };
+      call.promise = isHeld ? this.#retryUntilDone(call, undefined) : this.#sendFirstAttempt(call);
+      return call.promise;
+    } catch (error) {
+      if (call !== undefined) this.#endCall(call);
+      const outcome = Promise.reject(error);
+      if (this.#mayStayUnhandled(error, signal)) outcome.catch(ignore);
+      return outcome;
+    }
+  }
+
+  /** See `Access.tryWrite`. */
+  tryWrite(
+    operation: Operation,
+    values: Attempt["values"],
+    timeoutMs: number,
+  ): Promise<Positioned<unknown>> | undefined {
+    return this.#turns.isEmpty ? this.#addToPack(operation, values, timeoutMs) : undefined;
+  }
+
+  /** Sends the first attempt of an unconditional write. @returns undefined if it has to go through `execute` */
+  #addToPack(
+    operation: Operation,
+    values: Attempt["values"],
+    timeoutMs: number,
+  ): Promise<Positioned<unknown>> | undefined {
+    const { packer, wallMs } = this.#o;
+    if (packer === undefined || this.open.hasOrdered) return undefined;
+    const call = this.#calls + 1;
+    let pack = this.#pack;
+    if (pack?.timeoutMs !== timeoutMs || pack.nextCall !== call || !packer.isOpenFor(pack)) {
+      if (typeof timeoutMs !== "number" || !(timeoutMs > 0) || this.#o.group.state === "closed") return undefined;
+      const command = this.#buildCommand(NOTHING, call, call, false, timeoutMs * WAIT_PART);
+      pack = new WritePack(command, operation, { beginUs: this.#nowUs, timeoutMs }, this.#encoder, this.#packEvents);
+    }
+    const promise = pack.add(packer, operation, values, wallMs?.({ operations: [operation] }));
+    if (promise === undefined) return undefined;
+    this.#calls = call;
+    this.#pack = pack;
+    pack.open ??= this.open.add(pack);
+    if (givesLease(operation)) this.#recordLeases(call, [operation]);
+    return promise;
+  }
+
+  /** Makes an ordinary call of a packed write. */
+  #retryPackedWrite({ beginUs, timeoutMs }: WritePack, write: FailedWrite): Promise<Positioned<unknown>> {
+    const { operation, values, call: first, promise, error } = write;
+    const request: Request<unknown> = { operations: [operation], resultOf: asIs, values };
+    const open = this.open.add(request);
+    const call = { request: () => request, open, first, signal: undefined, beginUs, timeoutMs, promise };
+    return this.#retryUntilDone(call, { error });
+  }
+
+  #sendFirstAttempt<R>(call: WriteCall<R>): Promise<Positioned<R>> {
+    const { first, signal, timeoutMs } = call;
+    const built = call.open.item;
+    const command = this.#buildCommand(built, first, first, false, timeoutMs * WAIT_PART);
+    return this.#executeInGroup(built, command, { signal, timeoutMs }).then(
+      ({ position, result }) => {
+        this.#endCall(call);
+        return { position, result: built.resultOf(result) };
+      },
+      (error: unknown) => this.#retryUntilDone(call, { error }),
+    );
+  }
+
+  #endCall({ first, open }: WriteCall<unknown>): void {
+    this.#markCallSettled(first);
+    this.open.delete(open);
+  }
+
+  #retryUntilDone<R>(call: WriteCall<R>, failed: { readonly error: unknown } | undefined): Promise<Positioned<R>> {
+    return this.#retryCall(call, failed).then(
+      (written) => {
+        this.open.delete(call.open);
+        return written;
+      },
+      (cause: unknown) => {
+        this.open.delete(call.open);
+        // The application may not await the call, and Node exits on an unhandled rejection.
+        if (this.#mayStayUnhandled(cause, call.signal)) call.promise?.catch(ignore);
+        throw cause;
+      },
+    );
+  }
+
+  /**
+   * Like `Group.outcomeOf`, with the result that the call would have had. A command that was rejected for a conflict counts as not applied, because its call
+   * has ended and will not retry.
+   */
+  async outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
+    const late = this.#late.get(receipt);
+    const kept = late?.outcome;
+    const outcome = kept === undefined || "isLost" in kept ? await this.#fetchOutcome(receipt, late, options) : kept;
+    if (outcome === undefined || !("answer" in outcome)) return undefined;
+    if (late === undefined) return { position: outcome.position, result: outcome.answer };
+    this.#late.onDelivered(receipt, late);
+    return { position: outcome.position, result: late.resultOf(outcome.answer) };
+  }
+
+  /**
+   * @param late - undefined if another process sent the command, or if it was too long ago. This process then cannot decode a value
+   * @throws `result-unavailable`, `outcome-unknown`
+   */
+  async #fetchOutcome(
+    receipt: Receipt,
+    late: LateCall | undefined,
+    options: Deadline,
+  ): Promise<WriteOutcome | undefined> {
+    let position: number;
+    let isApplied = true;
+    try {
+      const outcome = await this.#o.group.outcomeOf(receipt, options);
+      if (outcome === undefined) return undefined;
+      const answer = outcome.result as WriteAnswer;
+      const isPlain = typeof answer === "boolean" || typeof answer === "number";
+      if (isPlain || (answer !== undefined && late !== undefined)) return { position: outcome.position, answer };
+      position = outcome.position;
+    } catch (error) {
+      if (MosaikError.is(error, "command-rejected")) return undefined;
+      const committedBy = positionIn(error);
+      if (committedBy === undefined) throw error;
+      // The group knows that the command took a position, but no longer whether it was rejected.
+      position = committedBy;
+      isApplied = false;
+    }
+    const kept = late && ((await this.#storedOutcome(late.call, position, options)) ?? late.outcome);
+    if (kept !== undefined && !("isLost" in kept)) return kept;
+    if (kept !== undefined || isApplied) {
+      throw mosaikError("result-unavailable", "the command was applied, but its result is no longer available", {
+        details: { position },
+      });
+    }
+    const text = "this member no longer knows if the write was applied: call `outcomeOf` on the node that sent it";
+    throw mosaikError("outcome-unknown", text, { outcome: "unknown", details: { receipt }, hidden: { rejected: [] } });
+  }
+
+  /** Continues a call whose first attempt failed, or that is held behind earlier writes. */
+  async #retryCall<R>(call: WriteCall<R>, failed: { readonly error: unknown } | undefined): Promise<Positioned<R>> {
+    const { first, request, signal } = call;
+    const now = call.open.item;
+    const endUs = call.beginUs + call.timeoutMs * 1_000;
+    const waitEndUs = call.beginUs + call.timeoutMs * WAIT_PART * 1_000;
+    let attempt = now;
+    let beganUs = call.beginUs;
+    let attemptUs = Math.min(
+      ATTEMPT_MS_MAX * 1_000,
+      failed === undefined ? (endUs - beganUs) * (1 - WAIT_PART) : Number.POSITIVE_INFINITY,
+    );
+    let conflicts = 0;
+    const again = commandTracer.keepContext(async (): Promise<WriteOutcome> => {
+      // Without its notes the failure is final. The command still frees the call's place in the line.
+      if (attempt.failure !== undefined && this.open.isOvertaken(now)) attempt = { ...now, notes: NO_PRECONDITIONS };
+      else if (attempt.isComputed === true) attempt = request();
+      beganUs = this.#nowUs;
+      return this.#sendCommand(
+        attempt,
+        first,
+        conflicts > 0,
+        this.#remainingDeadline(endUs, signal),
+        (waitEndUs - beganUs) / 1_000,
+      );
+    });
+    // With less time left than an attempt takes, another one would end without an answer.
+    const inTurn = (isHeld: boolean): Promise<WriteOutcome> =>
+      this.#turns.wait({ first, request: attempt, isHeld, waitEndUs, lastUs: endUs - attemptUs, signal }, again);
+    if (failed === undefined) this.#markCallSettled(first);
+    let outcome = await (failed === undefined
+      ? inTurn(true)
+      : this.#outcomeAfterError(failed.error, now, first, this.#remainingDeadline(endUs, signal)));
+    for (;;) {
+      if ("answer" in outcome) return { position: outcome.position, result: attempt.resultOf(outcome.answer) };
+      if (outcome.reason === "conflict" && attempt.isComputed === true) conflicts++;
+      else if (outcome.reason !== "in-line")
+        return { position: outcome.position, result: resultOfRefusal(attempt, outcome) };
+      attemptUs = Math.min(attemptUs, this.#nowUs - beganUs);
+      outcome = await inTurn(false);
+    }
+  }
+
+  /** Sends operations that depend on nothing that was read, or none, which shows that this process lives. @returns the answer of the last one */
+  async send(operations: readonly Operation[], options: Deadline, notes = NO_PRECONDITIONS): Promise<WriteAnswer> {
+    const outcome = await this.#sendCommand({ operations, notes }, this.#calls + 1, false, options);
+    if ("answer" in outcome) return outcome.answer;
+    throw refusalError(outcome, operations[0]?.collection ?? "");
+  }
+
+  /** Sends one command. */
+  async #sendCommand(
+    request: Attempt,
+    first: number,
+    isRepeated: boolean,
+    options: Deadline,
+    waitMs = Number.POSITIVE_INFINITY,
+  ): Promise<WriteOutcome> {
+    const call = ++this.#calls;
+    try {
+      const { position, result } = await this.#executeInGroup(
+        request,
+        this.#buildCommand(request, call, first, isRepeated, waitMs),
+        options,
+      );
+      this.#markCallSettled(call);
+      return { position, answer: result };
+    } catch (error) {
+      return this.#outcomeAfterError(error, request, call, options);
+    }
+  }
+
+  /** The group keeps an unsent command for its next history, where the positions in its notes could match other writes. So that one is withdrawn. */
+  #executeInGroup({ history }: Attempt, command: Write, options: Deadline): Promise<Positioned<WriteAnswer>> {
+    const { group } = this.#o;
+    if (history === undefined) return group.execute(command, options);
+    const { signal: own, timeoutMs } = options;
+    if (own === undefined) return group.execute(command, { signal: history, timeoutMs });
+    // `withAnySignal` would resolve a microtask later, and so after later calls.
+    const either = new AbortController();
+    const aborted = [own, history].find((signal) => signal.aborted);
+    if (aborted !== undefined) either.abort(aborted.reason);
+    const endListening = whenAnyAborted([own, history], (reason) => either.abort(reason));
+    const executed = group.execute(command, { signal: either.signal, timeoutMs });
+    executed.then(endListening, endListening);
+    return executed;
+  }
+
+  #buildCommand(attempt: Attempt, call: number, first: number, isRepeated: boolean, waitMs: number): Write {
+    const { notes = NO_PRECONDITIONS, operations, failure } = attempt;
+    if (operations.some(givesLease)) this.#recordLeases(call, operations);
+    return {
+      client: this.client,
+      call,
+      settled: this.#settled,
+      doubtful: NO_CALLS,
+      first,
+      isRepeated,
+      waitMs: shortWaitOf(waitMs),
+      wallMs: this.#o.wallMs?.(attempt),
+      notes: failure === undefined ? notes : [...notes, NEVER],
+      operations,
+    };
+  }
+
+  #recordLeases(call: number, operations: readonly Operation[]): void {
+    const ends = operations.filter(givesLease).map(({ collection, kind, key }) => endKey(kind, collection, key));
+    this.leasedKeyEnds.set(call, ends);
+  }
+
+  /** Calls end nearly in order. */
+  #markCallSettled(call: number): void {
+    if (this.leasedKeyEnds.size > 0) this.leasedKeyEnds.delete(call);
+    if (call !== this.#settled + 1) {
+      this.#settledEarly.add(call);
+      return;
+    }
+    this.#settled = call;
+    while (this.#settledEarly.size > 0 && this.#settledEarly.delete(this.#settled + 1)) this.#settled++;
+  }
+
+  /** What became of a command whose call failed. If the error says all that is known, it is thrown again. */
+  async #outcomeAfterError(
+    error: unknown,
+    { resultOf, values, isTake = false, history }: Attempt,
+    call: number,
+    options: Deadline,
+  ): Promise<WriteOutcome> {
+    if (resultOf !== undefined && MosaikError.is(error, "outcome-unknown") && positionIn(error) === undefined) {
+      this.#awaitLateOutcome(error.details.receipt, { call, resultOf, isTake });
+      throw error;
+    }
+    try {
+      if (history?.aborted === true && error === history.reason)
+        return { position: this.#o.group.position, reason: "conflict", data: undefined };
+      // The group's error contains the command, but the caller needs its own values.
+      if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
+      return await this.#rejectionOrStoredOutcome(error, call, options);
+    } finally {
+      this.#markCallSettled(call);
+    }
+  }
+
+  #awaitLateOutcome(receipt: Receipt, late: LateCall): void {
+    const wasWaiting = this.#late.isWaiting;
+    this.#late.add(receipt, late);
+    if (wasWaiting) return;
+    const collect = (): true | undefined => {
+      this.#late.collect(this.#o.live(), this.client);
+      return !this.#late.isWaiting || undefined;
+    };
+    this.#o.until(collect, {}).catch(ignore);
+  }
+
+  async #rejectionOrStoredOutcome(error: unknown, call: number, options: Deadline): Promise<WriteOutcome> {
+    const isRefused = MosaikError.is(error, "command-rejected");
+    if (isRefused && error.details.reason !== "unknown") {
+      return { position: this.#o.group.position, reason: error.details.reason, data: error.details.data };
+    }
+    const position = isRefused ? 0 : positionIn(error);
+    if (position === undefined) throw error;
+    const known = await this.#storedOutcome(call, position, options);
+    if (known === undefined || "isLost" in known) throw error;
+    return known;
+  }
+
+  /**
+   * Looks up a call's outcome in the state, for a replica that installed a snapshot instead of applying the command.
+   *
+   * @param position - the command had been applied there
+   */
+  async #storedOutcome(
+    call: number,
+    position: number,
+    { signal, timeoutMs = RESTORED_MS }: Deadline,
+  ): Promise<CallOutcome | undefined> {
+    const probe = () => {
+      const live = this.#o.live();
+      return live !== undefined && live.position >= position ? live : undefined;
+    };
+    const limit = { timeoutMs: Math.max(1, timeoutMs), signal };
+    const state = await tryWithin(this.#o.env, limit, (either) => this.#o.until(probe, { signal: either }));
+    return state?.clients.get(this.client)?.answers.get(call);
+  }
+
+  #remainingDeadline(endUs: number, signal: AbortSignal | undefined): Deadline {
+    return { signal, timeoutMs: Math.max(1, (endUs - this.#nowUs) / 1_000) };
+  }
+
+  get #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+}
+
+const NOTHING: Attempt = { operations: [] };
+const NO_CALLS: readonly number[] = [];
+
+/** True for a single operation that needs nothing but its bytes: the group has no condition to check, and its answer is the caller's result. */
+function isUnconditional(request: Request<unknown>): boolean {
+  const { operations, notes = NO_PRECONDITIONS, resultOf, isComputed, isTake, failure, history } = request;
+  if (operations.length !== 1 || notes.length > 0 || !isAnswerAsIs(resultOf)) return false;
+  return isComputed !== true && isTake !== true && failure === undefined && history === undefined;
+}
+
+/** The group drops the place of a silent call after `SILENT_MS` in any case, so it need not know a longer time. */
+function shortWaitOf(waitMs: number): number | undefined {
+  return waitMs < SILENT_MS ? Math.max(1, Math.ceil(waitMs)) : undefined;
+}
+
+/** The result of a call that the group rejected permanently. @throws its error, if its result cannot express the rejection */
+function resultOfRefusal<R>({ operations, otherwise, failure, values }: Request<R>, refused: Refused): R {
+  const { reason, data } = refused;
+  const name = operations[0]?.collection ?? "";
+  if (failure !== undefined && reason === "lease-lost" && data === NEVER.position) {
+    if (otherwise !== undefined && MosaikError.is(failure.error, "condition-failed")) return otherwise.result;
+    throw failure.error;
+  }
+  if (otherwise !== undefined && (reason === "conflict" || reason === "lease-lost")) return otherwise.result;
+  throw reason === "conflict" ? conditionFailed(name) : refusalError(refused, name, values);
+}
+
+function ignore(): void {}
+
+/** If the error says that the command was committed, a position at which the state includes it. */
+function positionIn(error: unknown): number | undefined {
+  return MosaikError.is(error, "result-unavailable", "outcome-unknown") ? error.details.position : undefined;
+}

@@ -1,0 +1,101 @@
+import type { Env, Timer } from "../../env/index.ts";
+import {
+  type CollectionsState,
+  EXPIRED_KEYS_MAX,
+  type ExpirySchedule,
+  expire,
+  forgetClient,
+  type Operation,
+} from "../state/index.ts";
+import { piecesOf } from "./command-batches.ts";
+
+/** A failed removal, for example after a loss of leadership, is retried after this time. */
+const AGAIN_AFTER_MS = 2_000;
+
+/**
+ * After a period without a leader, all leases look expired. Live processes renew within this time, so no lease expires before then. Must not exceed
+ * `AGAIN_AFTER_MS`.
+ */
+const HEAR_CLIENTS_MS = 2_000;
+/** A timer this late means that this process was paused, and received no renewals meanwhile. */
+const STALL_MS = 1_000;
+
+/** A round removes `EXPIRED_KEYS_MAX` keys for each `ms` that the previous one took, because a busy leader would otherwise fall ever further behind. */
+const ROUND = { ms: 50, factorMax: 16 } as const;
+
+/** Timers cannot wait for months. */
+const CHECK_EVERY_MS = 60_000;
+
+export interface ExpirySweeperOptions {
+  readonly env: Env;
+  /** Undefined while this member does not lead. */
+  readonly led: () => CollectionsState | undefined;
+  readonly scheduleOf: (state: CollectionsState) => ExpirySchedule;
+  /** The clock of that schedule. */
+  readonly timeMs: () => number;
+  readonly send: (operations: readonly Operation[]) => Promise<void>;
+}
+
+/** Removes expired entries while this member leads. That takes a command, because members must agree on what is gone. */
+export class ExpirySweeper {
+  readonly #o: ExpirySweeperOptions;
+  #timer: Timer | undefined;
+  #atMs = Number.POSITIVE_INFINITY;
+  /** When the timer should run. */
+  #timerMs = 0;
+  #isSending = false;
+  #keysMax = EXPIRED_KEYS_MAX;
+  /** Since when this member has been leading and receiving renewals, by the schedule's clock. */
+  #hearsSinceMs: number | undefined;
+
+  constructor(options: ExpirySweeperOptions) {
+    this.#o = options;
+  }
+
+  /** Called after each change of the state, and when this member gains or loses leadership. */
+  refresh(): void {
+    const state = this.#o.led();
+    this.#hearsSinceMs = state && (this.#hearsSinceMs ?? this.#o.timeMs());
+    const nextMs = state && this.#o.scheduleOf(state).nextMs;
+    if (nextMs === undefined || this.#isSending) return;
+    if (this.#timer !== undefined && this.#atMs <= nextMs) return;
+    this.#timer?.cancel();
+    this.#atMs = nextMs;
+    const nowMs = this.#o.timeMs();
+    const delayMs = Math.min(Math.max(1, nextMs - nowMs), CHECK_EVERY_MS);
+    this.#timerMs = nowMs + delayMs;
+    this.#timer = this.#o.env.after(delayMs, () => this.#removeDueEntries());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#isSending = true;
+  }
+
+  #removeDueEntries(): void {
+    this.#timer = undefined;
+    const state = this.#o.led();
+    if (state === undefined) return;
+    const nowMs = this.#o.timeMs();
+    if (nowMs - this.#timerMs > STALL_MS) this.#hearsSinceMs = nowMs;
+    const isEarly = nowMs - (this.#hearsSinceMs ?? nowMs) < HEAR_CLIENTS_MS;
+    const due = this.#o
+      .scheduleOf(state)
+      .take(nowMs, nowMs + AGAIN_AFTER_MS, this.#keysMax)
+      .filter(({ subject }) => !isEarly || !("leaseMs" in subject || "leaseMsMax" in subject));
+    if (due.length === 0) return this.refresh();
+    this.#isSending = true;
+    const operations = due.map(({ collection, key }) => {
+      const kind = state.find(collection)?.kind;
+      return kind === undefined ? forgetClient(key as number) : expire(collection, kind, key);
+    });
+    const proceed = (): void => {
+      const factor = Math.floor((this.#o.timeMs() - nowMs) / ROUND.ms);
+      this.#keysMax = EXPIRED_KEYS_MAX * Math.max(1, Math.min(ROUND.factorMax, factor));
+      this.#isSending = false;
+      this.refresh();
+    };
+    // Another leader may have taken over, which has the same duty.
+    void Promise.allSettled(Array.from(piecesOf<Operation>(operations), (piece) => this.#o.send(piece))).then(proceed);
+  }
+}

@@ -1,0 +1,216 @@
+import { badOption, checkOptions, type Deadline, kindOf, logIgnoredOption, type Options } from "../../env/index.ts";
+import type { Key } from "../keys.ts";
+import { type Lease, LeaseProof } from "../lease.ts";
+import type { WriteOptions, Written } from "../options.ts";
+import type { Operation, Precondition } from "../state/index.ts";
+import { encodedSpecBytesMax, type JobSpec } from "../state/queue/index.ts";
+import type { Access, Request } from "./access-types.ts";
+
+// The path from a call to its command, for all collections: validate the options, encode the values once, then send.
+
+/** The options of a method. */
+export interface Method {
+  readonly name: string;
+  /** The options that it honours. */
+  readonly takes: readonly string[];
+  /** Options of other methods that would change nothing here. They are logged instead of rejected. */
+  readonly tolerates?: readonly string[];
+  /** A likely misspelling of these is rejected. Version 0.2.0 fixed this list, because a longer one would break programs. */
+  readonly spelling?: readonly string[];
+}
+
+export const DEADLINE = ["signal", "timeoutMs"];
+export const LEASED = [...DEADLINE, "lease"];
+export const CONDITIONAL = [...LEASED, "ifPosition"];
+export const LIFETIME = ["ttlMs", "leaseMs", "expiresAt"];
+export const ALL_OPTIONS = [...CONDITIONAL, ...LIFETIME];
+/** The `spelling` of maps, sets and cells. */
+export const KEYED_SPELLING = [...CONDITIONAL, "ttlMs", "leaseMs"];
+
+/** The default for the options of frequent calls. It needs no validation. */
+export const NO_OPTIONS = Object.freeze({});
+
+/** An option works, is rejected because only other methods take it, or is logged as unknown. @throws `bad-option` */
+export function checkMethodOptions(access: Access, method: Method, options: unknown): void {
+  const { name, takes, tolerates, spelling } = method;
+  if (typeof options !== "object" || options === null) {
+    // Maps, sets and cells have always rejected this.
+    if (spelling === KEYED_SPELLING || options === null) {
+      throw badOption("options", `must be an object, such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`);
+    }
+    checkOptions(options, takes, { method: name, logger: access.logger });
+    logIgnoredOption(access.logger, name, "options");
+    return;
+  }
+  if (options === NO_OPTIONS) return;
+  if (hasOnlyPlainOptions(options, takes)) return;
+  checkOptions(options, takes, {
+    method: access.isDraft ? `on(…).${name}` : name,
+    logger: access.logger,
+    spelling: spelling ?? Object.keys(options),
+    checkUnknown: (option) => {
+      if (!ALL_OPTIONS.includes(option) || tolerates?.includes(option) === true) return;
+      throw badOption(option, `is not supported by \`${name}\`, which takes \`${takes.join("`, `")}\``);
+    },
+  });
+}
+
+/** The usual case, such as `{ ttlMs }`: there are options, the method takes all of them, and none is a signal, which would need a check. */
+function hasOnlyPlainOptions(options: Deadline, takes: readonly string[]): boolean {
+  let count = 0;
+  for (const field in options) {
+    if (!takes.includes(field)) return false;
+    count++;
+  }
+  return count > 0 && options.signal === undefined;
+}
+
+/** What a method writes. `ifPosition` applies to the operation's key, or to its whole collection if it has none. */
+export interface Step<R> extends Pick<Request<R>, "resultOf" | "otherwise" | "values" | "isTake"> {
+  readonly operation: Operation & { readonly key?: Key };
+}
+
+/** Writes one operation. `build` runs once, so a retry never reads the caller's objects again. */
+export function write<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Written<R> {
+  let step: Step<R>;
+  try {
+    checkMethodOptions(access, method, options);
+    step = build();
+  } catch (error) {
+    return failedWrite(access, options, error);
+  }
+  const isUnconditional =
+    options.ifPosition === undefined && options.lease === undefined && isAnswerAsIs(step.resultOf);
+  const sent =
+    isUnconditional && options.signal === undefined
+      ? access.tryWrite?.(step.operation, step.values, options.timeoutMs)
+      : undefined;
+  return (sent as Written<R> | undefined) ?? writeStep(access, options, step);
+}
+
+// These two are separate functions so that `write` allocates no closure.
+
+function writeStep<R>(access: Access, options: WriteOptions, step: Step<R>): Written<R> {
+  return access.write(() => requestOfStep(access, options, step), options);
+}
+
+/** The access decides whether the call throws or rejects. */
+function failedWrite(access: Access, options: WriteOptions, error: unknown): Written<never> {
+  const request = (): never => {
+    throw error;
+  };
+  return access.write(request, options ?? {});
+}
+
+export function requestOf<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Request<R> {
+  checkMethodOptions(access, method, options);
+  return requestOfStep(access, options, build());
+}
+
+function requestOfStep<R>(access: Access, options: WriteOptions, step: Step<R>): Request<R> {
+  const { operation, resultOf, otherwise, values, isTake } = step;
+  const notes = preconditionsOf(access, options, operation.collection, operation.key);
+  const history = options.ifPosition ? access.history : undefined;
+  return { operations: [operation], notes, resultOf, otherwise, values, isTake, history };
+}
+
+/** Writes what `compute` derives from the state. `prepare` runs once, and the function that it returns runs for each attempt. */
+export function writeComputed<R>(
+  access: Access,
+  method: Method,
+  options: Deadline,
+  prepare: () => () => Request<R>,
+): Written<R> {
+  return access.write(computedRequestOf(access, method, options, prepare), options ?? {});
+}
+
+export function computedRequestOf<R>(
+  access: Access,
+  method: Method,
+  options: Deadline,
+  prepare: () => () => Request<R>,
+): () => Request<R> {
+  let compute: (() => Request<R>) | undefined;
+  return () => {
+    if (compute === undefined) {
+      checkMethodOptions(access, method, options);
+      compute = prepare();
+    }
+    // Each attempt builds a new request, so it is completed in place. A spread would take several microseconds.
+    const request = compute();
+    return Object.assign(request, { isComputed: true, history: request.notes?.length ? access.history : undefined });
+  };
+}
+
+/** A request that fails, provided that what it read is still current. */
+export function failing(notes: readonly Precondition[], error: unknown): Request<never> {
+  const resultOf = (): never => {
+    throw error;
+  };
+  return { operations: [], notes, failure: { error }, resultOf };
+}
+
+export const OR_FALSE = { result: false } as const;
+export const asIs = (answer: unknown): unknown => answer;
+export const asBoolean = asIs as (answer: unknown) => boolean;
+export const asNumber = asIs as (answer: unknown) => number;
+
+/** True if the caller's result is the group's answer itself. */
+export function isAnswerAsIs(resultOf: Request<unknown>["resultOf"]): boolean {
+  return resultOf === asIs;
+}
+
+const NO_PRECONDITIONS: readonly Precondition[] = [];
+
+/** The conditions that the group checks for a write. @throws `bad-option` */
+function preconditionsOf(
+  access: Access,
+  options: WriteOptions,
+  collection: string,
+  key: Key | undefined,
+): readonly Precondition[] {
+  const position = ifPositionOf(options);
+  const leases = leasePreconditionsOf(access, options);
+  if (position === undefined) return leases;
+  return [
+    key === undefined ? { type: "whole", collection, position } : { type: "key", collection, key, position },
+    ...leases,
+  ];
+}
+
+/** @throws `bad-option` */
+export function ifPositionOf({ ifPosition }: WriteOptions): number | undefined {
+  if (ifPosition === undefined || (Number.isSafeInteger(ifPosition) && ifPosition >= 0)) return ifPosition;
+  throw badOption("ifPosition", `must be the \`position\` of an entry, or 0, got ${kindOf(ifPosition)}`);
+}
+
+export function ownedBy<L extends LeaseProof | undefined>(access: Access, lease: L): L {
+  if (lease !== undefined) LeaseProof.setOwner(lease, access.owner);
+  return lease;
+}
+
+/** @throws `bad-option` */
+export function leasePreconditionsOf(access: Access, { lease }: Options<{ lease: Lease }>): readonly Precondition[] {
+  if (lease === undefined) return NO_PRECONDITIONS;
+  const { note, owner } = LeaseProof.of(lease);
+  if (owner === access.owner) return [note];
+  if (lease.isHeld) throw badOption("lease", "belongs to another group or node: use a lock of this group and node");
+  // It may date from before this node rejoined the group, so it counts as lost. No claim has the number 0.
+  return [{ type: "lease", collection: note.collection, key: 0, position: note.position, number: 0 }];
+}
+
+/** A command's own fields take less than this. */
+export const ENVELOPE_BYTES = 128;
+
+/** An upper bound of the bytes that an operation or a note takes in a command. */
+export function encodedBytesMax(step: Operation | Precondition): number {
+  const { collection, key, value, values } = step as Operation & {
+    key?: Key;
+    value?: string;
+    values?: readonly string[];
+  };
+  let bytes = 40 + Buffer.byteLength(collection) + Buffer.byteLength(String(key ?? "")) + (value?.length ?? 0);
+  for (const item of values ?? []) bytes += item.length + 3;
+  if ("job" in step) bytes += encodedSpecBytesMax(step.job as JobSpec);
+  return bytes;
+}

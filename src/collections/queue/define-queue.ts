@@ -1,0 +1,360 @@
+import {
+  badOption,
+  checkFields,
+  checkOptions,
+  checkSynchronous,
+  type Deadline,
+  type Handle,
+  kindOf,
+  type Options,
+  type Subscription,
+  showAs,
+  type Wait,
+  wrongCall,
+} from "../../env/index.ts";
+import { type CollectionDefinition, defineCollection, followedListOf } from "../definition.ts";
+import type { Access, Request } from "../member/access-types.ts";
+import { sendMany } from "../member/send-many.ts";
+import { asBoolean, DEADLINE, NO_OPTIONS } from "../member/write-helpers.ts";
+import type { ValueOptions, WatchOptions, Written } from "../options.ts";
+import { writeMethods } from "../read-only.ts";
+import { type ItemChange, KIND, type Operation } from "../state/index.ts";
+import {
+  type AddJob,
+  addToQueue,
+  cancelInQueue,
+  clearMarks,
+  clearQueue,
+  deleteInQueue,
+  JOB_STATES,
+  type JobName,
+  type JobRecord,
+  type JobState,
+  type NewJob,
+  pauseQueue,
+  type QueueCollection,
+  type QueueRecord,
+  recordBytes,
+  retryInQueue,
+} from "../state/queue/index.ts";
+import { Values } from "../values.ts";
+import { changeBytes, type EntryChange, EntryChangeBuffer } from "../views/entry-change-buffer.ts";
+import { jobBatchSender } from "./add-many.ts";
+import type { AttemptOwner } from "./attempt.ts";
+import { type FollowSettings, ListFollower } from "./list-follower.ts";
+import {
+  checkFunction,
+  countOf,
+  ELSEWHERE,
+  JOB_FIELDS,
+  newJobOf,
+  type QueueParts,
+  settingsOf,
+  stateOf,
+  textOf,
+  workSettingsOf,
+} from "./options.ts";
+import { failureOf, resultOf } from "./outcome-codec.ts";
+import { QueueRunCalls } from "./run-calls.ts";
+import { nextTimeOf, QueueSchedule } from "./schedule.ts";
+import type { JobChange, JobInfo, JobOptions, Queue, QueueOptions, WorkOptions } from "./types.ts";
+import { QueueWorker } from "./worker.ts";
+
+/**
+ * Defines a job queue. Open it with `group.collection()`. `schema` and `codec` apply to the values of jobs. Results and progress are plain data.
+ *
+ * @throws `bad-option`
+ */
+export function defineQueue<V, Result = void, Progress = unknown, In = V>(
+  name: string,
+  options: ValueOptions<V, In> & QueueOptions = {},
+): CollectionDefinition<Queue<V, Result, Progress, In>> {
+  const settings = settingsOf(options);
+  const { schema, codec } = options;
+  const parts = { ...settings, name, codec, values: new Values(name, schema, codec) };
+  return defineCollection<Queue<V, Result, Progress, In>>(name, {
+    kind: KIND.queue,
+    writes: WRITES,
+    hasCodec: codec !== undefined,
+    keepDoneMs: settings.keepDoneMs,
+    view: (access) => new QueueView(access, parts),
+  });
+}
+
+const WRITES = writeMethods<Queue<unknown>>({
+  add: true,
+  addMany: true,
+  run: true,
+  cancel: true,
+  retry: true,
+  delete: true,
+  clear: true,
+  pause: true,
+  resume: true,
+  work: true,
+  schedule: true,
+  follow: true,
+});
+
+const FIELDS = {
+  add: [...JOB_FIELDS, ...DEADLINE],
+  item: [...JOB_FIELDS, "value"],
+  run: [...JOB_FIELDS.filter((field) => field !== "replace"), "signal"],
+};
+
+/** Queues are new, so unlike other collections they reject every unknown option. @throws `bad-option` */
+function checkStrictly(options: unknown, known: readonly string[]): void {
+  if (options !== NO_OPTIONS) checkOptions(options, known, { elsewhere: ELSEWHERE });
+}
+
+class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, In> {
+  readonly #access: Access;
+  readonly #parts: QueueParts<V, In>;
+  readonly #wallMs = (): number => this.#access.env.clock.wallMs();
+
+  constructor(access: Access, parts: QueueParts<V, In>) {
+    this.#access = access;
+    this.#parts = parts;
+    if (access.isDraft !== true) showAs(this, () => ({ queue: parts.name, ...(access.isReady && this.counts) }));
+  }
+
+  get name(): string {
+    return this.#parts.name;
+  }
+
+  get counts(): Readonly<Record<JobState, number>> {
+    const indexes = this.#readQueue()?.indexes;
+    return Object.fromEntries(JOB_STATES.map((state) => [state, indexes?.[state].size ?? 0])) as Record<
+      JobState,
+      number
+    >;
+  }
+
+  get workers(): Queue<V>["workers"] {
+    const workers = this.#readQueue()?.indexes.workers.leading(() => true) ?? [];
+    return workers.map(({ enlistment: { peer, concurrency }, running }) => ({ peer, concurrency, running }));
+  }
+
+  get isPaused(): boolean {
+    return this.#readQueue()?.isPaused ?? false;
+  }
+
+  get(id: string): JobInfo<V, Result, Progress> | undefined {
+    const job = this.#readQueue(textOf("id", id))?.entries.get(id);
+    return job && this.#infoOf(job);
+  }
+
+  jobs(state: JobState, options: Options<{ offset: number }> = NO_OPTIONS): Iterable<JobInfo<V, Result, Progress>> {
+    checkStrictly(options, ["offset"]);
+    const offset = countOf("offset", options.offset ?? 0, 0);
+    stateOf(state);
+    // Also throws if this member cannot serve reads yet.
+    this.#readQueue();
+    return { [Symbol.iterator]: () => this.#iterateJobs(state, offset) };
+  }
+
+  watch(options: WatchOptions<string> = NO_OPTIONS): Subscription<JobChange<V, Result, Progress>> {
+    checkStrictly(options, ["signal", "initial", "where"]);
+    const { initial = false, where = () => true, signal } = options;
+    if (typeof initial !== "boolean") throw badOption("initial", `must be a boolean, got ${kindOf(initial)}`);
+    checkSynchronous("where", where);
+    const eventOf = ({ key, after, position }: EntryChange): JobChange<V, Result, Progress> => ({
+      id: key as string,
+      job: after && this.#infoOf(after as unknown as JobRecord),
+      position,
+    });
+    const changes = new JobChanges((key) => where(key as string), eventOf);
+    const now = this.#readQueue();
+    if (initial) changes.begin(now);
+    return this.#access.watch(this.name, changes, { signal });
+  }
+
+  add(
+    value: In,
+    options: Deadline & JobOptions = NO_OPTIONS,
+    ...more: unknown[]
+  ): Written<JobName & { readonly isNew: boolean }> {
+    const request = (): Request<JobName & { readonly isNew: boolean }> => {
+      if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
+      checkStrictly(options, FIELDS.add);
+      const operation = this.#makeAddOperation(this.#newJob(value, options), "");
+      const { collection: queue, job } = operation;
+      return {
+        operations: [operation],
+        values: [value],
+        resultOf: (isNew) => ({ queue, id: job.id, isNew: isNew === true }),
+      };
+    };
+    return this.#access.write(request, options ?? {});
+  }
+
+  addMany(jobs: Parameters<Queue<V, Result, Progress, In>["addMany"]>[0], options: Wait = NO_OPTIONS): Written<number> {
+    const prepare = () => {
+      checkStrictly(options, ["signal"]);
+      return (item: { readonly value: In } & JobOptions): AddJob => {
+        checkFields(item, "each of `jobs`", FIELDS.item, ELSEWHERE);
+        return this.#makeAddOperation(this.#newJob(item.value, item), "");
+      };
+    };
+    const method = { name: "addMany", takes: ["signal"] };
+    const send = jobBatchSender(this.#access, this.#parts, options ?? {});
+    return sendMany(this.#access, method, jobs, options, prepare, (added) => added as number, send);
+  }
+
+  run(value: In, options: Wait & Omit<JobOptions, "replace"> = NO_OPTIONS): Promise<Result> {
+    const access = this.#access;
+    access.assertAlone("run");
+    const work = async (): Promise<unknown> => {
+      checkStrictly(options, FIELDS.run);
+      const added = this.#newJob(value, options);
+      const { signal } = options;
+      return QueueRunCalls.of(access.queues, this.name).wait(added.job.id, signal, (caller) =>
+        access.write(
+          () => ({ operations: [this.#makeAddOperation(added, caller)], values: [value], resultOf: asBoolean }),
+          {
+            signal,
+          },
+        ),
+      );
+    };
+    return access.allowUnhandled(work() as Promise<Result>, options ?? {});
+  }
+
+  cancel(id: string, options: Deadline = NO_OPTIONS): Written {
+    return this.#writeOperation(options, () => cancelInQueue(this.name, textOf("id", id), this.#parts));
+  }
+
+  retry(id: string, options: Deadline = NO_OPTIONS): Written {
+    return this.#writeOperation(options, () => retryInQueue(this.name, textOf("id", id)));
+  }
+
+  delete(id: string, options: Deadline = NO_OPTIONS): Written {
+    return this.#writeOperation(options, () => deleteInQueue(this.name, textOf("id", id)));
+  }
+
+  pause(options: Deadline = NO_OPTIONS): Written {
+    return this.#writeOperation(options, () => pauseQueue(this.name, true));
+  }
+
+  resume(options: Deadline = NO_OPTIONS): Written {
+    return this.#writeOperation(options, () => pauseQueue(this.name, false));
+  }
+
+  clear(options: Wait & Options<{ state: JobState }> = NO_OPTIONS): Promise<number> {
+    this.#access.assertAlone("clear");
+    return this.#access.allowUnhandled(this.#clearJobs(options), options ?? {});
+  }
+
+  work(handler: Parameters<Queue<V, Result, Progress>["work"]>[0], options: WorkOptions = NO_OPTIONS): Handle {
+    this.#access.assertAlone("work");
+    checkFunction("handler", handler);
+    const settings = workSettingsOf(options);
+    return new QueueWorker(this.#access, this.#parts, handler as AttemptOwner["handler"], settings).open();
+  }
+
+  schedule(id: string, next: unknown, value: In, options: Pick<JobOptions, "key" | "priority"> = NO_OPTIONS): Handle {
+    this.#access.assertAlone("schedule");
+    checkStrictly(options, ["key", "priority"]);
+    const { job } = this.#newJob(value, { ...options, id: textOf("id", id) });
+    return new QueueSchedule(this.#access.queues, this.name, job, nextTimeOf(next)).open();
+  }
+
+  follow(list: object, options: NonNullable<Parameters<Queue<V>["follow"]>[1]> = NO_OPTIONS): Handle {
+    this.#access.assertAlone("follow");
+    checkStrictly(options, ["since", "where", "key"]);
+    const { name, lengthMax, codec } = followedListOf(list, this.#access);
+    if (codec !== this.#parts.codec) throw badOption("list", "must have the same `codec` as the queue");
+    const { since = 0, where, key } = options;
+    if (where !== undefined) checkSynchronous("where", where);
+    if (key !== undefined) checkSynchronous("key", key);
+    const settings = { list: name, lengthMax, since: countOf("since", since, 0), where, key } as FollowSettings;
+    return new ListFollower(this.#access.queues, this.#parts, settings).open();
+  }
+
+  #newJob(value: In, options: JobOptions): NewJob {
+    if (value === undefined)
+      throw badOption("value", "must not be undefined: use `null` for a job that needs no value");
+    const id = options.id === undefined ? this.#access.queues.newId() : textOf("id", options.id);
+    return newJobOf(id, this.#parts.values.encode(value), options, this.#wallMs);
+  }
+
+  #makeAddOperation(job: NewJob, caller: string): AddJob {
+    return addToQueue(this.name, job, caller, this.#parts.bytesMax);
+  }
+
+  #writeOperation(options: Deadline, build: () => Operation): Written {
+    const request = (): Request<boolean> => {
+      checkStrictly(options, DEADLINE);
+      return { operations: [build()], resultOf: asBoolean };
+    };
+    return this.#access.write(request, options ?? {});
+  }
+
+  /** Stops after as many jobs as there were at first, so that a busy producer cannot keep it going. */
+  async #clearJobs(options: Wait & Options<{ state: JobState }>): Promise<number> {
+    checkStrictly(options, ["signal", "state"]);
+    const { signal } = options;
+    const operations = [clearQueue(this.name, options.state === undefined ? undefined : stateOf(options.state))];
+    const request = { operations, resultOf: (answer: unknown) => answer as [number, number] };
+    let [count, left] = (await this.#access.write(() => request, { signal })).result;
+    const goal = count + left;
+    while (left > 0 && count < goal) {
+      const { result } = await this.#access.write(() => request, { signal });
+      [count, left] = [count + result[0], result[1]];
+    }
+    if (options.state === undefined) await this.#writeOperation({ signal }, () => clearMarks(this.name));
+    return count;
+  }
+
+  /** @param id - the only job that the caller reads */
+  #readQueue(id?: string): QueueCollection | undefined {
+    return this.#access.read(this.name, KIND.queue, id) as QueueCollection | undefined;
+  }
+
+  *#iterateJobs(state: JobState, offset: number): Generator<JobInfo<V, Result, Progress>, void, void> {
+    const jobs = this.#readQueue()?.indexes[state].capture();
+    const isReversed = jobs?.at(0)?.hasEnded === true;
+    for (let at = offset; jobs !== undefined && at < jobs.length; at++)
+      yield this.#infoOf(jobs.at(isReversed ? jobs.length - 1 - at : at) as JobRecord);
+  }
+
+  #infoOf(job: JobRecord): JobInfo<V, Result, Progress> {
+    const { id, state, priority, attempts, attempt, addedAtMs, endedAtMs } = job;
+    const info = {
+      id,
+      state,
+      value: this.#parts.values.decode(job.value),
+      key: job.lane,
+      priority,
+      attempts,
+      progress: resultOf(job.progress),
+      failure: job.failure && failureOf(job.failure),
+      worker: attempt?.peer,
+      addedAtMs,
+      dueAtMs: state === "delayed" ? job.wakeAtMs : job.dueAtMs,
+      startedAtMs: attempt?.startedAtMs,
+      endedAtMs,
+    };
+    return (state === "done" ? Object.assign(info, { result: resultOf(job.result) }) : info) as JobInfo<
+      V,
+      Result,
+      Progress
+    >;
+  }
+}
+
+/** Buffers a queue's changes for one watcher. A job has a key, a value and a position, so it is buffered like an entry of a map. */
+class JobChanges<T> extends EntryChangeBuffer<T> {
+  override add(change: ItemChange): void {
+    const [before, after] = [change.before, change.after] as (QueueRecord | undefined)[];
+    if ((after ?? before)?.type !== "job") return;
+    // One of the jobs that it waits for has ended, which a reader cannot see.
+    const [old, now] = [before, after] as (JobRecord | undefined)[];
+    if (old?.state !== "blocked" || now?.state !== "blocked" || old.blockers === now.blockers) super.add(change);
+  }
+
+  override push(change: EntryChange, bytes?: number): void {
+    const job = (change.after ?? change.before) as unknown as JobRecord;
+    super.push(change, bytes ?? changeBytes("", "") + recordBytes(job));
+  }
+}

@@ -1,0 +1,117 @@
+import { checkNotPromise, LIMITS } from "../../env/index.ts";
+import { BATCH_BYTES_MAX } from "../member/send-many.ts";
+import { assertKind, type CollectionsState, KIND, type ListCollection, type ListItem } from "../state/index.ts";
+import {
+  followedJob,
+  followerRoom,
+  type ItemPick,
+  newJobBytes,
+  queueIn,
+  startFollowing,
+  takeItems,
+} from "../state/queue/index.ts";
+import { SLICE_US } from "./handler-pacer.ts";
+import { type QueueParts, textOf } from "./options.ts";
+import { storedFailure } from "./outcome-codec.ts";
+import { QueueTask } from "./task.ts";
+import type { QueueTaskHost } from "./task-host.ts";
+
+export interface FollowSettings {
+  readonly list: string;
+  readonly lengthMax: number;
+  readonly since: number;
+  readonly where: ((value: unknown) => boolean) | undefined;
+  readonly key: ((value: unknown) => string | undefined) | undefined;
+}
+
+/** Turns the items of a list into jobs. The command holds only what `where` and `key` said, because every member has the items. */
+export class ListFollower extends QueueTask {
+  /** Any collection may free the room that it waits for. */
+  readonly interest = "group";
+  protected readonly role = "follower";
+  readonly #parts: QueueParts;
+  readonly #settings: FollowSettings;
+  #prefix: string;
+  /** The item that last had no room. */
+  #blocked: { readonly item: ListItem; readonly pick: ItemPick } | undefined;
+
+  constructor(host: QueueTaskHost, parts: QueueParts, settings: FollowSettings) {
+    super(host, parts.name);
+    this.#parts = parts;
+    this.#settings = settings;
+    this.#prefix = host.newId();
+  }
+
+  protected step(state: CollectionsState): Promise<unknown> | undefined {
+    const { list: name, since, lengthMax } = this.#settings;
+    const list = state.find(name) as ListCollection | undefined;
+    assertKind(list, KIND.list);
+    const [queue, cursor] = [queueIn(state, this.queue), list?.cursors.get(this.queue)];
+    if (list === undefined || queue === undefined || cursor === undefined)
+      return this.send([startFollowing(this.queue, name, since, this.host.owner)]);
+    const room = followerRoom(state, queue, this.#parts.bytesMax);
+    const next = list.sequence.at(cursor.taken);
+    const isBlocked =
+      next !== undefined && next === this.#blocked?.item && this.#jobBytesOf(next, this.#blocked.pick, 0) > room;
+    if (next === undefined || isBlocked) return void this.hasWaitedFor(undefined);
+    if (queue.mark(true, name)?.owner !== this.host.owner && !this.hasWaitedFor(cursor.version)) return undefined;
+    const picks = this.#selectNextItems(list, cursor.taken, room);
+    if (picks.length === 0) return undefined;
+    const items = {
+      list: name,
+      version: cursor.version,
+      owner: this.host.owner,
+      lengthMax,
+      prefix: this.#prefix,
+      picks,
+    };
+    this.#prefix = this.host.newId();
+    return this.send([takeItems(this.queue, { ...items, keep: this.#parts })]);
+  }
+
+  /** Decides on the next items, as far as they fit into the queue and into one command, and until `where` and `key` have used up a slice. */
+  #selectNextItems(list: ListCollection, from: number, room: number): readonly ItemPick[] {
+    const picks: ItemPick[] = [];
+    let [jobBytes, commandBytes] = [0, 0];
+    const { clock } = this.host.o.env;
+    const endUs = clock.monotonicUs() + SLICE_US;
+    while (picks.length < LIMITS.jobsPerCommandMax && commandBytes < BATCH_BYTES_MAX) {
+      const item = list.sequence.at(from + picks.length);
+      if (item === undefined) break;
+      const pick = item === this.#blocked?.item ? this.#blocked.pick : this.#applyWhereAndKey(item);
+      jobBytes += this.#jobBytesOf(item, pick, picks.length);
+      if (pick !== undefined && jobBytes > room) {
+        this.#blocked = { item, pick };
+        break;
+      }
+      // The values count too, because decoding them holds the event loop.
+      commandBytes += item.value.length + 3 * (pick?.lane?.length ?? 0) + (pick?.failure?.detail.length ?? 0);
+      picks.push(pick);
+      if (clock.monotonicUs() >= endUs) break;
+    }
+    return picks;
+  }
+
+  #jobBytesOf(item: ListItem, pick: ItemPick, number: number): number {
+    return pick === undefined ? 0 : newJobBytes(followedJob(this.#prefix, number, item, pick.lane));
+  }
+
+  #applyWhereAndKey({ value: text }: ListItem): ItemPick {
+    const { where, key } = this.#settings;
+    if (where === undefined && key === undefined) return PLAIN;
+    try {
+      const value = this.#parts.values.decode(text);
+      if (where !== undefined && !checkNotPromise("where", where(value))) return undefined;
+      const lane = key?.(value);
+      return lane === undefined ? PLAIN : { lane: textOf("key", lane), failure: undefined };
+    } catch (cause) {
+      this.host.o.logger.warn(
+        { queue: this.queue, cause },
+        "`where` or `key` has thrown, so the item becomes a failed job",
+      );
+      return { lane: undefined, failure: storedFailure(cause, "`where` or `key` has thrown: ") };
+    }
+  }
+}
+
+const PLAIN: ItemPick = { lane: undefined, failure: undefined };

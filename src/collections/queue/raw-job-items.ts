@@ -1,0 +1,69 @@
+import { DecodeError } from "../../wire/index.ts";
+import type { ContentItem } from "../state/index.ts";
+import { JOB_STATES, type JobRecord, type QueueCollection, type StoredFailure } from "../state/queue/index.ts";
+import { bytesOf, textOfValue } from "../values.ts";
+import { failureOf } from "./outcome-codec.ts";
+
+/** A job for a reader that does not have the queue's definition. Its id is the `key`. */
+export interface JobItem extends ContentItem {
+  /** Plain JSON. Progress, results and the `data` of a failure are encoded, and in base64. */
+  readonly job: object;
+}
+
+/** Selects jobs by state. */
+export interface JobPage {
+  /** Empty: each state. */
+  readonly state: string;
+  /** These two apply to each state separately. */
+  readonly offset: number;
+  readonly limit: number;
+}
+
+/** The first `max` jobs of the page, in the order of `Queue.jobs`. */
+export function jobItems(queue: QueueCollection, { state, offset, limit }: JobPage, max: number): readonly JobItem[] {
+  const items: JobItem[] = [];
+  for (const one of JOB_STATES) {
+    if (state !== "" && state !== one) continue;
+    const index = queue.indexes[one];
+    const isReversed = index.first?.hasEnded === true;
+    for (let at = offset; at < Math.min(index.size, offset + limit) && items.length < max; at++)
+      items.push(jobItem(index.at(isReversed ? index.size - 1 - at : at) as JobRecord, false));
+  }
+  return items;
+}
+
+/** @param isFull - adds the parts that may be large: progress, result, and a failure's stack and data */
+export function jobItem(record: JobRecord, isFull: boolean): JobItem {
+  const { id, value, position, state, priority, attempts, attempt, addedAtMs, endedAtMs, failure } = record;
+  const job = {
+    state,
+    key: record.lane,
+    priority,
+    attempts,
+    worker: attempt?.peer,
+    addedAtMs,
+    dueAtMs: state === "delayed" ? record.wakeAtMs : record.dueAtMs,
+    startedAtMs: attempt?.startedAtMs,
+    endedAtMs,
+    failure: failure && failureFields(failure, isFull),
+    progress: isFull ? base64Of(record.progress) : undefined,
+    result: isFull ? base64Of(record.result) : undefined,
+  };
+  return { key: id, value, position, job };
+}
+
+function failureFields(stored: StoredFailure, isFull: boolean): object {
+  try {
+    const { reason, message, stack, data } = failureOf(stored);
+    if (!isFull) return { reason, message };
+    return { reason, message, stack, data: data === undefined ? undefined : base64Of(textOfValue(data)) };
+  } catch (error) {
+    // The group stores a worker's report without decoding it.
+    if (error instanceof DecodeError) return { reason: stored.reason, message: "the details cannot be decoded" };
+    throw error;
+  }
+}
+
+function base64Of(stored: string): string | undefined {
+  return stored === "" ? undefined : Buffer.from(bytesOf(stored)).toString("base64");
+}

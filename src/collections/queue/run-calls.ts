@@ -1,0 +1,148 @@
+import { LIMITS, MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
+import type { Positioned } from "../../groups/index.ts";
+import { piecesOf } from "../member/command-batches.ts";
+import type { ItemChange } from "../state/index.ts";
+import { type EndWait, endWait, type QueueRecord, queueIn, type WaiterRecord } from "../state/queue/index.ts";
+import { jobFailed, resultOf } from "./outcome-codec.ts";
+import { QueueTask } from "./task.ts";
+import type { QueueTaskHost } from "./task-host.ts";
+
+interface WaitingCall {
+  readonly id: string;
+  readonly caller: string;
+  /** The position of its `add`. Undefined until that has an answer. */
+  position: number | undefined;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** This process's calls of `run` on one queue. The group keeps the outcome of each until this confirms it. */
+export class QueueRunCalls extends QueueTask {
+  readonly interest = "queue";
+  protected readonly role = "caller";
+  readonly #calls = new Map<string, WaitingCall>();
+  readonly #ends: EndWait[] = [];
+
+  /** @throws `closed` */
+  static of(host: QueueTaskHost, queue: string): QueueRunCalls {
+    for (const task of host.tasksOf(queue)) if (task instanceof QueueRunCalls) return task;
+    const runs = new QueueRunCalls(host, queue);
+    host.add(runs, false);
+    return runs;
+  }
+
+  /** @param add - adds the job for this caller */
+  async wait(
+    id: string,
+    signal: AbortSignal | undefined,
+    add: (caller: string) => Promise<Positioned<unknown>>,
+  ): Promise<unknown> {
+    const caller = this.host.newId();
+    let stopListening: (() => void) | undefined;
+    let adding: Promise<void> | undefined;
+    try {
+      return await new Promise((resolve, reject) => {
+        const call: WaitingCall = { id, caller, position: undefined, resolve, reject };
+        this.#calls.set(caller, call);
+        const listen = (): void => {
+          if (signal?.aborted === true) reject(signal.reason);
+          else if (this.#calls.has(caller)) stopListening = whenAborted(signal, reject);
+        };
+        adding = add(caller).then(
+          ({ position }) => {
+            call.position = position;
+            listen();
+            this.#checkForOutcome(call);
+          },
+          (error: unknown) => {
+            if (!MosaikError.is(error, "outcome-unknown")) return reject(error);
+            listen();
+            return this.#resolveUnknownAdd(call, error);
+          },
+        );
+      });
+    } finally {
+      stopListening?.();
+      this.#calls.delete(caller);
+      // The group drops an unconfirmed outcome by itself, so the list may stay short while it is unreachable.
+      if (adding !== undefined && this.#ends.length < LIMITS.heldWritesMax)
+        this.#ends.push(endWait(this.queue, id, caller));
+      this.host.wake(this);
+    }
+  }
+
+  override onChange({ after }: ItemChange): void {
+    const record = after as QueueRecord | undefined;
+    if (record?.type === "waiter") this.#settleCall(record);
+  }
+
+  override onReplaced(): void {
+    for (const call of this.#calls.values()) this.#checkForOutcome(call);
+  }
+
+  override onHistoryEnded(): void {
+    // The next history may count its positions from 1.
+    for (const call of this.#calls.values()) call.position &&= 0;
+  }
+
+  /** Jobs that are still draining may be waiting for other jobs. */
+  override async drain(): Promise<void> {}
+
+  override end(failure?: MosaikError): void {
+    if (this.isEnded) return;
+    super.end(failure);
+    // Otherwise the outcomes would take memory for ten minutes.
+    const ends = [
+      ...this.#ends,
+      ...Array.from(this.#calls.values(), ({ id, caller }) => endWait(this.queue, id, caller)),
+    ];
+    if (failure === undefined && this.host.o.version() >= 2)
+      for (const piece of piecesOf(ends)) this.send(piece).catch(() => {});
+    const text = "the group was closed on this node while `run` was waiting. The job is not cancelled";
+    for (const { reject } of this.#calls.values())
+      reject(
+        failure === undefined || failure.code === "closed"
+          ? mosaikError("closed", text, { outcome: "unknown" })
+          : failure,
+      );
+  }
+
+  protected step(): Promise<unknown> | undefined {
+    if (this.#ends.length === 0) return this.#calls.size === 0 ? void this.end() : undefined;
+    const piece = piecesOf(this.#ends).next().value ?? [];
+    return this.send(piece).then(() => this.#ends.splice(0, piece.length));
+  }
+
+  /** The job may have been added without an answer. Once a later command has one, the state shows whether it was. */
+  async #resolveUnknownAdd(call: WaitingCall, unknown: MosaikError): Promise<void> {
+    try {
+      await this.send([endWait(this.queue, call.id, "")], Number.POSITIVE_INFINITY);
+    } catch {
+      return call.reject(unknown);
+    }
+    const state = this.host.o.state();
+    if (state === undefined || queueIn(state, this.queue)?.waiter(call.id, call.caller) === undefined)
+      return call.reject(unknown);
+    call.position = state.position;
+    this.#checkForOutcome(call);
+  }
+
+  #checkForOutcome({ id, caller, position, reject }: WaitingCall): void {
+    const state = this.host.o.state();
+    const waiter = state && queueIn(state, this.queue)?.waiter(id, caller);
+    if (waiter !== undefined) return this.#settleCall(waiter);
+    if (position === undefined || state === undefined || state.position < position) return;
+    const text = `the outcome of job \`${id}\` of \`${this.queue}\` is unknown: the group has lost its state, or this node was disconnected for ten minutes after the job ended`;
+    reject(mosaikError("result-unavailable", text, { outcome: "unknown", details: { position } }));
+  }
+
+  #settleCall({ id, caller, dueMs, result, failure }: WaiterRecord): void {
+    const call = dueMs === 0 ? undefined : this.#calls.get(caller);
+    try {
+      if (failure === undefined) call?.resolve(resultOf(result));
+      else call?.reject(jobFailed(this.queue, id, failure));
+    } catch (error) {
+      call?.reject(error);
+    }
+  }
+}

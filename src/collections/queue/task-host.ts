@@ -1,0 +1,313 @@
+import {
+  atEndOfTurn,
+  ConditionWaits,
+  type Deadline,
+  type Env,
+  LIMITS,
+  type Logger,
+  type MosaikError,
+  mosaikError,
+  orAborted,
+  tryWithin,
+} from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { LeaseHeartbeat } from "../member/lease-heartbeat.ts";
+import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";
+import type { QueueRecord } from "../state/queue/index.ts";
+import { HandlerPacer, type Starter } from "./handler-pacer.ts";
+
+/** How long a close waits for running jobs. */
+const DRAIN_MS = 5_000;
+/** How long it then still waits for the group, which may have lost its quorum. */
+export const HAND_BACK_MS = 1_000;
+/** How long the next handler waits for the group to confirm the reports and renewals that a blocking one has held up. */
+const CATCH_UP_MS = 2_000;
+
+export interface QueueTaskHostOptions {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly peer: PeerId;
+  /** No other process uses the group, so workers need not renew their leases. That keeps unit tests fast that skip days. */
+  readonly isSoleProcess: boolean;
+  readonly send: (operations: readonly Operation[], options: Deadline) => Promise<WriteAnswer>;
+  /** The state that this member has applied. Undefined before it was online. */
+  readonly state: () => CollectionsState | undefined;
+  /** This member is online, and `state` is its replica. */
+  readonly isCurrent: () => boolean;
+  /** Why this member can no longer send anything. */
+  readonly failure: () => MosaikError | undefined;
+  readonly version: () => number;
+  /** The group's time, as this member estimates it. */
+  readonly timeMs: () => number;
+  /** Renews this process's locks and leased keys. */
+  readonly heartbeat: () => LeaseHeartbeat;
+  /** What is added to a position to make a fencing token. */
+  readonly tokenBase: () => number;
+  /** Makes the state keep its changes for `tell`. */
+  readonly onWatch: () => void;
+}
+
+/** A worker, a schedule, a follower, or the waiting calls of `run`. */
+export interface HostedTask {
+  readonly queue: string;
+  /** What it needs to know of: the changes of its queue, those of one schedule's mark, or any change of the group. */
+  readonly interest: "queue" | { readonly mark: string } | "group";
+  /** Renews its lease, if it has one. */
+  readonly heartbeat?: LeaseHeartbeat;
+  /** It has reports that the group has not confirmed. */
+  readonly hasReports?: boolean;
+  /** Called at the end of each turn in which it was woken. */
+  run(state: CollectionsState): void;
+  onChange(change: ItemChange): void;
+  /** The state was replaced, so changes may have been missed. */
+  onReplaced(): void;
+  onHistoryEnded(): void;
+  /** Stops taking on work, and finishes what it has. @param signal - aborts when the time is up */
+  drain(signal: AbortSignal): Promise<void>;
+  /** It has no job, and the group does not expect it to take one. */
+  readonly isIdle: boolean;
+  /** Aborts its running jobs, without using an attempt. */
+  handBack(): void;
+  /** Stops immediately. */
+  end(failure?: MosaikError): void;
+}
+
+/** Runs the tasks of one member's job queues. */
+export class QueueTaskHost {
+  readonly o: QueueTaskHostOptions;
+  /** How this node's attempts have ended, by queue. Queues beyond the limit share the empty name. */
+  readonly attempts = new Map<string, { done: number; failed: number }>();
+  readonly pacer: HandlerPacer;
+  /** Resumes the calls of `locks.run` that wait for the pacer. */
+  readonly #waitingRuns: (() => void)[] = [];
+  readonly #lockRuns: Starter = {
+    quickStarts: 0,
+    wake: () => {
+      for (const resume of this.#waitingRuns.splice(0)) resume();
+    },
+  };
+  readonly #tasks = new Set<HostedTask>();
+  /** By `topicOf`, so that a change costs nothing for the tasks that it does not concern. */
+  readonly #listeners = new Map<string, Set<HostedTask>>();
+  readonly #woken = new Set<HostedTask>();
+  #wasServing = false;
+  #idPrefix: string | undefined;
+  #ids = 0;
+  #suspensions = 0;
+  /** Notified after the tasks have run. */
+  readonly #passes = new ConditionWaits("the group");
+  #owner: number | undefined;
+  #isPlanned = false;
+  #hasLoggedVersion = false;
+  #draining: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(options: QueueTaskHostOptions) {
+    this.o = options;
+    this.pacer = new HandlerPacer({ clock: options.env.clock, catchUp: () => this.#flushReportsAndLeases() });
+  }
+
+  get isSuspended(): boolean {
+    return this.#suspensions > 0;
+  }
+
+  get hasTasks(): boolean {
+    return this.#tasks.size > 0;
+  }
+
+  /** The state, while tasks may act on it. */
+  get #stateIfServing(): CollectionsState | undefined {
+    if (!this.o.isCurrent()) return undefined;
+    if (this.o.version() >= 2) return this.o.state();
+    if (!this.#hasLoggedVersion && (this.o.state()?.position ?? 0) > 0) {
+      this.#hasLoggedVersion = true;
+      this.o.logger.warn(
+        { queues: [...new Set(this.#hostedTaskList().map(({ queue }) => queue))] },
+        `job queues are waiting: ${NEEDS_VERSION_2}`,
+      );
+    }
+    return undefined;
+  }
+
+  countAttempt(queue: string, result: "done" | "failed"): void {
+    const name = this.attempts.size < LIMITS.queuesInMetricsMax || this.attempts.has(queue) ? queue : "";
+    const counts = this.attempts.get(name);
+    if (counts === undefined) this.attempts.set(name, { done: 0, failed: 0, [result]: 1 });
+    else counts[result]++;
+  }
+
+  /** An id that no process has used before. */
+  newId(): string {
+    this.#idPrefix ??= Buffer.from(this.o.env.random.bytes(8)).readBigUInt64BE().toString(36);
+    return `${this.#idPrefix}-${(++this.#ids).toString(36)}`;
+  }
+
+  /** Identifies this member as the one that last moved a schedule or a follower. */
+  get owner(): number {
+    this.#owner ??= this.newNumber();
+    return this.#owner;
+  }
+
+  /** Identifies a worker in the group. */
+  newNumber(): number {
+    return 1 + Buffer.from(this.o.env.random.bytes(6)).readUIntBE(0, 6);
+  }
+
+  /** @param isHandle - false for a task that serves running jobs, and so may start while they drain @throws `closed` */
+  add(task: HostedTask, isHandle: boolean): void {
+    if (this.#isClosed || (isHandle && this.#draining !== undefined))
+      throw mosaikError("closed", "the group is closed");
+    const topic = topicOf(task.queue, task.interest);
+    this.#tasks.add(task);
+    this.#listeners.set(topic, (this.#listeners.get(topic) ?? new Set()).add(task));
+    this.o.onWatch();
+    this.wake(task);
+  }
+
+  remove(task: HostedTask): void {
+    const topic = topicOf(task.queue, task.interest);
+    const listeners = this.#listeners.get(topic);
+    this.#tasks.delete(task);
+    this.#woken.delete(task);
+    if (listeners?.delete(task) === true && listeners.size === 0) this.#listeners.delete(topic);
+  }
+
+  /** The tasks that listen to all changes of a queue. */
+  tasksOf(queue: string): Iterable<HostedTask> {
+    return this.#listeners.get(queue) ?? [];
+  }
+
+  /** Runs a task at the end of this turn, so that it sends one command for all that has happened. */
+  wake(task: HostedTask): void {
+    if (this.#tasks.has(task)) this.#woken.add(task);
+    this.#scheduleTaskRun();
+  }
+
+  /** Undefined if a callback of `locks.run` may start now. Otherwise it resolves when the caller is to ask again. */
+  paceLockRun(): Promise<void> | undefined {
+    this.#scheduleTaskRun();
+    return this.pacer.admit(this.#lockRuns) ? undefined : new Promise((resolve) => this.#waitingRuns.push(resolve));
+  }
+
+  /** Called after each change of the member or its state. */
+  refresh(): void {
+    if (this.#tasks.size === 0) return;
+    for (const task of this.#listeners.get(ANY_CHANGE) ?? []) this.#woken.add(task);
+    this.#scheduleTaskRun();
+  }
+
+  onChanges(changes: readonly ItemChange[]): void {
+    if (this.#tasks.size === 0) return;
+    for (const change of changes) {
+      if (change.kind !== KIND.queue) continue;
+      const record = (change.after ?? change.before) as QueueRecord | undefined;
+      const topic = record?.type === "mark" ? topicOf(change.collection, { mark: record.name }) : change.collection;
+      for (const task of this.#listeners.get(topic) ?? []) {
+        task.onChange(change);
+        if (record === undefined || record.type === "mark") this.wake(task);
+      }
+    }
+  }
+
+  onReplaced(): void {
+    this.#wasServing = false;
+    for (const task of this.#hostedTaskList()) task.onReplaced();
+  }
+
+  onHistoryEnded(): void {
+    this.#wasServing = false;
+    for (const task of this.#hostedTaskList()) task.onHistoryEnded();
+  }
+
+  /** Closes all handles. Jobs get five seconds to finish, and may still use the group. */
+  drain(): Promise<void> {
+    this.#draining ??= this.#drainTasks();
+    return this.#draining;
+  }
+
+  /** Runs `work` once the workers have finished their jobs, or have handed them back after five seconds. They take none until it has ended. */
+  async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+    this.#countSuspension(1);
+    try {
+      if (this.hasTasks) await this.#untilIdle(signal);
+      await work();
+    } finally {
+      this.#countSuspension(-1);
+    }
+  }
+
+  async #untilIdle(signal: AbortSignal | undefined): Promise<void> {
+    const isIdle = (): true | undefined => this.#hostedTaskList().every((task) => task.isIdle) || undefined;
+    const wait = (timeoutMs: number): Promise<unknown> =>
+      tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
+    await wait(DRAIN_MS);
+    for (const task of this.#hostedTaskList()) task.handBack();
+    await wait(HAND_BACK_MS);
+  }
+
+  #countSuspension(change: 1 | -1): void {
+    this.#suspensions += change;
+    for (const task of this.#tasks) this.wake(task);
+  }
+
+  close(failure?: MosaikError): void {
+    this.#passes.close();
+    this.#isClosed = true;
+    for (const task of this.#hostedTaskList()) task.end(failure);
+  }
+
+  async #drainTasks(): Promise<void> {
+    if (this.o.failure() !== undefined) return;
+    await tryWithin(this.o.env, { timeoutMs: DRAIN_MS }, (signal) =>
+      Promise.all(this.#hostedTaskList().map((task) => task.drain(signal))),
+    );
+  }
+
+  #hostedTaskList(): readonly HostedTask[] {
+    return [...this.#tasks];
+  }
+
+  async #flushReportsAndLeases(): Promise<void> {
+    const { env } = this.o;
+    const heartbeats = [this.o.heartbeat(), ...this.#hostedTaskList().flatMap(({ heartbeat }) => heartbeat ?? [])];
+    const isReported = (): true | undefined =>
+      !this.#hostedTaskList().some(({ hasReports }) => hasReports) || undefined;
+    await tryWithin(env, { timeoutMs: CATCH_UP_MS }, (signal) =>
+      Promise.allSettled([
+        new Promise<void>((resolve) => env.after(0, resolve)),
+        this.#passes.until(isReported, signal),
+        orAborted(Promise.all(heartbeats.map((heartbeat) => heartbeat.refresh())), signal),
+      ]),
+    );
+  }
+
+  #scheduleTaskRun(): void {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    atEndOfTurn(() => {
+      this.pacer.beginPass();
+      this.#isPlanned = false;
+      const isServing = this.hasTasks && this.#stateIfServing !== undefined;
+      const due = isServing ? [...(this.#wasServing ? this.#woken : this.#tasks)] : [];
+      this.#wasServing = isServing;
+      this.#woken.clear();
+      for (const task of due) {
+        // A handler of an earlier task may have closed the group.
+        const state = this.#stateIfServing;
+        if (state !== undefined) task.run(state);
+      }
+      this.pacer.endPass();
+      if (this.#passes.isAwaited) this.#passes.notify();
+    });
+  }
+}
+
+/** No collection has this name. */
+const ANY_CHANGE = "";
+
+function topicOf(queue: string, interest: HostedTask["interest"]): string {
+  return interest === "group" ? ANY_CHANGE : interest === "queue" ? queue : `${queue}\0${interest.mark}`;
+}
+
+export const NEEDS_VERSION_2 =
+  "this group is still at version 1 of collections, which has none. Upgrade all members to mosaik 0.3.0, and wait ten minutes";

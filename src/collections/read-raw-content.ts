@@ -1,0 +1,118 @@
+import { type Env, tryWithin } from "../env/index.ts";
+import type { Key } from "./keys.ts";
+import type { CollectionsMember } from "./member/collections-member.ts";
+import { type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
+import { type JobPage, jobItem, jobItems } from "./queue/raw-job-items.ts";
+import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
+import type { QueueCollection } from "./state/queue/index.ts";
+
+/** A collection's contents, for a reader that does not have its definition, such as the CLI. */
+export interface Content {
+  /** `map`, `set` and so on. Undefined: there is no such collection, or it is empty. */
+  readonly kind: string | undefined;
+  /** The position of the key's last write, or of the collection's last change. 0 if there is none. */
+  readonly position: number;
+  /** The incarnation of the group. Positions can be compared only within one. */
+  readonly history?: string | undefined;
+  /** The total number of items, including omitted ones. */
+  readonly size: number;
+  /** The items are immutable. In a list of collections, each has the `kind` and `size` of one. */
+  readonly items: readonly (ContentItem & { readonly kind?: string; readonly size?: number })[];
+  /** How this node has defined the collection. Without `kind` if it has not opened it. */
+  readonly opened?: {
+    readonly kind?: string;
+    readonly hasCodec?: boolean | undefined;
+    readonly keepDoneMs?: number | undefined;
+  };
+  /** Set for a queue, and for any request with a `page`. */
+  readonly queue?: QueueNumbers | undefined;
+}
+
+export interface ContentRequest {
+  /** An empty name lists the collections. */
+  readonly collection: string;
+  /** A key as a string, which also matches a number and a bigint. Undefined selects all items. */
+  readonly key: string | undefined;
+  /** Whether the read must be linearizable. */
+  readonly isCurrent: boolean;
+  /** If set, waits until the content's position differs from this one. */
+  readonly known: number | undefined;
+  /** Selects the jobs of a queue. */
+  readonly page?: JobPage | undefined;
+}
+
+/** Further items are omitted. Reading this many takes a fraction of a millisecond. */
+const ITEMS_MAX = 4_096;
+/** A long poll returns after this time even if nothing changed. */
+const WAIT_MS = 20_000;
+
+/** @throws the reason of `signal`; `not-ready` if the member does not know its state */
+export async function readContent(
+  env: Env,
+  member: Pick<CollectionsMember, "applied" | "history" | "opened" | "until">,
+  { collection, key, known, page }: ContentRequest,
+  signal: AbortSignal,
+): Promise<Content> {
+  if (collection === "") return listOf(member.applied);
+  if (known !== undefined) {
+    const hasChanged = (): true | undefined => positionOf(member.applied, collection, key) !== known || undefined;
+    await tryWithin(env, { timeoutMs: WAIT_MS, signal }, (either) => member.until(hasChanged, { signal: either }));
+  }
+  const own = member.opened.get(collection);
+  const opened = own === undefined ? {} : { ...own, kind: KINDS[own.kind].name };
+  const { applied: state, history } = member;
+  const queue = state.queues.get(collection);
+  if (queue === undefined && page === undefined) return { ...contentOf(state, collection, key), history, opened };
+  return {
+    ...contentOf(state, collection, key, 0),
+    items: queue === undefined ? [] : jobsOf(queue, key, page),
+    queue: queueNumbers(collection, queue, env.clock.wallMs()),
+    history,
+    opened,
+  };
+}
+
+function jobsOf(queue: QueueCollection, id: string | undefined, page: JobPage | undefined): Content["items"] {
+  if (id === undefined) return jobItems(queue, page ?? { state: "", offset: 0, limit: ITEMS_MAX }, ITEMS_MAX);
+  const job = queue.entries.get(id);
+  return job === undefined ? [] : [jobItem(job, true)];
+}
+
+function listOf(state: CollectionsState): Content {
+  const items: Content["items"][number][] = [];
+  for (const { name, kind, size, changedAt } of state.all) {
+    if (items.length === ITEMS_MAX) break;
+    items.push({ key: name, position: changedAt, kind: KINDS[kind].name, size });
+  }
+  return { kind: "collections", position: state.position, size: state.count, items };
+}
+
+function positionOf(state: CollectionsState, name: string, key: string | undefined): number {
+  return contentOf(state, name, key, 0).position;
+}
+
+const NOTHING: Content = { kind: undefined, position: 0, size: 0, items: [] };
+
+function contentOf(state: CollectionsState, name: string, key: string | undefined, itemsMax = ITEMS_MAX): Content {
+  const collection = state.find(name);
+  if (collection === undefined) return NOTHING;
+  const kind = KINDS[collection.kind].name;
+  if (key === undefined) {
+    const items: ContentItem[] = [];
+    for (const item of collection.content()) {
+      if (items.length === itemsMax) break;
+      items.push(item);
+    }
+    return { kind, position: collection.changedAt, size: collection.size, items };
+  }
+  const items = keysOf(key).flatMap((one) => collection.contentAt(one) ?? []);
+  return { kind, position: Math.max(0, ...items.map(({ position }) => position)), size: items.length, items };
+}
+
+function keysOf(text: string): readonly Key[] {
+  const number = Number(text);
+  const keys: Key[] = [text];
+  if (Number.isFinite(number) && String(number) === text) keys.push(number);
+  if (/^(0|-?[1-9]\d*)$/.test(text)) keys.push(BigInt(text));
+  return keys;
+}

@@ -1,0 +1,133 @@
+import { LIMITS } from "../../env/index.ts";
+import type { ByteReader, ByteWriter } from "../../wire/index.ts";
+import { type Key, readKey, writeKey } from "../keys.ts";
+import type { Clients } from "./clients.ts";
+import type { Collection, ContentItem } from "./collection.ts";
+import { EvictionOrder } from "./eviction-order.ts";
+import { KeyMap } from "./key-map.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
+import { type ItemMap, LayeredMap } from "./layered-map.ts";
+import { dueMsOf, expiresAtOf, type Lifetime, readLifetime, writeLifetime } from "./lifetime-codec.ts";
+import { entryBytes } from "./memory-costs.ts";
+import type { StoredEntry } from "./stored-entry.ts";
+
+/** Entries by their keys, in order of insertion: a map, a set, a cell, or a write-once value. */
+export class KeyedCollection implements Collection {
+  readonly kind: Kind;
+  readonly name: string;
+  changedAt = 0;
+  /** No entry has an earlier `expiresAt`. A hint for local readers, not part of the replicated state. */
+  earliestExpiresAt = Number.POSITIVE_INFINITY;
+  readonly entries: ItemMap<Key, StoredEntry>;
+  #evictionOrder: EvictionOrder | undefined;
+
+  constructor(name: string, kind: Kind, entries: ItemMap<Key, StoredEntry> = new KeyMap<StoredEntry>()) {
+    this.name = name;
+    this.kind = kind;
+    this.entries = entries;
+  }
+
+  get size(): number {
+    return this.entries.size;
+  }
+
+  /** Built on first use, so only maps that evict pay for it. */
+  get evictionOrder(): EvictionOrder {
+    this.#evictionOrder ??= new EvictionOrder(this.entries);
+    return this.#evictionOrder;
+  }
+
+  recordChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
+    this.#evictionOrder?.replace(before, after);
+  }
+
+  /** Removes all entries, and returns them. */
+  takeAll(): Iterable<StoredEntry> {
+    const { entries } = this;
+    const all = this.items();
+    if (entries instanceof KeyMap) entries.clear();
+    else for (const { key } of all) entries.delete(key);
+    this.#evictionOrder = undefined;
+    return all;
+  }
+
+  positionOf(key: Key): number {
+    return this.entries.get(key)?.position ?? 0;
+  }
+
+  isAt(key: Key, position: number): boolean {
+    return this.positionOf(key) === position;
+  }
+
+  dueOf(key: Key, subject: object, clients: Clients): number | undefined {
+    const lifetime = this.entries.get(key)?.lifetime;
+    if (lifetime === undefined || lifetime !== subject) return undefined;
+    return "expiresAt" in lifetime ? lifetime.expiresAt : dueMsOf(lifetime, clients);
+  }
+
+  recordDeadline(lifetime: Lifetime | undefined): void {
+    this.earliestExpiresAt = Math.min(this.earliestExpiresAt, expiresAtOf(lifetime));
+  }
+
+  /** The number of entries whose `expiresAt` has not passed. It visits all entries only if one may have expired. */
+  sizeAt(wallMs: number): number {
+    if (wallMs < this.earliestExpiresAt) return this.size;
+    this.earliestExpiresAt = Number.POSITIVE_INFINITY;
+    let size = 0;
+    for (const { lifetime } of this.entries.values()) {
+      this.recordDeadline(lifetime);
+      if (expiresAtOf(lifetime) > wallMs) size++;
+    }
+    return size;
+  }
+
+  *timed(): Generator<{ readonly key: Key; readonly subject: Lifetime }> {
+    for (const { key, lifetime } of this.entries.values()) if (lifetime !== undefined) yield { key, subject: lifetime };
+  }
+
+  fork(): KeyedCollection {
+    const copy = new KeyedCollection(this.name, this.kind, new LayeredMap(this.entries));
+    copy.changedAt = this.changedAt;
+    copy.earliestExpiresAt = this.earliestExpiresAt;
+    return copy;
+  }
+
+  items(): Iterable<StoredEntry> {
+    const { entries } = this;
+    return entries instanceof KeyMap ? entries.capture() : [...entries.values()];
+  }
+
+  writeItem(writer: ByteWriter, { key, value, position, lifetime }: StoredEntry): void {
+    writeKey(writer, key);
+    writer.latin1(value).varint(position);
+    writeLifetime(writer, lifetime);
+  }
+
+  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): StoredEntry {
+    const key = readKey(reader);
+    const value = reader.latin1(LIMITS.commandBytesMax);
+    const entry = { key, value, position: reader.varint(), lifetime: readLifetime(reader) };
+    this.entries.set(key, entry);
+    this.recordDeadline(entry.lifetime);
+    if (entry.lifetime !== undefined) onTimed(key, entry.lifetime);
+    return entry;
+  }
+
+  bytesOf(entry: StoredEntry, version: number): number {
+    return entryBytes(entry, version);
+  }
+
+  *content(): Generator<ContentItem, void, void> {
+    for (const entry of this.entries.values()) yield this.#contentOf(entry);
+  }
+
+  contentAt(key: Key): ContentItem | undefined {
+    const entry = this.kind === KIND.map || this.kind === KIND.set ? this.entries.get(key) : undefined;
+    return entry && this.#contentOf(entry);
+  }
+
+  #contentOf({ key, value, position }: StoredEntry): ContentItem {
+    if (this.kind === KIND.set) return { key, position };
+    return { key: this.kind === KIND.map ? key : undefined, value, position };
+  }
+}

@@ -1,0 +1,106 @@
+import { textBytes } from "../memory-costs.ts";
+import type { Store } from "../store.ts";
+import type { JobRecord, JobSpec, QueueRecord } from "./records.ts";
+
+// What the records of a queue count toward `maxBytes`. A job counts the same in every state, so that taking and ending it needs no room.
+// Workers and their slots have limits instead, so that they can start in a full group.
+
+const JOB_BYTES = 290;
+const LANE_BYTES = 220;
+const WAITER_BYTES = 200;
+const EDGE_BYTES = 200;
+const MARK_BYTES = 300;
+export const QUEUE_BYTES = 3_500;
+
+/** Producers leave a quarter of the group's memory free, so that the jobs in the backlog can still write. */
+export function backlogBytesMax(groupBytesMax: number): number {
+  return Math.floor(groupBytesMax * 0.75);
+}
+
+/** What is left of such a limit. Done jobs do not count, because they have their own share, and an idle queue could not get rid of them. */
+export function backlogBytesLeft({ bytesMax, bytes, finishedJobBytes }: Store, limitOf = backlogBytesMax): number {
+  return Math.min(limitOf(bytesMax) + finishedJobBytes, bytesMax) - bytes;
+}
+
+/** `addMany` and followers stop earlier. Otherwise they would keep the backlog so full that no handler could `add` a job for its next stage. */
+export function bulkBytesMax(groupBytesMax: number): number {
+  return Math.floor(groupBytesMax * (11 / 16));
+}
+
+/** The same for a queue's own limit. */
+export function bulkQueueBytesMax(queueBytesMax: number): number {
+  return Math.floor(queueBytesMax * (7 / 8));
+}
+
+/** What a job adds with `save` or `finish` may go further, so that a full backlog can drain. Other collections still keep some room. */
+export function overdraftBytesMax(groupBytesMax: number): number {
+  return Math.floor(groupBytesMax * (7 / 8));
+}
+
+/** Jobs that are done or cancelled are dropped early beyond this share of the group's or the queue's memory. */
+export const FINISHED_SHARE = 1 / 16;
+
+export function recordBytes(record: QueueRecord): number {
+  switch (record.type) {
+    case "job":
+      return jobBytes(record);
+    case "lane":
+      return laneBytes(record.key);
+    case "waiter":
+      return waiterBytes(record.id, record.caller) + record.result.length + (record.failure?.detail.length ?? 0);
+    case "mark":
+      return markBytes(record.name);
+    default:
+      return 0;
+  }
+}
+
+/** The most that adding a job takes. */
+export function newJobBytes(job: JobSpec): number {
+  return specBytes(job) + (job.lane === undefined ? 0 : laneBytes(job.lane));
+}
+
+export function waiterBytes(id: string, caller: string): number {
+  return WAITER_BYTES + textBytes(id) + textBytes(caller);
+}
+
+export function markBytes(name: string): number {
+  return MARK_BYTES + textBytes(name);
+}
+
+export function laneBytes(key: string): number {
+  return LANE_BYTES + textBytes(key);
+}
+
+function jobBytes(job: JobRecord): number {
+  const { progress, result, failure, next } = job;
+  const ofNext = next === undefined ? 0 : newJobBytes(next);
+  return specBytes(job) + progress.length + result.length + (failure?.detail.length ?? 0) + ofNext;
+}
+
+/** A job pays for its edges, even though they are in the queues of the jobs that it waits for. */
+function specBytes({ id, value, lane, after }: JobSpec): number {
+  const ofEdges = after.length === 0 ? 0 : edgeBytes(after);
+  return JOB_BYTES + textBytes(id) + value.length + (lane === undefined ? 0 : textBytes(lane)) + ofEdges;
+}
+
+/** A job is counted again whenever one of the jobs in its `after` ends. */
+const longLists = new WeakMap<object, number>();
+const LONG_LIST_MIN = 16;
+
+function edgeBytes(after: JobSpec["after"]): number {
+  let bytes = longLists.get(after);
+  if (bytes !== undefined) return bytes;
+  bytes = 0;
+  for (const name of after) bytes += EDGE_BYTES + textBytes(name.queue) + textBytes(name.id);
+  if (after.length >= LONG_LIST_MIN) longLists.set(after, bytes);
+  return bytes;
+}
+
+/** The data of the refusal `backlog`. */
+export interface FullBacklog {
+  readonly name: string;
+  readonly bytesMax: number;
+  /** Whose limit it is. `list`: the group's, for a list that has outgrown its `maxLength` because a queue has not taken its items yet. */
+  readonly of: "queue" | "group" | "list";
+}

@@ -1,0 +1,180 @@
+import { LIMITS } from "../../../env/index.ts";
+import type { PeerId } from "../../../identity/index.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/index.ts";
+import { readPriority } from "../ranking-collection.ts";
+import {
+  readFailure,
+  readId,
+  readLane,
+  readMany,
+  readName,
+  readRegistration,
+  readResult,
+  readSpec,
+  writeFailure,
+  writeLane,
+  writeName,
+  writeRegistration,
+  writeSpec,
+} from "./field-codecs.ts";
+import { BUCKETS_MAX, NO_STARTS, type RateWindow } from "./rate-limit.ts";
+import { JOB_STATES, JobDraft, type JobRecord, type QueueFacts, type QueueRecord } from "./records.ts";
+
+export type SnapshotRecord = QueueRecord | QueueFacts;
+
+interface RecordFormat<R extends SnapshotRecord> {
+  write(writer: ByteWriter, record: R): void;
+  /** @throws DecodeError */
+  read(reader: ByteReader): R;
+}
+
+const FORMATS: { readonly [T in SnapshotRecord["type"]]: RecordFormat<Extract<SnapshotRecord, { type: T }>> } = {
+  facts: {
+    write: (writer, { isPaused, lastOrder, starts }) => writeStarts(writer.bool(isPaused).varint(lastOrder), starts),
+    read: (reader) => ({
+      type: "facts",
+      isPaused: reader.bool(),
+      lastOrder: reader.varint(),
+      starts: readStarts(reader),
+    }),
+  },
+  job: { write: writeJob, read: readJob },
+  lane: {
+    write(writer, { key, open, running, priority, order, isFull, restsUntilMs, starts }) {
+      writer.text(key).varint(open).varint(running).float64(priority).varint(order).bool(isFull).varint(restsUntilMs);
+      writeStarts(writer, starts);
+    },
+    read: (reader) => ({
+      type: "lane",
+      key: readId(reader),
+      open: reader.varint(),
+      running: reader.varint(),
+      priority: readPriority(reader),
+      order: reader.varint(),
+      isFull: reader.bool(),
+      restsUntilMs: reader.varint(),
+      starts: readStarts(reader),
+    }),
+  },
+  worker: {
+    write(writer, { enlistment, running, slotsMax, heardMs, tookAt }) {
+      writeRegistration(writer, enlistment);
+      writer.varint(running).varint(slotsMax).varint(heardMs).varint(tookAt);
+    },
+    read: (reader) => ({
+      type: "worker",
+      enlistment: readRegistration(reader),
+      running: reader.varint(),
+      slotsMax: reader.varint(),
+      heardMs: reader.varint(),
+      tookAt: reader.varint(),
+    }),
+  },
+  slot: {
+    write: (writer, { worker, token, index, id, lane }) =>
+      writeLane(writer.varint(worker).varint(token).varint(index).text(id), lane),
+    read: (reader) => ({
+      type: "slot",
+      worker: reader.varint(),
+      token: reader.varint(),
+      index: reader.varint(),
+      id: readId(reader),
+      lane: readLane(reader),
+    }),
+  },
+  waiter: {
+    write: (writer, { id, caller, dueMs, result, failure }) =>
+      writeFailure(writer.text(id).text(caller).varint(dueMs).latin1(result), failure),
+    read: (reader) => ({
+      type: "waiter",
+      id: readId(reader),
+      caller: readId(reader),
+      dueMs: reader.varint(),
+      result: readResult(reader),
+      failure: readFailure(reader),
+    }),
+  },
+  edge: {
+    write: (writer, { id, isOpen, child }) => writeName(writer.text(id).bool(isOpen), child),
+    read: (reader) => ({ type: "edge", id: readId(reader), isOpen: reader.bool(), child: readName(reader) }),
+  },
+  mark: {
+    write: (writer, { isList, name, timeMs, owner }) =>
+      void writer.bool(isList).text(name).varint(timeMs).varint(owner),
+    read: (reader) => ({
+      type: "mark",
+      isList: reader.bool(),
+      name: readId(reader),
+      timeMs: reader.varint(),
+      owner: reader.varint(),
+    }),
+  },
+};
+
+/** A record starts with its index here. */
+const TYPES = ["facts", "job", "lane", "worker", "slot", "waiter", "edge", "mark"] as const;
+
+export function writeRecord(writer: ByteWriter, record: SnapshotRecord): void {
+  (FORMATS[record.type] as RecordFormat<SnapshotRecord>).write(writer.u8(TYPES.indexOf(record.type)), record);
+}
+
+/** @throws DecodeError */
+export function readRecord(reader: ByteReader): SnapshotRecord {
+  const type = TYPES[reader.u8()];
+  if (type === undefined) throw new DecodeError("unknown queue record type");
+  return FORMATS[type].read(reader);
+}
+
+function writeJob(writer: ByteWriter, job: JobRecord): void {
+  const { attempt, endedAtMs, next } = job;
+  writeSpec(writer, job);
+  writer.u8(JOB_STATES.indexOf(job.state)).varint(job.order).varint(job.position).varint(job.addedAtMs);
+  writer.varint(job.wakeAtMs).varint(job.blockers).varint(job.attempts).latin1(job.progress).latin1(job.result);
+  writeFailure(writer, job.failure);
+  if (endedAtMs !== undefined) writer.varint(endedAtMs);
+  writer.bool(attempt !== undefined);
+  if (attempt !== undefined)
+    writer.varint(attempt.token).varint(attempt.worker).id(attempt.peer).varint(attempt.startedAtMs);
+  writer.bool(next !== undefined);
+  if (next !== undefined) writeSpec(writer, next);
+}
+
+function readJob(reader: ByteReader): JobRecord {
+  const job = new JobDraft(readSpec(reader));
+  const code = reader.u8();
+  const state = JOB_STATES[code];
+  if (state === undefined) throw new DecodeError("unknown job state");
+  job.state = state;
+  job.order = reader.varint();
+  job.position = reader.varint();
+  job.addedAtMs = reader.varint();
+  job.wakeAtMs = reader.varint();
+  job.blockers = reader.varint(LIMITS.jobAfterMax);
+  job.attempts = reader.varint();
+  job.progress = readResult(reader);
+  job.result = readResult(reader);
+  job.failure = readFailure(reader);
+  if (code >= JOB_STATES.indexOf("done")) job.endedAtMs = reader.varint();
+  if (reader.bool()) {
+    const [token, worker, peer] = [reader.varint(), reader.varint(), reader.id() as PeerId];
+    // A peer id takes more memory than the rest of an attempt, and neighboring jobs mostly have the same one.
+    if (peer !== latestPeer) latestPeer = peer;
+    job.attempt = { token, worker, peer: latestPeer, startedAtMs: reader.varint() };
+  }
+  if (reader.bool()) job.next = readSpec(reader);
+  return job;
+}
+
+let latestPeer = "" as PeerId;
+
+function writeStarts(writer: ByteWriter, { buckets, endsMs }: RateWindow): void {
+  writer.varint(endsMs).varint(buckets.length);
+  for (const number of buckets) writer.varint(number);
+}
+
+function readStarts(reader: ByteReader): RateWindow {
+  const endsMs = reader.varint();
+  const buckets = readMany(reader, 2 * BUCKETS_MAX, () => reader.varint());
+  if (buckets.length % 2 !== 0) throw new DecodeError("malformed rate window");
+  return endsMs === 0 ? NO_STARTS : { buckets, endsMs };
+}

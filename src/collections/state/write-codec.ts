@@ -1,0 +1,180 @@
+import { assert, LIMITS } from "../../env/index.ts";
+import { UnknownCommand } from "../../groups/index.ts";
+import { type ByteReader, type ByteWriter, DecodeError, type InlineCodec } from "../../wire/index.ts";
+import { readKey, writeKey } from "../keys.ts";
+import type { Operation, Precondition, Write } from "./command-types.ts";
+import type { Kind } from "./kind-codes.ts";
+import type { OperationType } from "./operation-type.ts";
+
+/** Doubtful calls of one client whose answers the group keeps. */
+const DOUBTFUL_MAX = 64;
+
+/** Bits of one byte. */
+const FLAG = { repeated: 1, waits: 2, clock: 4 } as const;
+const PRECONDITION = { key: 0, whole: 1, lease: 2 } as const;
+
+/** The types of operations that a build knows, by their codes. */
+export class OperationTypes {
+  /** By their codes, which are bytes. */
+  readonly #types: OperationType[] = [];
+  /** The version that added each type, by its code. */
+  readonly #versions: number[] = [];
+
+  constructor(types: readonly OperationType[]) {
+    for (const type of types) {
+      const match = /^write(?:-([2-9]|[1-9]\d+))?$/.exec(type.command);
+      // Under another name, a new operation could travel as `write` and halt the members that do not know it.
+      assert(match !== null, "a command is named `write` or `write-N`");
+      this.#types[type.code] = type;
+      this.#versions[type.code] = Number(match[1] ?? 1);
+    }
+  }
+
+  /** The names of the commands that hold these operations, sorted. */
+  get commands(): readonly string[] {
+    return [...new Set(Object.values(this.#types).map(({ command }) => command))].sort();
+  }
+
+  of({ code }: Pick<Operation, "code">): OperationType {
+    return this.#types[code] as OperationType;
+  }
+
+  /** The command's name, which identifies the version that members need for all of its operations. */
+  commandOf({ operations }: Write): string {
+    let version = 1;
+    for (const { code } of operations) version = Math.max(version, this.#versions[code] as number);
+    return version === 1 ? "write" : `write-${version}`;
+  }
+
+  has(code: number): boolean {
+    return this.#types[code] !== undefined;
+  }
+}
+
+export function writeCodec(types: OperationTypes): InlineCodec<Write> {
+  return {
+    name: "mosaik/collections/1",
+    write(writer, write) {
+      const { client, call, settled, doubtful, first, notes, operations } = write;
+      writer
+        .varint(client)
+        .varint(call)
+        .varint(call - settled)
+        .varint(call - first);
+      writeTiming(writer, write);
+      writer.varint(doubtful.length);
+      for (const earlier of doubtful) writer.varint(call - earlier);
+      writer.varint(notes.length);
+      for (const note of notes) writePrecondition(writer, note);
+      writer.varint(operations.length);
+      for (const operation of operations) {
+        writeOperationHead(writer, operation);
+        types.of(operation).write(writer, operation);
+      }
+    },
+    read(reader, bytes) {
+      const end = reader.position + bytes;
+      const write = readWrite(reader, types);
+      reader.endAt(end);
+      return write;
+    },
+  };
+}
+
+export function writeTiming(
+  writer: ByteWriter,
+  { isRepeated, waitMs = 0, wallMs }: Pick<Write, "isRepeated" | "waitMs" | "wallMs">,
+): void {
+  writer.u8((isRepeated ? FLAG.repeated : 0) | (waitMs > 0 ? FLAG.waits : 0) | (wallMs === undefined ? 0 : FLAG.clock));
+  if (waitMs > 0) writer.varint(waitMs);
+  if (wallMs !== undefined) writer.varint(wallMs);
+}
+
+/** Skips what `writeTiming` wrote, in a command that is known to be valid. */
+export function skipTiming(reader: ByteReader): void {
+  const flags = reader.u8();
+  if ((flags & FLAG.waits) !== 0) reader.varint();
+  if ((flags & FLAG.clock) !== 0) reader.varint();
+}
+
+export function writeOperationHead(writer: ByteWriter, { code, kind, collection }: Operation): void {
+  writer.u8(code).u8(kind).text(collection);
+}
+
+/** @throws DecodeError */
+function readWrite(reader: ByteReader, types: OperationTypes): Write {
+  const client = reader.varint();
+  if (client === 0) throw new DecodeError("a command has the invalid client ID 0");
+  const call = reader.varint();
+  const settled = call - reader.varint(call);
+  const first = call - reader.varint(call);
+  const flags = reader.u8();
+  if (flags > (FLAG.repeated | FLAG.waits | FLAG.clock)) throw new DecodeError("unknown command flag");
+  const isRepeated = (flags & FLAG.repeated) !== 0;
+  const waitMs = (flags & FLAG.waits) === 0 ? undefined : reader.varint();
+  const wallMs = (flags & FLAG.clock) === 0 ? undefined : reader.varint();
+  const doubtful = readList(reader, DOUBTFUL_MAX, 1, readDoubtful, call);
+  const notes = readList(reader, LIMITS.transactionStepsMax, 3, readPrecondition, undefined);
+  const operations = readList(reader, LIMITS.transactionStepsMax, 3, readOperation, types);
+  return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, notes, operations };
+}
+
+const NOTHING: readonly never[] = [];
+
+/** Nearly all lists have one item or none. An array that grows from nothing would allocate 17 slots for its first item. */
+function readList<T, C>(
+  reader: ByteReader,
+  max: number,
+  itemBytesMin: number,
+  read: (reader: ByteReader, context: C) => T,
+  context: C,
+): readonly T[] {
+  const count = reader.count(max, itemBytesMin);
+  if (count === 0) return NOTHING;
+  const items = [read(reader, context)];
+  while (items.length < count) items.push(read(reader, context));
+  return items;
+}
+
+function readDoubtful(reader: ByteReader, call: number): number {
+  return call - reader.varint(call);
+}
+
+export function readOperation(reader: ByteReader, types: OperationTypes): Operation {
+  const code = reader.u8();
+  if (!types.has(code)) throw new UnknownCommand(`write (operation ${code})`);
+  const type = types.of({ code });
+  const kind = reader.u8() as Kind;
+  if (!type.kinds.includes(kind)) throw new DecodeError("the operation does not apply to this kind of collection");
+  return type.read(reader, { code, kind, collection: readName(reader) });
+}
+
+/** The collection of the last operation, which is nearly always that of the next one. It is ASCII, so its bytes are its characters. */
+let latestName = "";
+
+function readName(reader: ByteReader): string {
+  const length = reader.varint(LIMITS.nameBytesMax);
+  if (length === latestName.length && reader.skipAscii(latestName)) return latestName;
+  const name = reader.ascii(length);
+  if (name === undefined) return reader.utf8(length);
+  latestName = name;
+  return name;
+}
+
+function writePrecondition(writer: ByteWriter, note: Precondition): void {
+  writer.u8(PRECONDITION[note.type]).text(note.collection);
+  if (note.type !== "whole") writeKey(writer, note.key);
+  writer.varint(note.position);
+  if (note.type === "lease") writer.varint(note.number);
+}
+
+function readPrecondition(reader: ByteReader): Precondition {
+  const tag = reader.u8();
+  const collection = reader.text(LIMITS.nameBytesMax);
+  if (tag === PRECONDITION.whole) return { type: "whole", collection, position: reader.varint() };
+  if (tag !== PRECONDITION.key && tag !== PRECONDITION.lease) throw new DecodeError("unknown note type");
+  const key = readKey(reader);
+  const position = reader.varint();
+  if (tag === PRECONDITION.key) return { type: "key", collection, key, position };
+  return { type: "lease", collection, key, position, number: reader.varint() };
+}

@@ -1,0 +1,457 @@
+import {
+  allowUnhandled,
+  badOption,
+  bindMethods,
+  Closer,
+  checkOptions,
+  checkWait,
+  type Deadline,
+  explainTimeout,
+  type GroupState,
+  kindOf,
+  type Logger,
+  type LogUnknown,
+  type MosaikError,
+  mosaikError,
+  type Receipt,
+  requireCalls,
+  type Subscription,
+  showAs,
+  type Wait,
+  whenAborted,
+  whenAnyAborted,
+  withAnySignal,
+} from "../../env/index.ts";
+import type { PeerId, UniqueId } from "../../identity/index.ts";
+import type { MemberOptions } from "../driver/member-context.ts";
+import { noResult, resultOf, resultsOf } from "../driver/pending-call.ts";
+import { peerOf } from "../log/member-id.ts";
+import type {
+  AnyMachine,
+  Applied,
+  CommandOf,
+  CommandResult,
+  CommandResults,
+  Positioned,
+  QueryOf,
+  QueryResult,
+} from "../machine/types.ts";
+import type { GroupMember } from "../member/group-member.ts";
+import type { Reset, Watch } from "../member/member-events.ts";
+import { ClientCalls } from "./client-calls.ts";
+import { watchUse } from "./detect-signal-use.ts";
+import { checkGroupUpdate } from "./join-options.ts";
+import type { Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
+import { mayStayUnhandledIn } from "./unhandled-errors.ts";
+import {
+  addHints,
+  CALL,
+  checkPeer,
+  checkPosition,
+  mistakeIn,
+  mistakeInMany,
+  NO_OPTIONS,
+  type QueryOptions,
+  WAIT,
+} from "./validate-calls.ts";
+
+type Work = (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>;
+
+const RECOVER = [...WAIT, "acceptDataLoss", "force"];
+
+export interface HandleOptions {
+  readonly member: GroupMember;
+  readonly options: MemberOptions;
+  /** The state machine that this `join` passed. */
+  readonly machine: AnyMachine;
+  /** The timeout of a call that sets none. */
+  readonly timeoutMs: number;
+  /** Receives the warnings about unknown options. */
+  readonly logger: Logger;
+  /** Called when the handle closes. */
+  readonly release: () => Promise<void>;
+}
+
+/** A handle to this node's member of a group. The member closes with its last handle. */
+export class GroupHandle<M extends AnyMachine> implements Group<M> {
+  readonly id: UniqueId;
+  readonly name: string;
+  readonly closed: Promise<MosaikError | undefined>;
+  readonly when: GroupWhen;
+  readonly #member: GroupMember;
+  readonly #calls: ClientCalls;
+  readonly #timeoutMs: number;
+  readonly #selfId: PeerId;
+  readonly #logger: Logger;
+  readonly #release: () => Promise<void>;
+  readonly #ended = new AbortController();
+  readonly #watches = new Set<Watch>();
+  readonly #closer: Closer;
+
+  constructor({ member, options, machine, timeoutMs, logger, release }: HandleOptions) {
+    this.#member = member;
+    this.#release = release;
+    this.#logger = logger;
+    this.#timeoutMs = timeoutMs;
+    this.#selfId = options.selfId;
+    this.id = options.groupId;
+    this.name = options.name;
+    const { env, runtime, selfId } = options;
+    const mayStayUnhandled = mayStayUnhandledIn(this);
+    const assertOpen = (): void => this.#assertOpen();
+    this.#calls = new ClientCalls({
+      env,
+      name: this.name,
+      member,
+      runtime,
+      timeoutMs,
+      selfId,
+      assertOpen,
+      mayStayUnhandled,
+    });
+    this.#closer = new Closer(this.#optionPolicyOf("close"));
+    this.closed = this.#closer.closed;
+    void member.shutdown.closed.then((cause) => this.#closer.onEnded(cause));
+    this.when = requireCalls(this.#makeWhenMethods());
+    bindMethods(this);
+    showAs(this, () => {
+      const { name, state, isLeader, leader, position, voters, votersConnected } = this;
+      return { name, state, isLeader, leader, position, voters, votersConnected };
+    });
+    addHints(this, "execute", machine.commands);
+    addHints(this, "query", machine.queries);
+  }
+
+  get state(): GroupState {
+    return this.#closer.isClosing ? "closed" : this.#member.state;
+  }
+  get leader(): PeerId | undefined {
+    return this.#member.leader;
+  }
+  get isLeader(): boolean {
+    return !this.#closer.isClosing && this.#member.isLeader;
+  }
+  get position(): number {
+    return this.#member.position;
+  }
+  get voters(): number {
+    return this.#member.health.voterCount;
+  }
+  get votersConnected(): number {
+    return this.#member.health.votersConnected;
+  }
+  get term(): number {
+    const { term, raftNode } = this.#member;
+    return term === 0 ? 0 : term + (raftNode?.termBase ?? 0);
+  }
+  get logEnd(): Group["logEnd"] {
+    const { index = 0, term = 0 } = this.#member.raftNode?.driver.raft.last ?? {};
+    return { index, term };
+  }
+
+  get members(): readonly Member[] {
+    const members = new Map<PeerId, Member>();
+    for (const voter of this.#member.raftNode?.voters ?? []) {
+      const bond = this.#member.bonds.get(peerOf(voter));
+      members.set(peerOf(voter), {
+        id: peerOf(voter),
+        role: "voter",
+        isConnected: bond !== undefined,
+        position: bond?.status.position,
+      });
+    }
+    for (const { peer, status } of this.#member.bonds.all) {
+      if (members.has(peer)) continue;
+      const role = status.isEligible ? "learner" : "observer";
+      members.set(peer, { id: peer, role, isConnected: true, position: status.position });
+    }
+    const role = members.get(this.#selfId)?.role ?? (this.#member.status().isEligible ? "learner" : "observer");
+    members.set(this.#selfId, { id: this.#selfId, role, isConnected: true, position: this.position });
+    return [...members.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  /** See `groups/index.ts` for the full path of a command. */
+  execute<const X extends CommandOf<M>>(
+    command: X,
+    options: Deadline = NO_OPTIONS,
+    ...more: readonly unknown[]
+  ): Promise<Positioned<CommandResult<M, X>>> {
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("execute", command, options, more, this.#logger);
+    if (mistake !== undefined) return Promise.reject(mistake);
+    return this.#calls.submit([command], options, resultOf) as Promise<Positioned<CommandResult<M, X>>>;
+  }
+
+  executeMany<const X extends readonly CommandOf<M>[]>(
+    commands: X,
+    options: Deadline = NO_OPTIONS,
+  ): Promise<Positioned<CommandResults<M, X>>> {
+    const mistake = mistakeInMany("executeMany", commands, options, this.#logger);
+    if (mistake !== undefined) return Promise.reject(mistake);
+    return this.#calls.submit(commands, options, resultsOf) as Promise<Positioned<CommandResults<M, X>>>;
+  }
+
+  feed(command: CommandOf<M>, options: Deadline = NO_OPTIONS, ...more: readonly unknown[]): Promise<Positioned<void>> {
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("feed", command, options, more, this.#logger);
+    return mistake === undefined ? this.#calls.submit([command], options, noResult) : Promise.reject(mistake);
+  }
+
+  feedMany(commands: readonly CommandOf<M>[], options: Deadline = NO_OPTIONS): Promise<Positioned<void>> {
+    const mistake = mistakeInMany("feedMany", commands, options, this.#logger);
+    return mistake === undefined ? this.#calls.submit(commands, options, noResult) : Promise.reject(mistake);
+  }
+
+  query<const X extends QueryOf<M>>(
+    query: X,
+    options: QueryOptions = NO_OPTIONS,
+    ...more: readonly unknown[]
+  ): Promise<Positioned<QueryResult<M, X>>> {
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("query", query, options, more, this.#logger);
+    if (mistake !== undefined) return Promise.reject(mistake);
+    return this.#calls.query(query, options) as Promise<Positioned<QueryResult<M, X>>>;
+  }
+
+  outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
+    return this.#runWithCheckedOptions("outcomeOf", options, CALL, () => this.#calls.outcomeOf(receipt, options));
+  }
+
+  watch(options: Wait = {}): Subscription<Applied<M> | Reset> {
+    checkOptions(options, WAIT, this.#optionPolicyOf("watch"));
+    this.#assertOpen();
+    const watch = this.#member.events.watch(options.signal, (ended) => this.#watches.delete(ended));
+    if (!watch.isEnded) this.#watches.add(watch);
+    return watch as Subscription<Applied<M> | Reset>;
+  }
+
+  transferLeadership(to?: PeerId, options: Wait = {}): Promise<void> {
+    return this.#runWithCheckedOptions("transferLeadership", options, WAIT, () => {
+      checkPeer("to", to);
+      return this.#runUntilClosed(options, (signal) =>
+        this.#member.leaveProtocol.transfer(to, this.#timeoutMs, signal),
+      );
+    });
+  }
+
+  removeVoter(voter: PeerId, options: Wait = {}): Promise<void> {
+    return this.#runWithCheckedOptions("removeVoter", options, WAIT, () => {
+      if (voter === undefined)
+        throw badOption("voter", "is missing: call `removeVoter(peer)` with the ID of the lost peer");
+      checkPeer("voter", voter);
+      return this.#runUntilClosed(options, (signal) => this.#member.voterRemoval.run(voter, this.#timeoutMs, signal));
+    });
+  }
+
+  async update(change: GroupUpdate): Promise<void> {
+    this.#assertOpen();
+    if (this.#member.isClosed) throw mosaikError("closed", "the group is closed");
+    const { secrets, rule } = checkGroupUpdate(change);
+    await this.#member.update(secrets, rule);
+  }
+
+  leave(options: Wait = {}): Promise<void> {
+    return this.#runWithCheckedOptions("leave", options, WAIT, async () => {
+      const { signal } = options;
+      this.#assertOpen();
+      signal?.throwIfAborted();
+      await this.#member.shutdown.leave(this.#timeoutMs, signal);
+      await this.close();
+    });
+  }
+
+  recover(options: RecoverOptions): Promise<void> {
+    return this.#runWithCheckedOptions("recover", options, RECOVER, () => {
+      this.#assertOpen();
+      if (options?.acceptDataLoss !== true)
+        throw badOption(
+          "acceptDataLoss",
+          "must be true, because recovery discards any write that only the lost members had",
+        );
+      const { recovery } = this.#member.formation;
+      const force = options.force === true ? "all" : "none";
+      return this.#runUntilClosed(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
+    });
+  }
+
+  export(options: Wait = {}): AsyncGenerator<Uint8Array, void, void> {
+    checkOptions(options, WAIT, this.#optionPolicyOf("export"));
+    return this.#exportState(options.signal);
+  }
+
+  whileLeader(work: Work, options: Wait = {}): Promise<void> {
+    return this.#runWithCheckedOptions("whileLeader", options, WAIT, () => {
+      // Otherwise the mistake would only surface when this node first becomes leader, perhaps months later.
+      if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
+      return this.#member.spreading.holdDuring(() => this.#whileLeader(work, options));
+    });
+  }
+
+  close(options?: Wait): Promise<void> {
+    const wasOpen = !this.#closer.isClosing;
+    const closing = this.#closer.start(this.#release);
+    if (wasOpen) {
+      // Ends the waits on this handle, even if other handles keep the member open.
+      this.#ended.abort(mosaikError("closed", "this handle is closed"));
+      for (const watch of [...this.#watches]) watch.end();
+      this.#member.conditions.notify();
+    }
+    return this.#closer.wait(options, closing);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #optionPolicyOf(method: string): LogUnknown {
+    return { method: `group.${method}`, logger: this.#logger };
+  }
+
+  /** Validates the options, then starts the method synchronously. All errors become rejections. */
+  #runWithCheckedOptions<T>(
+    method: string,
+    options: Wait | undefined,
+    known: readonly string[],
+    work: () => Promise<T>,
+  ): Promise<T> {
+    const begun = (async () => {
+      checkOptions(options, known, this.#optionPolicyOf(method));
+      return work();
+    })();
+    return allowUnhandled(begun, options?.signal);
+  }
+
+  async *#exportState(signal: AbortSignal | undefined): AsyncGenerator<Uint8Array, void, void> {
+    this.#assertOpen();
+    signal?.throwIfAborted();
+    const controller = new AbortController();
+    const endListening = whenAnyAborted([signal, this.#ended.signal], (reason) => controller.abort(reason));
+    try {
+      yield* this.#member.export(controller.signal);
+    } finally {
+      endListening();
+    }
+  }
+
+  async #whileLeader(work: Work, options: Wait): Promise<void> {
+    for (;;) {
+      const term = await this.#untilCondition(() => this.#leasedTerm(), options.signal).catch(endOfGroup);
+      if (term === undefined) return;
+      const isCutShort = await this.#runAsLeader(term, work, options.signal);
+      // A lease that was lost may come back in the same term.
+      if (isCutShort) continue;
+      const isOver = await this.#untilCondition(
+        () => (this.#leadingTerm() === term ? undefined : true),
+        options.signal,
+      ).catch(endOfGroup);
+      if (isOver === undefined) return;
+    }
+  }
+
+  #runUntilClosed<T>({ signal }: Wait, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#assertOpen();
+    signal?.throwIfAborted();
+    return withAnySignal([signal, this.#ended.signal], task);
+  }
+
+  #leadingTerm(): number | undefined {
+    return this.isLeader ? this.term : undefined;
+  }
+
+  /** As `#leadingTerm`, but only while no other node can do the same work. */
+  #leasedTerm(): number | undefined {
+    const { raftNode } = this.#member;
+    return raftNode?.driver.hasLease === true && raftNode.knowsTermBase ? this.#leadingTerm() : undefined;
+  }
+
+  /** Runs the leader's work. @returns true if it was aborted before it finished */
+  async #runAsLeader(term: number, work: Work, signal: AbortSignal | undefined): Promise<boolean> {
+    const lost = new AbortController();
+    const ended = new AbortController();
+    const watch = this.#untilCondition(() => (this.#leasedTerm() === term ? undefined : true), ended.signal).then(
+      () => lost.abort(mosaikError("closed", "this node is no longer the leader")),
+      (cause: unknown) => lost.abort(cause),
+    );
+    const endListening = whenAborted(signal, (reason) => lost.abort(reason));
+    const isHeard = watchUse(lost);
+    try {
+      await work({ term, signal: lost.signal });
+      // Work that never checked the signal finished normally, and must not run twice in one term.
+      return isHeard() && lost.signal.aborted;
+    } catch (error) {
+      if (lost.signal.aborted) return true;
+      await this.#member.shutdown.handOver();
+      throw error;
+    } finally {
+      endListening();
+      ended.abort();
+      await watch;
+    }
+  }
+
+  async #untilCondition<T>(probe: () => T | undefined, signal?: AbortSignal): Promise<T> {
+    const found = await this.#member.conditions
+      .until(() => {
+        if (this.#closer.isClosing) return { type: "closed" } as const;
+        const value = probe();
+        return value === undefined ? undefined : ({ type: "value", value } as const);
+      }, signal)
+      .catch((error: unknown) => {
+        explainTimeout(error, () => this.#member.offlineError);
+        throw error;
+      });
+    if (found.type === "value") return found.value;
+    throw mosaikError("closed", "this handle is closed");
+  }
+
+  /** The waits validate their arguments, because waiting for something impossible would hang forever. */
+  #makeWhenMethods(): GroupWhen {
+    const member = this.#member;
+    const wait = <T>(
+      name: string,
+      options: Wait | undefined,
+      work: (signal: AbortSignal | undefined) => Promise<T>,
+    ): Promise<T> =>
+      this.#runWithCheckedOptions(`when.${name}`, options, WAIT, () => {
+        checkWait(options, this.#optionPolicyOf(`when.${name}`));
+        return work(options?.signal);
+      });
+    const whether = (isMet: () => boolean) => (signal: AbortSignal | undefined) =>
+      this.#untilCondition(() => (isMet() ? true : undefined), signal).then(() => undefined);
+    const condition = (name: string, isMet: () => boolean) => (options?: Wait) => wait(name, options, whether(isMet));
+    return {
+      online: condition("online", () => member.state === "online"),
+      offline: condition("offline", () => member.state !== "online"),
+      noQuorum: condition("noQuorum", () => member.state === "no-quorum"),
+      isLeader: condition("isLeader", () => member.isLeader),
+      isFollower: condition("isFollower", () => member.leader !== this.#selfId),
+      leaderElected: (options) =>
+        wait("leaderElected", options, (signal) => this.#untilCondition(() => member.leader, signal)),
+      leaderChanged: (options) =>
+        wait("leaderChanged", options, (signal) => {
+          const before = member.leader;
+          return this.#untilCondition(() => (member.leader === before ? undefined : member.leader), signal);
+        }),
+      leaderIs: (peer, options) =>
+        wait("leaderIs", options, (signal) => {
+          checkPeer("leaderIs", peer);
+          return whether(() => member.leader === peer)(signal);
+        }),
+      rival: (options) =>
+        wait("rival", options, (signal) => this.#untilCondition(() => member.events.rivals[0], signal)),
+      reaches: (position, options) =>
+        wait("reaches", options, (signal) => {
+          checkPosition("reaches", position);
+          return whether(() => member.position >= position)(signal);
+        }),
+    };
+  }
+
+  #assertOpen(): void {
+    if (!this.#closer.isClosing) return;
+    throw mosaikError("closed", "this handle is closed", { outcome: "not-applied" });
+  }
+}
+
+/** Returns undefined if the group closed. Rethrows an abort. */
+function endOfGroup(error: unknown): undefined {
+  if ((error as { code?: unknown } | null)?.code === "closed") return undefined;
+  throw error;
+}

@@ -1,0 +1,465 @@
+import type { Credentials, PeerVerdict } from "../../discovery/index.ts";
+import {
+  badOption,
+  checkTimeout,
+  kindOf,
+  LIMITS,
+  type Logger,
+  MosaikError,
+  mosaikError,
+  type Options,
+  type Problems,
+  SharedTimers,
+} from "../../env/index.ts";
+import { idOfName, type PeerId, type Secret, secretsOf, type UniqueId } from "../../identity/index.ts";
+import { memoryStorageFactory, type StorageFactory } from "../../storage/index.ts";
+import type { ProtocolHandler } from "../../transport/index.ts";
+import { CLOSE, type Hello, type Link } from "../../wire/index.ts";
+import { KnownVoters } from "../driver/known-voters.ts";
+import type { MemberOptions } from "../driver/member-context.ts";
+import { LeaderSpreader } from "../leader/leader-spreader.ts";
+import { LOG_FORMAT } from "../log/version-agreement.ts";
+import { noMachine } from "../machine/define.ts";
+import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
+import type { AnyMachine, NoMachine } from "../machine/types.ts";
+import { GroupMember, type JoinOptions } from "../member/group-member.ts";
+import { inspectMember } from "../member/inspect.ts";
+import type { MemberHooks } from "../member/member-hooks.ts";
+import { assertSameRule, checkGroupRule } from "../peers/access-rule-options.ts";
+import { GROUP_PROTOCOL, type LinkDecision } from "../peers/bonds.ts";
+import { decodeHello } from "../peers/frames.ts";
+import { GROUP_FEATURE, SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
+import { GroupHandle } from "./group-handle.ts";
+import {
+  checkJoinFields,
+  discardOf,
+  expectOf,
+  maxVotersOf,
+  snapshotEveryOf,
+  sourceOf,
+  timingOf,
+} from "./join-options.ts";
+import type { Group, GroupStatus, Groups, OpenOptions, RoleOptions } from "./types.ts";
+
+/** The protocol version and log format of this build. Upgrade tests override them. */
+export interface GroupCode {
+  /** The version of the frames between members. */
+  readonly versionMin: number;
+  readonly versionMax: number;
+  readonly features: number;
+  readonly logFormat: number;
+  /** How long after all members support a new feature the group enables it. Default: ten minutes. */
+  readonly settleMs?: number;
+  /** The states of all members are compared this often. Default: every ten minutes. */
+  readonly compareEveryMs?: number;
+  /** Voters take turns to write snapshots of at least this size. Default: 1 MiB. */
+  readonly snapshotTurnBytesMin?: number;
+  /** How many groups get a dedicated connection between two nodes. The rest share one. Default: `LIMITS.ownConnectionsMax`. */
+  readonly ownConnectionsMax?: number;
+}
+/** The versions of this build. */
+export const THIS_CODE: GroupCode = {
+  versionMin: 1,
+  versionMax: 1,
+  features:
+    GROUP_FEATURE.sharedHeartbeats |
+    GROUP_FEATURE.carrier |
+    GROUP_FEATURE.removal |
+    GROUP_FEATURE.roles |
+    GROUP_FEATURE.stateSync |
+    GROUP_FEATURE.hibernation |
+    GROUP_FEATURE.spreading |
+    GROUP_FEATURE.termBase,
+  logFormat: LOG_FORMAT,
+};
+const DEFAULT_TIMEOUT_MS = 10_000;
+
+/** A group membership of this node, as higher layers see it. Its fields reflect `update`. */
+export interface JoinedMember {
+  readonly name: string;
+  readonly id: UniqueId;
+  /** The group has a separate secret. */
+  readonly hasSecret: boolean;
+  /** The accepted secrets, starting with the one that it presents. Empty if it has none. */
+  readonly secrets: readonly Secret[];
+  /** The group has a secret or a `require` rule for membership, so only members may see its name and content. */
+  readonly isHidden: boolean;
+  /** Checks an inspection client against `require`, like a joining peer. Admits everyone if there is no rule. Resolves within `LIMITS.evaluateMsMax`. */
+  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict>;
+  readonly member: GroupMember;
+}
+
+/** The parts of a node that all its groups share. */
+export type GroupsContext = Pick<
+  MemberOptions,
+  "env" | "selfId" | "networkId" | "endpoint" | "directory" | "storage" | "logger" | "probe" | "events" | "backups"
+> & {
+  readonly problems: Problems;
+  /** This node keeps its peer ID across restarts. Default: true if `storage` is durable. */
+  readonly hasLastingIdentity?: boolean | undefined;
+  /** Voters that are remembered from earlier runs. Default: none. */
+  readonly knownVoters?: KnownVoters;
+  /** Called with each new member. The returned function is called when the member closes. */
+  readonly onJoined?: (joined: JoinedMember) => () => void;
+  /** Makes this node behave as an older or newer build, for tests of upgrades. */
+  readonly code?: GroupCode | undefined;
+};
+
+interface Joined {
+  readonly member: GroupMember;
+  /** The state machine of the first `join`. All handles use its functions. */
+  readonly machine: AnyMachine;
+  readonly options: JoinOptions;
+  handles: number;
+  closing: Promise<void> | undefined;
+  /** All handles are about to close, so a `join` starts a new member. */
+  isRetired: boolean;
+  /** The previous member of the group while it closes. It keeps the store and the connections until then. */
+  previous: Joined | undefined;
+  /** Removes its metrics. It may be called more than once. */
+  onGone: (() => void) | undefined;
+}
+
+/** Implements `network.groups`: joins groups and tracks this node's members. */
+export class GroupRegistry implements Groups {
+  readonly #context: GroupsContext;
+  readonly #joined = new Map<UniqueId, Joined>();
+  readonly #code: GroupCode;
+  readonly #knownVoters: KnownVoters;
+  readonly #timers: SharedTimers;
+  readonly #sharedLinks: SharedHeartbeatLinks;
+  readonly #spreader: LeaderSpreader;
+  /** Used for `storage: "memory"` on a node that is durable by default. */
+  readonly #memory: StorageFactory;
+  #isClosed = false;
+
+  /** Registers its protocol, so it must be created before the endpoint listens. */
+  constructor(context: GroupsContext) {
+    this.#context = context;
+    this.#code = context.code ?? THIS_CODE;
+    this.#spreader = new LeaderSpreader(context.env, context.selfId);
+    this.#knownVoters = context.knownVoters ?? new KnownVoters();
+    this.#timers = new SharedTimers(context.env);
+    this.#sharedLinks = new SharedHeartbeatLinks({
+      env: context.env,
+      timers: this.#timers,
+      selfId: context.selfId,
+      ownConnectionsMax: this.#code.ownConnectionsMax,
+      mayHibernate: (this.#code.features & GROUP_FEATURE.hibernation) !== 0,
+    });
+    this.#memory = context.storage.isDurable ? memoryStorageFactory(context.env) : context.storage;
+    context.endpoint.handle(GROUP_PROTOCOL, this.#protocolHandler());
+  }
+
+  join<M extends AnyMachine = NoMachine>(
+    name: string,
+    options: RoleOptions & OpenOptions & Options<{ machine: M }>,
+  ): Group<M> {
+    return this.joinWith(name, options, {}, this.#context.logger);
+  }
+
+  /**
+   * Like `join`, for the library's own state machines.
+   *
+   * @param hooks - used only if this call creates the member
+   * @param logger - receives the warnings about unknown options
+   */
+  joinWith<M extends AnyMachine>(
+    name: string,
+    options: RoleOptions & OpenOptions & Options<{ machine: M }>,
+    hooks: MemberHooks,
+    logger: Logger,
+  ): Group<M> {
+    if (this.#isClosed) throw mosaikError("closed", "the network is closed");
+    checkJoinFields(options, logger);
+    const memberOptions = this.#memberOptions(name, options, hooks);
+    const timeoutMs = checkTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    const known = this.#joined.get(memberOptions.groupId);
+    if (known !== undefined && !known.isRetired && !known.member.isClosed) {
+      if (options.from !== undefined) throw conflict(name, "existing state, and `from` can only create a new group");
+      assertSame(name, known.options, memberOptions);
+      if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
+      this.#warnIfCodeChanged(name, known.machine, options.machine);
+      return this.#createHandle(known, timeoutMs, logger, options.machine);
+    }
+    if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
+      throw mosaikError("overloaded", `a node can join at most ${LIMITS.groupsPerNetworkMax} groups`, {
+        hidden: { rejected: [name] },
+      });
+    }
+    checkState(memberOptions.runtime);
+    const joined: Joined = {
+      member: new GroupMember({ ...memberOptions, after: known?.member.shutdown.released }),
+      machine: options.machine ?? noMachine,
+      options: memberOptions,
+      handles: 0,
+      closing: undefined,
+      isRetired: false,
+      previous: known,
+      onGone: undefined,
+    };
+    known?.onGone?.();
+    void known?.member.shutdown.closed.then(() => {
+      joined.previous = undefined;
+    });
+    this.#joined.set(memberOptions.groupId, joined);
+    joined.onGone = this.#context.onJoined?.(describe(joined));
+    void joined.member.shutdown.released.then(() => this.#unregisterMember(joined));
+    void joined.member.shutdown.closed.then(() => joined.onGone?.());
+    return this.#createHandle(joined, timeoutMs, logger, options.machine);
+  }
+
+  /** Announces that all handles of a group will close shortly, after some last commands. A `join` no longer shares their member. */
+  retire(group: UniqueId): void {
+    const joined = this.#joined.get(group);
+    if (joined !== undefined) joined.isRetired = true;
+  }
+
+  /** All members on this node, sorted by name. */
+  get members(): readonly JoinedMember[] {
+    return [...this.#joined.values()].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The number of `members`. */
+  get size(): number {
+    return this.#joined.size;
+  }
+
+  /** The state of all groups as plain JSON, for `inspect()`. */
+  inspect(): readonly object[] {
+    return this.members.map(({ name, id, member }) => ({ name, id, ...inspectMember(member) }));
+  }
+
+  status(): readonly GroupStatus[] {
+    return this.members.map(({ name, member }) => ({
+      name,
+      state: member.state,
+      leader: member.leader,
+      position: member.position,
+      voters: member.health.voterCount,
+      votersConnected: member.health.votersConnected,
+    }));
+  }
+
+  /** Announces that this node is shutting down, so that other nodes stop spreading leaders to it. */
+  drain(): void {
+    this.#spreader.drain();
+  }
+
+  /** Transfers leadership and closes all members. Further calls return the same promise. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#joined.values()].map((joined) => this.#closeMember(joined)));
+  }
+
+  /** After `close`: resolves when the stores are closed too. Undefined if they are, which is the case unless the disk is stuck. */
+  get releasing(): Promise<unknown> | undefined {
+    if (this.#joined.size === 0) return undefined;
+    return Promise.all([...this.#joined.values()].map(({ member }) => member.shutdown.released));
+  }
+
+  #createHandle<M extends AnyMachine>(
+    joined: Joined,
+    timeoutMs: number,
+    logger: Logger,
+    machine: AnyMachine = noMachine,
+  ): Group<M> {
+    joined.handles++;
+    const onClosed = joined.member.shutdown.onJoined();
+    const release = async (): Promise<void> => {
+      onClosed();
+      joined.handles--;
+      if (joined.handles === 0) await this.#closeMember(joined);
+    };
+    return new GroupHandle<M>({ member: joined.member, options: joined.options, machine, timeoutMs, logger, release });
+  }
+
+  /** Warns if a module was hot-reloaded with different code, because the first state machine stays in use. */
+  #warnIfCodeChanged(name: string, known: AnyMachine, given: AnyMachine = noMachine): void {
+    if (known === given || codeOf(known) === codeOf(given)) return;
+    const text =
+      "the state machine's code has changed since the group was first joined, and the old code is still in use; close the group and join it again to use the new code";
+    this.#context.logger.warn({ group: name, machine: known.name }, text);
+  }
+
+  #closeMember(joined: Joined): Promise<void> {
+    joined.isRetired = true;
+    joined.closing ??= joined.member.shutdown.close();
+    return joined.closing;
+  }
+
+  #unregisterMember(joined: Joined): void {
+    if (this.#joined.get(joined.options.groupId) === joined) this.#joined.delete(joined.options.groupId);
+  }
+
+  #memberOptions(
+    name: string,
+    options: RoleOptions & OpenOptions & Options<{ machine: AnyMachine }>,
+    hooks: MemberHooks,
+  ): JoinOptions {
+    checkGroupName(name);
+    const isObserver = options.leadership === "observer";
+    const runtime = runtimeOf(options.machine ?? noMachine);
+    const secrets = secretsOf(options.secret);
+    const { version, commandNames, signature } = runtime;
+    return {
+      ...this.#context,
+      problems: this.#context.problems.ofGroup(name),
+      hiddenProblems: this.#context.problems.ofGroup(name, true),
+      rule: checkGroupRule(options.require),
+      knownVoters: this.#knownVoters,
+      timers: this.#timers,
+      sharedLinks: this.#sharedLinks,
+      spreader: this.#spreader,
+      hooks,
+      groupCount: () => this.#joined.size,
+      name,
+      groupId: idOfName(this.#context.networkId, name),
+      runtime,
+      support: { format: this.#code.logFormat, version, commands: commandNames, ...(signature && { signature }) },
+      settleMs: this.#code.settleMs,
+      compareEveryMs: this.#code.compareEveryMs,
+      snapshotTurnBytesMin: this.#code.snapshotTurnBytesMin,
+      secrets,
+      timing: timingOf(options),
+      snapshotEveryEntries: snapshotEveryOf(options),
+      isObserver,
+      expect: isObserver ? undefined : expectOf(options),
+      maxVoters: maxVotersOf(options.maxVoters),
+      storage: this.#storageOf(options.storage),
+      isCustomStorage: typeof options.storage === "object",
+      discard: discardOf(options.discard),
+      from: sourceOf(options),
+    };
+  }
+
+  #storageOf(storage: unknown): StorageFactory {
+    const { storage: usual, hasLastingIdentity = usual.isDurable } = this.#context;
+    if (storage === undefined || (storage === "file" && usual.isDurable)) return usual;
+    if (storage === "memory") return this.#memory;
+    if (storage === "file") throw badOption("storage", "`file` requires a `dataDir` in `Network.create`");
+    checkFactory(storage);
+    if (storage.isDurable && !hasLastingIdentity) {
+      const need = "is durable, but this node gets a new peer ID on every restart, so the group would not recognize it";
+      throw badOption("storage", `${need}: pass an \`identity\` or a \`dataDir\` to \`Network.create\``);
+    }
+    return storage;
+  }
+
+  #protocolHandler(): ProtocolHandler {
+    const memberFor = (payload: Uint8Array): GroupMember | undefined => {
+      let joined = this.#joined.get(decodeHello(payload).group);
+      while (joined?.previous !== undefined) joined = joined.previous;
+      return joined?.member;
+    };
+    return {
+      frameBytesMax: LIMITS.groupFrameBytesMax,
+      ...this.#code,
+      carriedFeature: this.#code.features & GROUP_FEATURE.carrier,
+      accept: (hello: Hello, stream: { readonly remoteId: PeerId; exportKey: Link["exportKey"] }): LinkDecision =>
+        memberFor(hello.payload)?.bonds.accept(hello, stream) ?? {
+          refuse: CLOSE.groupNotFound,
+          reason: "not in this group",
+        },
+      onLink: (link) => {
+        const member = memberFor(link.remotePayload);
+        if (member !== undefined) return member.bonds.onLink(link);
+        link.start({ onFrame: () => {}, onClose: () => {} });
+        void link.close(CLOSE.groupNotFound, "not in this group");
+      },
+      isEssential: true,
+      watchesExits: true,
+      onDirect: (peer) => {
+        for (const { member } of this.#joined.values()) member.bonds.moveToDirect(peer);
+      },
+    };
+  }
+}
+
+function describe({ member, options }: Joined): JoinedMember {
+  const { name, groupId: id } = options;
+  return {
+    name,
+    id,
+    member,
+    get hasSecret() {
+      return member.bonds.secrets.all.length > 0;
+    },
+    get secrets() {
+      return member.bonds.secrets.all;
+    },
+    get isHidden() {
+      return member.isHidden;
+    },
+    decide: (shown) => member.roles.decide(shown),
+  };
+}
+
+/** @throws `bad-option` */
+function checkFactory(storage: unknown): asserts storage is StorageFactory {
+  const isObject = typeof storage === "object" && storage !== null;
+  if (!isObject || typeof Reflect.get(storage, "open") !== "function") {
+    const allowed = "must be `memory`, `file` (which requires a `dataDir`) or a `StorageFactory`";
+    const call = typeof storage === "function" ? ": call it and pass the result" : "";
+    throw badOption("storage", `${allowed}, got ${kindOf(storage)}${isObject ? " without `open`" : ""}${call}`);
+  }
+  if (typeof Reflect.get(storage, "isDurable") === "boolean") return;
+  throw badOption("storage", "must have a boolean `isDurable` that states whether its stores survive a restart");
+}
+
+function checkGroupName(name: unknown): void {
+  if (typeof name !== "string") {
+    throw badOption("name", `must be a string, got ${kindOf(name)}: write \`network.groups.join("orders", options)\``);
+  }
+  const bytes = Buffer.byteLength(name);
+  if (bytes === 0 || bytes > LIMITS.nameBytesMax) {
+    throw badOption("name", `must be 1 to ${LIMITS.nameBytesMax} bytes long, got ${bytes}`);
+  }
+}
+
+/** Compares definitions by name, version, signature, codec and commands, because a reloaded module has new function objects. @throws `definition-conflict` */
+function assertSame(name: string, known: JoinOptions, other: JoinOptions): void {
+  const [a, b] = [known.runtime, other.runtime];
+  const machine = `machine \`${a.name}\``;
+  if (a.name !== b.name) throw conflict(name, `${machine}, got \`${b.name}\``);
+  if (a.version !== b.version) throw conflict(name, `version ${a.version} of ${machine}, got version ${b.version}`);
+  if (a.signature !== b.signature)
+    throw conflict(name, `signature ${a.signature ?? "none"} of ${machine}, got ${b.signature ?? "none"}`);
+  if (a.codecName !== b.codecName) throw conflict(name, `codec \`${a.codecName}\`, got \`${b.codecName}\``);
+  const [only, added] = [without(a.commandNames, b.commandNames), without(b.commandNames, a.commandNames)];
+  if (only !== "") throw conflict(name, `a ${machine} that also has ${only}`);
+  if (added !== "") throw conflict(name, `a ${machine} that does not have ${added}`);
+  if (known.storage === other.storage) return;
+  const kind = known.storage.isDurable ? "file" : "memory";
+  throw conflict(name, known.isCustomStorage ? "a different storage factory" : `storage \`${kind}\``);
+}
+
+/** The source text of a state machine's functions, without the variables that they capture. */
+function codeOf({ commands, queries }: AnyMachine): string {
+  return JSON.stringify([commands, queries], (_key, value) => (typeof value === "function" ? String(value) : value));
+}
+
+function without(names: readonly string[], others: readonly string[]): string {
+  return names
+    .filter((name) => !others.includes(name))
+    .map((name) => `\`${name}\``)
+    .join(", ");
+}
+
+/**
+ * Checks early that the state machine can create a state, because a member only finds out after opening its store. An
+ * error thrown by `state` itself may be transient, so it is left to the member.
+ */
+function checkState(runtime: MachineRuntime): void {
+  try {
+    runtime.create();
+  } catch (cause) {
+    if (MosaikError.is(cause, "bad-option") && cause.cause === undefined) throw cause;
+  }
+}
+
+function conflict(name: string, open: string): MosaikError {
+  return mosaikError("definition-conflict", `group \`${name}\` is already open on this node with ${open}`, {
+    details: { name },
+  });
+}

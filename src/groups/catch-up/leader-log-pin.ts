@@ -1,0 +1,89 @@
+import type { Env } from "../../env/index.ts";
+import type { Index } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { Bond } from "../peers/bond.ts";
+import { chunksOf, type SnapshotOffer } from "../peers/frame-codecs.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
+import { KEEP_LOG_CHUNK } from "./snapshot-server.ts";
+
+/** Well within the ten seconds after which the leader forgets the request. */
+const RENEW_US = 3_000_000;
+/** The request is not renewed while this member has made no progress for this long. */
+const STALLED_US = 30_000_000;
+
+interface Pin {
+  readonly index: Index;
+  readonly sinceUs: number;
+  untilUs: number;
+  renewed?: { readonly leader: Bond; readonly atUs: number };
+}
+
+export interface LeaderLogPinOptions {
+  readonly env: Env;
+  readonly incarnation: IncarnationId;
+  readonly leader: () => Bond | undefined;
+  readonly commit: () => Index;
+  /** A number that changes whenever the transfer advances. */
+  readonly progress: () => number;
+}
+
+/**
+ * Makes the leader keep its log while this member gets a snapshot from others, because a voter gets the entries after it only from the leader.
+ * After the transfer it continues until this member has caught up, but for no longer than the transfer took. It pauses while this member is stalled.
+ */
+export class LeaderLogPin {
+  readonly #o: LeaderLogPinOptions;
+  /** The last chunk of each member's latest offer. */
+  readonly #offers = new WeakMap<Bond, { readonly index: Index; readonly chunk: number }>();
+  #pin: Pin | undefined;
+  #progress = { value: 0, atUs: 0 };
+
+  constructor(options: LeaderLogPinOptions) {
+    this.#o = options;
+  }
+
+  onOffer(bond: Bond, { index, bytes }: SnapshotOffer): void {
+    this.#offers.set(bond, { index, chunk: Math.max(0, chunksOf(bytes) - 1) });
+  }
+
+  /** Called every tick. @param arriving - the index of the snapshot that is being transferred, if any */
+  tick(arriving: Index | undefined): void {
+    if (arriving !== undefined && arriving !== this.#pin?.index)
+      this.#pin = { index: arriving, sinceUs: this.#nowUs(), untilUs: 0 };
+    const pin = this.#pin;
+    if (pin === undefined) return;
+    const nowUs = this.#nowUs();
+    const leader = this.#o.leader();
+    if (arriving !== undefined) pin.untilUs = nowUs + (nowUs - pin.sinceUs);
+    else if (nowUs > pin.untilUs || (leader !== undefined && this.#o.commit() >= leader.status.index)) {
+      this.#pin = undefined;
+      return;
+    }
+    const value = this.#o.progress() + this.#o.commit();
+    if (value !== this.#progress.value) this.#progress = { value, atUs: nowUs };
+    if (nowUs - Math.max(pin.sinceUs, this.#progress.atUs) > STALLED_US) return;
+    if (leader === undefined || (pin.renewed?.leader === leader && nowUs - pin.renewed.atUs < RENEW_US)) return;
+    pin.renewed = { leader, atUs: nowUs };
+    this.#renewPin(leader, pin.index);
+  }
+
+  /** Before 0.3.0, a member keeps only the log after a snapshot that it has offered, and only while chunks of it are requested. */
+  #renewPin(leader: Bond, index: Index): void {
+    const { incarnation } = this.#o;
+    const offered = this.#offers.get(leader);
+    if ((leader.link.features & GROUP_FEATURE.stateSync) !== 0)
+      leader.send({
+        type: "snapshot-fetch",
+        incarnation,
+        index: Math.max(index, this.#o.commit()),
+        chunk: KEEP_LOG_CHUNK,
+      });
+    else if (offered !== undefined && offered.index >= index)
+      leader.send({ type: "snapshot-fetch", incarnation, ...offered });
+    else leader.send({ type: "snapshot-ask", incarnation, index });
+  }
+
+  #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+}

@@ -1,0 +1,224 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { ValueForm } from "../../wire/index.ts";
+import { peerOf } from "../log/member-id.ts";
+import {
+  type CommandSupport,
+  canApply,
+  decideVersion,
+  RELEASED_FORMAT,
+  type Support,
+  valueFormOf,
+} from "../log/version-agreement.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { Bonds } from "../peers/bonds.ts";
+import { UNSUPPORTED_MEMBERS_MAX } from "../peers/frames.ts";
+
+/*
+ * Members and peers of older releases may run next to newer ones, which must stay compatible with them. In identifiers, "released" means 0.1.0.
+ * See `docs/internals/compatibility.md`.
+ */
+
+export interface CommandCompatibilityOptions {
+  readonly own: Support;
+  readonly selfId: PeerId;
+  readonly bonds: () => Bonds;
+  /** Undefined while this member's store is free. */
+  readonly raftNode: () => AgreedLog | undefined;
+}
+
+/** The agreement of a group on commands, and the voters that have to know them. */
+export interface AgreedLog {
+  readonly incarnation: IncarnationId;
+  readonly voters: readonly MemberId[];
+  /** The agreement in the leader's log, also before it is applied. Other members know the applied one. */
+  readonly duties: { readonly agreed: Support | undefined };
+  /** The agreement that this member applied. */
+  readonly replica: { readonly agreed: Support | undefined; readonly restoredVersion?: number | undefined };
+}
+
+const NONE: ReadonlySet<string> = new Set();
+
+/** A voter or learner, and the commands that it can apply. */
+interface MemberSupport {
+  readonly peer: PeerId;
+  /** What it last reported. Undefined if it has not reported yet. */
+  readonly support: Support | undefined;
+  readonly isReachable: boolean;
+}
+
+/** Tracks which commands all members support: which may be sent, which the group can agree on next, and which members are too old. */
+export class CommandCompatibility {
+  readonly own: Support;
+  readonly #o: CommandCompatibilityOptions;
+  #agreed: Support | undefined;
+  #agreedNames: ReadonlySet<string> = NONE;
+  #isComplete = false;
+  /** Commands that this node may have sent before the group agreed on them. */
+  readonly #early = new Set<string>();
+  /** Commands that reached this leader before the group agreed on them. They are resent, so each check clears the set. */
+  readonly #wanted = new Set<string>();
+
+  constructor(options: CommandCompatibilityOptions) {
+    this.own = options.own;
+    this.#o = options;
+  }
+
+  /** The group agreed on all commands of this build, so no command needs a check. */
+  get isComplete(): boolean {
+    this.#refreshAgreement();
+    return this.#isComplete;
+  }
+
+  /** The names of commands that the log may hold. */
+  get agreedNames(): ReadonlySet<string> {
+    this.#refreshAgreement();
+    return this.#agreedNames;
+  }
+
+  /** The highest form that values of a new command may have. */
+  get logForm(): ValueForm {
+    return valueFormOf(this.#o.raftNode()?.duties.agreed);
+  }
+
+  /**
+   * The highest form of values that this node may send. Undefined before any agreement. It comes from the applied agreement, which holds for each later leader.
+   */
+  get agreedForm(): ValueForm | undefined {
+    const agreed = this.#o.raftNode()?.replica.agreed;
+    return agreed === undefined ? undefined : valueFormOf(agreed);
+  }
+
+  /** The group agreed on all commands that this node sent, and still does. */
+  get areOwnAgreed(): boolean {
+    this.#refreshAgreement();
+    return this.#early.size === 0;
+  }
+
+  /**
+   * Checks whether commands may be sent. It is enough that all members support them, because the leader proposes the agreement when a command arrives.
+   *
+   * An absent member's last report still counts, so that a command can be used for the first time while a member is down.
+   *
+   * @param isLate - the deadline has passed, so a member that never reported support counts as lacking it
+   */
+  supportOf(names: readonly string[], isLate: boolean): CommandSupport {
+    const agreed = this.agreedNames;
+    if (names.every((name) => agreed.has(name))) return "agreed";
+    if (this.#agreed === undefined) return "waiting";
+    const members = this.#members();
+    const lacking = members.filter(({ support }) => names.some((name) => support?.commands.includes(name) === false));
+    const unknown = members.filter((other) => this.#isReportExpected(other));
+    if (isLate) lacking.push(...unknown.filter(({ peer }) => !this.#supportedAllBefore(peer, names)));
+    if (lacking.length > 0) return lacking.map(({ peer }) => peer).slice(0, UNSUPPORTED_MEMBERS_MAX);
+    if (unknown.length > 0 || this.#emulatesLegacyMember) return "waiting";
+    for (const name of names) if (!agreed.has(name)) this.#early.add(name);
+    return "agreed";
+  }
+
+  /** Records a command that reached this leader before the group agreed on it. */
+  want(name: string): void {
+    if (this.own.commands.includes(name)) this.#wanted.add(name);
+  }
+
+  /** The members, including this one, whose state machine is older than this peer's. */
+  behind({ machine }: Bond): readonly PeerId[] {
+    const others = this.#members().filter(({ support }) => (support?.version ?? 0) < (machine?.version ?? 0));
+    const own = others.some(({ peer }) => peer === this.#o.selfId) ? [] : [this.#o.selfId];
+    return [...own, ...others.map(({ peer }) => peer)].slice(0, UNSUPPORTED_MEMBERS_MAX);
+  }
+
+  /** The next agreement, if one is due. @param agreed - the last one in the log */
+  next(agreed: Support | undefined): Support | undefined {
+    const commands = new Set([...this.#wanted, ...this.#commandsOfLegacyMembers()]);
+    this.#wanted.clear();
+    const members = this.#members();
+    if (members.some((other) => this.#isReportExpected(other))) return undefined;
+    const known = members.map(({ support }) => support).filter((support) => support !== undefined);
+    const areAllReachable = members.every(({ isReachable }) => isReachable);
+    const isSettled = (what: "format" | "version", value: number): boolean =>
+      areAllReachable && (this.#emulatesLegacyMember || this.#o.bonds().memberVersions.settlesInMs(what, value) === 0);
+    return decideVersion(agreed, known, { commands, isSettled });
+  }
+
+  /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
+  canApplyLog(bond: Bond | undefined): boolean | undefined {
+    const agreed = this.#requiredSupport;
+    if (agreed === undefined) return true;
+    // A backup has no signature, so any will do until the restored group agrees on one.
+    const isAgreed = this.#o.raftNode()?.replica.agreed !== undefined;
+    return bond?.machine && (isAgreed ? canApply(bond.machine, agreed) : bond.machine.version >= agreed.version);
+  }
+
+  /** The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though its state machine is halted. */
+  refusalOf(peer: PeerId, version: number): string | undefined {
+    const raftNode = this.#o.raftNode();
+    const agreed = this.#requiredSupport;
+    if (agreed === undefined || version >= agreed.version) return undefined;
+    if (raftNode?.voters.some((voter) => peerOf(voter) === peer) === true) return undefined;
+    return `the group runs version ${agreed.version} of its state machine; version ${version} is too old`;
+  }
+
+  /** What a member must support: the agreement, or until a restored group has one, the version of its state. */
+  get #requiredSupport(): Support | undefined {
+    const replica = this.#o.raftNode()?.replica;
+    const version = replica?.restoredVersion;
+    return replica?.agreed ?? (version === undefined ? undefined : { format: RELEASED_FORMAT, version, commands: [] });
+  }
+
+  #refreshAgreement(): void {
+    const agreed = this.#o.raftNode()?.duties.agreed;
+    if (agreed === this.#agreed) return;
+    const names = agreed === undefined ? NONE : new Set(agreed.commands);
+    // An agreement is gone if its leader was replaced before the commit, or if a new version drops the command.
+    for (const name of this.#agreedNames) if (this.own.commands.includes(name)) this.#early.add(name);
+    for (const name of names) this.#early.delete(name);
+    this.#agreed = agreed;
+    this.#agreedNames = names;
+    this.#isComplete = agreed !== undefined && this.own.commands.every((name) => names.has(name));
+  }
+
+  /** This member behaves like a 0.1.0 member, for upgrade tests. */
+  get #emulatesLegacyMember(): boolean {
+    return this.own.format === RELEASED_FORMAT;
+  }
+
+  /** The commands of 0.1.0 members. They send nothing before the agreement, so it cannot wait for them. */
+  #commandsOfLegacyMembers(): readonly string[] {
+    const supports = this.#o.bonds().all.map(({ machine }) => machine);
+    return [this.own, ...supports].flatMap((support) => (support?.format === RELEASED_FORMAT ? support.commands : []));
+  }
+
+  /** This peer supported all these commands when it was last connected. It has reconnected and is about to report again. */
+  #supportedAllBefore(peer: PeerId, names: readonly string[]): boolean {
+    const last = this.#o.bonds().memberVersions.lastOf(peer);
+    return last !== undefined && names.every((name) => last.commands.includes(name));
+  }
+
+  /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
+  #isReportExpected({ support, isReachable }: MemberSupport): boolean {
+    return support === undefined && (isReachable || !this.#o.bonds().memberVersions.hasChecked);
+  }
+
+  /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */
+  #members(): MemberSupport[] {
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined) return [];
+    const bonds = this.#o.bonds();
+    const voters = new Set(raftNode.voters.map(peerOf));
+    const members = [...voters].map((peer): MemberSupport => {
+      if (peer === this.#o.selfId) return { peer, support: this.own, isReachable: true };
+      const bond = bonds.get(peer);
+      if (bond === undefined) return { peer, support: bonds.memberVersions.lastOf(peer), isReachable: false };
+      return { peer, support: bond.machine, isReachable: true };
+    });
+    for (const bond of bonds.all) {
+      const { peer, status, machine } = bond;
+      const isSpare = status.isEligible && status.role === "reader" && status.incarnation === raftNode.incarnation;
+      if (isSpare && !voters.has(peer) && this.canApplyLog(bond))
+        members.push({ peer, support: machine, isReachable: true });
+    }
+    return members;
+  }
+}

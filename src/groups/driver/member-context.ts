@@ -1,0 +1,135 @@
+import type { PeerDirectory } from "../../discovery/index.ts";
+import type { ConditionWaits, Env, EventLog, GroupProblems, Logger, Scope, SharedTimers } from "../../env/index.ts";
+import type { PeerId, UniqueId } from "../../identity/index.ts";
+import type { IncarnationId, StorageFactory } from "../../storage/index.ts";
+import type { Support } from "../log/version-agreement.ts";
+import type { MachineRuntime } from "../machine/runtime.ts";
+import type { CheckedRule } from "../peers/access-rule-options.ts";
+import type { Bonds, BondsOptions } from "../peers/bonds.ts";
+import type { RolePermissions } from "../peers/role-permissions.ts";
+import type { SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
+import type { ReplicaEvents } from "../replica/replica.ts";
+import type { CommandCompatibility } from "./command-compatibility.ts";
+import type { DiskFullTracker } from "./disk-full-tracker.ts";
+import type { GroupMonitor } from "./group-monitor.ts";
+import type { KnownVoters } from "./known-voters.ts";
+import type { MemberStats } from "./member-stats.ts";
+import type { PendingRestores } from "./pending-restores.ts";
+import type { Proposer } from "./proposer.ts";
+import type { Timing } from "./raft-driver.ts";
+
+/** Whether a member is idle. Implemented by `Ticker`. */
+export interface Activity {
+  /** The group has been idle for a second, and the application does not depend on this member's lease. */
+  readonly isResting: boolean;
+  /** How long ago the last event was. 0 during the first second, and while anything is pending. */
+  readonly idleMs: number;
+  onHibernation(): void;
+}
+
+/** What a step of Raft meant for the member. For a heartbeat, all are false. */
+export interface StepOutcome {
+  /** The `MemberView` differs from that of the previous step. */
+  readonly hasChanged: boolean;
+  /** The log has grown, or more of it is committed. */
+  readonly hasMoved: boolean;
+  /** The duties ran just before the step. */
+  readonly hasRunDuties: boolean;
+  /** This leader has no lease, or has just gained one. */
+  readonly isLeaseUnsteady: boolean;
+}
+
+/** What the parts of a member share: its options, its connections, and the callbacks for reporting changes. */
+export interface MemberContext {
+  readonly knownVoters: KnownVoters;
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly selfId: PeerId;
+  readonly groupId: UniqueId;
+  readonly networkId: UniqueId;
+  readonly runtime: MachineRuntime;
+  readonly timing: Timing;
+  /** The name of the group. */
+  readonly name: string;
+  /** The maximum number of voters. The leader's value applies. */
+  readonly maxVoters: number;
+  /** The number of members needed to form the group. Undefined for a member that never votes. */
+  readonly expect?: number | undefined;
+  readonly snapshotEveryEntries: number | undefined;
+  /** Whole states are compared this often. Default: ten minutes. */
+  readonly compareEveryMs?: number | undefined;
+  /** See `GroupCode`. */
+  readonly snapshotTurnBytesMin?: number | undefined;
+  readonly logger: Logger;
+  /** Reports problems of this group. */
+  readonly problems: GroupProblems;
+  readonly probe: GroupMonitor | undefined;
+  readonly bonds: Bonds;
+  readonly roles: RolePermissions;
+  readonly directory: Pick<PeerDirectory, "get" | "inGroup">;
+  readonly sharedLinks: SharedHeartbeatLinks;
+  /** The number of groups on this node. */
+  readonly groupCount: () => number;
+  /** This member never votes, and is connected to a few others only. */
+  readonly isObserver: boolean;
+  /** This member is about to leave the group. */
+  isLeaving(): boolean;
+  readonly conditions: ConditionWaits;
+  readonly proposer: Pick<Proposer, "onBatch" | "onRepeats" | "onSession" | "onSessionEnd" | "isAwaited">;
+  /** The replica's events that do not go to the proposer. */
+  readonly replicaEvents: Omit<ReplicaEvents, keyof Proposer>;
+  readonly compatibility: CommandCompatibility;
+  readonly stats: MemberStats;
+  readonly diskSpace: DiskFullTracker;
+  readonly ticker: Activity;
+  /** A part changed something that other parts, other members or the application may depend on. */
+  onChange(): void;
+  onStep(step: StepOutcome): void;
+  onApplied(): void;
+  /** The replica's state was replaced without applying the commands that led to it. */
+  onRestored(): void;
+  onStorageFailure(cause: unknown): void;
+  /** Stops the member, after a broken invariant or an impossible option. */
+  onStop(cause: unknown): void;
+}
+
+/** The options of a member. */
+export type MemberOptions = Pick<
+  MemberContext,
+  | "env"
+  | "selfId"
+  | "groupId"
+  | "networkId"
+  | "runtime"
+  | "timing"
+  | "name"
+  | "maxVoters"
+  | "snapshotEveryEntries"
+  | "compareEveryMs"
+  | "snapshotTurnBytesMin"
+  | "isObserver"
+  | "logger"
+  | "problems"
+  | "probe"
+  | "knownVoters"
+  | "groupCount"
+> &
+  Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
+    readonly storage: StorageFactory;
+    /** The `require` of the first `join`. `RolePermissions` has the current one. */
+    readonly rule: CheckedRule;
+    /** The timers that all groups of this node share. */
+    readonly timers: SharedTimers;
+    /** Remembers new leaders. Default: they are only logged. */
+    readonly events?: EventLog | undefined;
+    /** The commands and formats that this build can apply. */
+    readonly support: Support;
+    /** The number of members needed to form the group. Undefined for a member that never votes. */
+    readonly expect: number | undefined;
+    /** A store of this incarnation is quarantined at startup. */
+    readonly discard: IncarnationId | undefined;
+    /** An export to form the group from. */
+    readonly from: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
+    /** The backups waiting to be restored on this node. Default: none. */
+    readonly backups?: PendingRestores | undefined;
+  };

@@ -1,0 +1,243 @@
+import type { PeerDirectory } from "../../discovery/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { memberId, peerOf } from "../log/member-id.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import {
+  haveOthersLeft,
+  isGone,
+  isOvertaken,
+  isSucceeded,
+  type Seen,
+  servingRival,
+  shouldSetAside,
+  startsWithState,
+} from "./formation-rules.ts";
+import type { LostMembers } from "./lost-members.ts";
+import type { Merging } from "./merging.ts";
+
+/** An incarnation is abandoned after this time if it does not open, has no leader, or was recovered elsewhere. */
+const ABANDON_AFTER_MS = 10_000;
+/** An observer without a leader dials the last addresses of its missing voters this often. */
+const PROBE_EVERY_MS = 5_000;
+
+interface ReviewOptions {
+  readonly directory: PeerDirectory;
+  readonly lost: LostMembers;
+  readonly merging: Merging;
+  readonly context: MemberContext;
+  readonly expect: number | undefined;
+  readonly keepsBackup: () => boolean;
+  readonly self: () => Seen;
+  readonly others: () => readonly Seen[];
+}
+
+/** Decides when a store has to be abandoned, because its incarnation can never serve again. */
+export class AbandonStoreRule {
+  readonly #o: ReviewOptions;
+  #boundUs = 0;
+  /** Undefined while there is a leader. */
+  #leaderlessSinceUs: number | undefined = 0;
+  #probedUs = 0;
+
+  constructor(options: ReviewOptions) {
+    this.#o = options;
+  }
+
+  /** A store got an incarnation, or was opened with one. */
+  begin(): void {
+    this.#boundUs = this.#nowUs();
+    this.#leaderlessSinceUs = this.#boundUs;
+  }
+
+  /** Called whenever the leader may have changed. An idle member does not call it for minutes. */
+  recordLeader(hasLeader: boolean): void {
+    this.#leaderlessSinceUs = hasLeader ? undefined : (this.#leaderlessSinceUs ?? this.#nowUs());
+  }
+
+  get isLeaderlessForLong(): boolean {
+    return this.#isLeaderlessFor(ABANDON_AFTER_MS);
+  }
+
+  #isLeaderlessFor(ms: number): boolean {
+    return this.#leaderlessSinceUs !== undefined && this.#nowUs() - this.#leaderlessSinceUs > ms * 1_000;
+  }
+
+  /**
+   * Dials the in-memory voters that discovery dropped for being unresponsive, while a new member waits. Their hosts may be back by now, and a refused
+   * connection or a different peer at their address proves that they have exited.
+   */
+  probeVoters({ voters, incarnation }: RaftNode): void {
+    const { context, directory, lost } = this.#o;
+    if (!context.isObserver || !this.isLeaderlessForLong) return;
+    if (this.#nowUs() - this.#probedUs < PROBE_EVERY_MS * 1_000 || !this.#seesNewMember(incarnation)) return;
+    this.#probedUs = this.#nowUs();
+    for (const voter of voters) {
+      const peer = peerOf(voter);
+      if (!lost.isVolatile(voter) || lost.has(voter) || directory.get(peer) !== undefined) continue;
+      const known = context.knownVoters.get(peer);
+      if (known !== undefined) context.bonds.probe(peer, known.addresses);
+    }
+  }
+
+  /** The reason to quarantine the store, if any. */
+  verdictOn(raftNode: RaftNode): string | undefined {
+    if (this.#hasSuccessor(raftNode)) return "the group was recovered from a log that has all of this store's entries";
+    if (this.isExtinct(raftNode))
+      return "all of its voters were in-memory and have exited, so the group restarts empty";
+    if (this.#isPermanentlyLeaderless(raftNode))
+      return "the voters that this observer followed were in-memory and have exited";
+    if (this.#isStrandedEmptyLearner(raftNode))
+      return "its log is empty, and so are the logs of all reachable members of its group";
+    if (this.#incarnationOfInitialMember(raftNode) !== undefined)
+      return "the group was still empty when the member that formed it abandoned it";
+    if (this.#isObservedGroupGone(raftNode)) return "the incarnation that this observer followed no longer exists";
+    if (this.#isSuperseded(raftNode)) return "its restored state never served, and the group has formed without it";
+    if (raftNode.role !== "voter") return undefined;
+    if (raftNode.isOpen)
+      return this.#haveOtherVotersLeft(raftNode) ? "the other voters left before any command was written" : undefined;
+    return this.#hasOpeningTimedOut(raftNode) ? "its group did not finish forming in time" : undefined;
+  }
+
+  /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */
+  nextOf(raftNode: RaftNode): IncarnationId | undefined {
+    return this.#incarnationOfInitialMember(raftNode) ?? this.#servingRivalOf(raftNode);
+  }
+
+  /** True if the group was recovered from a log that contains all of this one. Missing voters may still return, so this takes some time. */
+  #hasSuccessor(raftNode: RaftNode): boolean {
+    if (raftNode.seesQuorum || !this.isLeaderlessForLong) return false;
+    const own = this.#o.self().status;
+    return this.#o.others().some(({ status }) => status.isOpen && isSucceeded(own, status));
+  }
+
+  /**
+   * True if an in-memory group has lost all its other voters and can never elect a leader again. A voter that holds a
+   * command keeps its store, because it may be the last complete copy, which `recover` can use.
+   *
+   * A restarting proxy or a published port can refuse connections on behalf of a live voter, so the group must also
+   * have been leaderless for as long as it takes to declare a voter dead.
+   */
+  isExtinct(raftNode: RaftNode): boolean {
+    const { status } = this.#o.self();
+    const { timing } = this.#o.context;
+    if (!status.isVolatile || !status.isEligible || !raftNode.isOpen || raftNode.leader !== undefined) return false;
+    const others = raftNode.voters.filter((voter) => voter !== raftNode.self);
+    if (
+      others.length === 0 ||
+      !others.every((voter) => this.#isVoterLost(voter)) ||
+      !this.#isLeaderlessFor(timing.removeDeadAfterMs)
+    )
+      return false;
+    if (this.#seesVoter(raftNode)) return false;
+    return raftNode.role === "reader" || !raftNode.hasCommands;
+  }
+
+  /**
+   * True if an observer's in-memory group can never have a leader again, and a new member is waiting. That member would otherwise follow the observer's dead
+   * incarnation forever. An observer connects to few members and can prove nothing about the rest. So once it knows that an in-memory member was lost, a voter
+   * that it never met counts as lost when discovery drops it.
+   */
+  #isPermanentlyLeaderless(raftNode: RaftNode): boolean {
+    const { voters, leader, incarnation } = raftNode;
+    if (!this.#o.context.isObserver || voters.length === 0 || leader !== undefined || !this.isLeaderlessForLong)
+      return false;
+    const { lost, directory } = this.#o;
+    const hasExited = (voter: MemberId): boolean =>
+      this.#isVoterLost(voter) || (!lost.hasMet(voter) && directory.get(peerOf(voter)) === undefined);
+    if (lost.all.length === 0 || voters.filter(hasExited).length * 2 < voters.length || this.#seesVoter(raftNode))
+      return false;
+    return this.#seesNewMember(incarnation);
+  }
+
+  #seesNewMember(incarnation: IncarnationId): boolean {
+    const isNew = ({ status }: Seen): boolean =>
+      status.isEligible && (status.incarnation !== incarnation || status.last.index === 0);
+    return this.#o.others().some(isNew);
+  }
+
+  #isVoterLost(voter: MemberId): boolean {
+    return this.#o.lost.has(voter) && this.#o.context.bonds.get(peerOf(voter))?.member !== voter;
+  }
+
+  /** The voters may have changed since this member last learned of them, so this relies on what the others report. */
+  #seesVoter({ incarnation }: RaftNode): boolean {
+    return this.#o.others().some(({ status }) => status.incarnation === incarnation && status.role === "voter");
+  }
+
+  /** True for a learner that has no entries and cannot get any. It must not prevent others from forming the group. */
+  #isStrandedEmptyLearner(raftNode: RaftNode): boolean {
+    if (this.#o.context.isObserver || raftNode.role === "voter" || raftNode.leader !== undefined) return false;
+    if (raftNode.driver.raft.last.index > 0 || !this.isLeaderlessForLong) return false;
+    if (this.#awaitsRestoredState(raftNode)) return false;
+    return !this.#o.others().some(({ status }) => status.incarnation === raftNode.incarnation && status.last.index > 0);
+  }
+
+  /** True if this member follows a restored group, and could only form an empty one if it were free: it sees no backup and no other group. */
+  #awaitsRestoredState({ incarnation }: RaftNode): boolean {
+    if (!startsWithState(incarnation) || this.#o.self().status.isVolatile || this.#o.keepsBackup()) return false;
+    return !this.#o.others().some(({ status }) => status.isRestoring || status.isOpen);
+  }
+
+  /**
+   * The current incarnation of a member that formed a group alone, if this learner still follows its previous one. The previous store is gone, so that incarnation
+   * never has a leader again, and the current one honors its guarantees. A member that cannot report that it left may have added voters, so in that case this takes
+   * some time.
+   */
+  #incarnationOfInitialMember(raftNode: RaftNode): IncarnationId | undefined {
+    const [initialMember] = raftNode.voters;
+    if (initialMember === undefined || raftNode.role === "voter" || raftNode.isUsed || raftNode.leader !== undefined)
+      return undefined;
+    const seen = this.#o.others().find(({ peer }) => peer === peerOf(initialMember));
+    if (seen === undefined || memberId(seen.peer, seen.status.storeId) === initialMember) return undefined;
+    const { isOpen, incarnation, left } = seen.status;
+    if (!left.includes(raftNode.incarnation) && !this.isLeaderlessForLong) return undefined;
+    return isOpen && incarnation !== raftNode.incarnation ? incarnation : undefined;
+  }
+
+  #isObservedGroupGone(raftNode: RaftNode): boolean {
+    const { isObserver, timing } = this.#o.context;
+    if (!isObserver || raftNode.role === "voter") return false;
+    return (
+      this.#isLeaderlessFor(timing.removeDeadAfterMs) &&
+      isGone(this.#o.self().status, this.#o.others(), this.#o.directory.bootstrapPeers)
+    );
+  }
+
+  #isSuperseded(raftNode: RaftNode): boolean {
+    const { role, voters, duties, incarnation } = raftNode;
+    const isWaitingAlone = role === "voter" && voters.length === 1 && duties.restoreGate.votersNeeded !== undefined;
+    if (isWaitingAlone && isOvertaken(incarnation, this.#o.others())) return true;
+    return this.#servingRivalOf(raftNode) !== undefined;
+  }
+
+  /** A log that the gate holds has no command, so giving it up loses no acknowledged write. */
+  #servingRivalOf({ duties, incarnation }: RaftNode): IncarnationId | undefined {
+    return duties.restoreGate.votersNeeded === undefined ? undefined : servingRival(incarnation, this.#o.others());
+  }
+
+  /** True if all other voters left an open incarnation that holds no command. */
+  #haveOtherVotersLeft(raftNode: RaftNode): boolean {
+    return raftNode.voters.length > 1 && !raftNode.hasCommands && haveOthersLeft(raftNode, this.#o.others());
+  }
+
+  /** True if an incarnation did not open in time. */
+  #hasOpeningTimedOut(raftNode: RaftNode): boolean {
+    const sinceUs = raftNode.isLeader ? this.#boundUs : (this.#leaderlessSinceUs ?? this.#nowUs());
+    return shouldSetAside({
+      incarnation: raftNode.incarnation,
+      voters: raftNode.voters,
+      expect: this.#o.expect ?? raftNode.voters.length,
+      self: this.#o.self(),
+      others: this.#o.others().filter((other) => !this.#o.merging.isAgreedWith(other)),
+      isLeader: raftNode.isLeader,
+      hasLeader: raftNode.leader !== undefined,
+      isGraceOver: this.#nowUs() - sinceUs > ABANDON_AFTER_MS * 1_000,
+    });
+  }
+
+  #nowUs(): number {
+    return this.#o.context.env.clock.monotonicUs();
+  }
+}

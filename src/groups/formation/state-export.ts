@@ -1,0 +1,295 @@
+import { createHash } from "node:crypto";
+import { assert, LIMITS, MosaikError, mosaikError, orAborted, type SnapshotRefusal } from "../../env/index.ts";
+import type { IncarnationId, Storage } from "../../storage/index.ts";
+import { DecodeError } from "../../wire/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { ENTRY_COMMANDS } from "../log/entry-codec.ts";
+import { appliedIn } from "../log/failure-records.ts";
+import { memberId } from "../log/member-id.ts";
+import type { ChunkCollector } from "../machine/plain/plain-chunks.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { emptyReplica, replayStore } from "../raft-node/replay-store.ts";
+import { machineFailed, type Replica } from "../replica/replica.ts";
+import { SnapshotChunker } from "../replica/snapshot-chunker.ts";
+import { type FormerIncarnation, type ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
+import { Pause } from "../replica/time-slicing.ts";
+import { firstTerm, writeNewIncarnation } from "./new-incarnation.ts";
+
+// An export consists of a magic number, a version, the data of a snapshot as members send it to each other, and the SHA-256 of all that.
+const MAGIC = Buffer.from("mosaikex");
+const VERSION = 1;
+const HEAD = Uint8Array.of(...MAGIC, VERSION);
+const HASH_BYTES = 32;
+const NAME_PIECE_BYTES = 32;
+/** The log of an imported group starts here, as if its first entry had produced the state. */
+const BEGIN = { index: 1, term: 1 };
+/** Positions and times above this would leave too little headroom. */
+const NUMBER_MAX = 2 ** 52;
+
+/**
+ * Encodes the group's name as `origins`, the only field of an export that 0.1.0 and 0.2.0 read and then discard. Each origin holds 32 bytes of the name in its
+ * id and their count in its position, so the eight origins fit the longest name.
+ */
+function nameAsOrigins(name: string): FormerIncarnation[] {
+  const bytes = Buffer.from(name);
+  return Array.from({ length: Math.ceil(bytes.length / NAME_PIECE_BYTES) }, (_, at) => {
+    const id = Buffer.alloc(NAME_PIECE_BYTES);
+    const position = bytes.copy(id, 0, at * NAME_PIECE_BYTES);
+    return { incarnation: id.toString("hex") as IncarnationId, last: { index: 0, term: 0 }, position };
+  });
+}
+
+/** Returns undefined for an export of 0.1.0 or 0.2.0, which has no origins. */
+function nameIn({ origins }: ReplicaState): string | undefined {
+  const pieces = origins.map(({ incarnation, position }) => Buffer.from(incarnation, "hex").subarray(0, position));
+  return pieces.length === 0 ? undefined : Buffer.concat(pieces).toString();
+}
+
+export function snapshotRefused(reason: SnapshotRefusal, cause?: unknown): MosaikError<"snapshot-refused"> {
+  return mosaikError("snapshot-refused", REASONS[reason], { outcome: "not-applied", details: { reason }, cause });
+}
+
+const REASONS: Readonly<Record<SnapshotRefusal, string>> = {
+  "no-state": "this member has no state yet",
+  "no-snapshot": "the state machine does not support taking or restoring snapshots",
+  changed: "the log was compacted faster than it could be read; try again",
+  "group-exists": "the group already exists on this node or a reachable one, and an import can only create a new group",
+  damaged: "the data is not an export, or is damaged or truncated",
+  "source-failed": "reading the source failed; see `cause`",
+  "other-machine": "the export is from a different state machine",
+  "newer-version": "the export is from a newer version of mosaik or of the state machine",
+};
+
+export interface ExportSummary {
+  readonly position: number;
+  /** Later log entries with commands that may have been acknowledged. Counted only without a leader, because otherwise they are writes in flight. */
+  readonly entriesLeftOut: number;
+}
+
+/** The last entry known to be committed. A restarted member applies nothing until it has a leader, so its log may know more than its replica. */
+function exportRange({ driver: { raft }, replica, leader }: RaftNode): { upTo: number; entriesLeftOut: number } {
+  const applied = Math.max(replica.index, raft.base.index);
+  const tail = raft.entriesFrom(applied + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
+  const upTo = Math.max(applied, raft.commit, appliedIn(tail));
+  const later = tail.filter(({ index, kind }) => index > upTo && kind === ENTRY_COMMANDS);
+  return { upTo, entriesLeftOut: leader === undefined ? later.length : 0 };
+}
+
+/**
+ * Exports the state that this member knows to be committed. The bytes come from a copy, so a slow consumer does not block the group.
+ *
+ * @throws `snapshot-refused`, `machine-failed`; the reason of `signal`, or of the member's end
+ */
+export async function* exportState(
+  context: MemberContext,
+  raftNode: RaftNode | undefined,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array, ExportSummary, void> {
+  if (raftNode === undefined) throw snapshotRefused("no-state");
+  const { upTo, entriesLeftOut } = exportRange(raftNode);
+  const pause = new Pause(context.env, signal, context.scope.signal);
+  await raftNode.driver.written();
+  const replayed = await replayStore(context, raftNode.storage, pause, { from: upTo, upTo }, raftNode.failures);
+  if (replayed === undefined) throw snapshotRefused("changed");
+  const { replica, inDoubt } = replayed;
+  if (!replica.isOpen) throw snapshotRefused("no-state");
+  raftNode.inDoubt.report(raftNode.inDoubt.read(inDoubt));
+  const summary = { position: replica.position, entriesLeftOut };
+  replica.beginIncarnation(raftNode.incarnation);
+  for (const origin of nameAsOrigins(context.name)) replica.beginIncarnation(raftNode.incarnation, origin);
+  const pieces = replica.encodeSnapshot();
+  if (pieces === undefined) throw snapshotRefused("no-snapshot");
+  const hash = createHash("sha256");
+  for (const chunk of chunksOf(pieces)) {
+    signal?.throwIfAborted();
+    hash.update(chunk);
+    yield chunk;
+    if (pause.isDue) await pause.take();
+  }
+  if (entriesLeftOut > 0) {
+    const message = "the backup omits later log entries, which may hold acknowledged writes; `recover` keeps them";
+    context.logger.warn({ group: context.name, ...summary }, message);
+  }
+  yield Uint8Array.from(hash.digest());
+  return summary;
+}
+
+function* chunksOf(pieces: Iterable<Uint8Array>): Generator<Uint8Array, void, void> {
+  const chunker = new SnapshotChunker();
+  chunker.add(HEAD);
+  for (const piece of pieces) {
+    const chunk = chunker.add(piece);
+    if (chunk !== undefined) yield chunk;
+  }
+  const chunk = chunker.end();
+  if (chunk !== undefined) yield chunk;
+}
+
+/** Decodes an export from pieces of any size. @internal */
+export class ExportReader {
+  readonly #hash = createHash("sha256");
+  readonly #decoder: SnapshotDecoder;
+  #head = 0;
+  /** The last bytes so far, which may be the hash. */
+  #rest: Buffer = Buffer.alloc(0);
+
+  /** @param chunks - collects the chunks of the state for the state machine that restores them */
+  constructor(chunks: ChunkCollector) {
+    this.#decoder = new SnapshotDecoder(chunks);
+  }
+
+  /** @throws DecodeError; `snapshot-refused` for a newer version */
+  push(bytes: Uint8Array): void {
+    this.feed(bytes);
+    while (this.decodeNext());
+  }
+
+  /** Takes bytes without decoding them. Then call `decodeNext` until it returns false. */
+  feed(bytes: Uint8Array): void {
+    const all = Buffer.concat([this.#rest, bytes]);
+    const end = Math.max(0, all.length - HASH_BYTES);
+    this.#rest = Buffer.from(all.subarray(end));
+    const content = all.subarray(0, end);
+    this.#hash.update(content);
+    const from = this.#readHeader(content);
+    if (from < content.length) this.#decoder.feed(content.subarray(from));
+  }
+
+  /** @throws DecodeError */
+  decodeNext(): boolean {
+    return this.#decoder.decodeNext();
+  }
+
+  /** @throws DecodeError */
+  end(): ReplicaState {
+    if (!this.#hash.digest().equals(this.#rest)) throw new DecodeError("the checksum does not match the data");
+    return this.#decoder.end();
+  }
+
+  #readHeader(content: Buffer): number {
+    let at = 0;
+    for (; this.#head < HEAD.length && at < content.length; at++, this.#head++) {
+      const byte = content[at] as number;
+      if (this.#head < MAGIC.length ? byte !== MAGIC[this.#head] : byte === 0) throw new DecodeError("not an export");
+      if (this.#head === MAGIC.length && byte > VERSION) throw snapshotRefused("newer-version");
+    }
+    return at;
+  }
+}
+
+/**
+ * Reads an export into a replica. Nothing is stored yet.
+ *
+ * @throws `snapshot-refused`, `machine-failed`
+ */
+export async function readImport(
+  context: MemberContext,
+  storage: Storage,
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<Replica> {
+  const { runtime, compatibility, selfId } = context;
+  if (storage.incarnation !== undefined) throw snapshotRefused("group-exists");
+  const replica = emptyReplica(context);
+  if (!replica.canTransferState) throw snapshotRefused("no-snapshot");
+  const state = await readState(context, source);
+  const { machine, agreed } = state;
+  if (machine.name !== runtime.name) throw snapshotRefused("other-machine");
+  const isNewer = machine.version > runtime.version || (agreed?.version ?? 0) > runtime.version;
+  if (isNewer || (agreed?.format ?? 0) > compatibility.own.format) throw snapshotRefused("newer-version");
+  checkNumbers(state);
+  replica.restore({ ...BEGIN, voters: [memberId(selfId, storage.storeId)] }, state);
+  if (replica.failure !== undefined) throw machineFailed(replica.failure, "not-applied");
+  return replica;
+}
+
+/** Validates a whole export without its state machine, and discards the state. @throws `snapshot-refused`; the reason of the scope's end */
+export async function checkExport(
+  context: Pick<MemberContext, "env" | "scope">,
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<{ readonly position: number; readonly group: string | undefined }> {
+  const state = await readFacts(context, source);
+  checkNumbers(state);
+  return { position: state.position, group: nameIn(state) };
+}
+
+/** Like `readState`, but discards the chunks of the state machine. */
+export function readFacts(
+  context: Pick<MemberContext, "env" | "scope">,
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<ReplicaState> {
+  const nothing: ChunkCollector = { add: () => {}, [Symbol.iterator]: () => [].values() };
+  return readState({ ...context, runtime: { intake: () => nothing } }, source);
+}
+
+/** @throws `snapshot-refused` */
+function checkNumbers({ position, timeMs }: ReplicaState): void {
+  if (Math.max(position, timeMs) > NUMBER_MAX) throw snapshotRefused("damaged");
+}
+
+/**
+ * Decodes a whole export. Yields to the event loop regularly, because an in-memory source would not. @internal
+ *
+ * @throws `snapshot-refused`
+ */
+export async function readState(
+  context: Pick<MemberContext, "env" | "scope"> & { readonly runtime: Pick<MemberContext["runtime"], "intake"> },
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<ReplicaState> {
+  const { scope, runtime } = context;
+  const reader = new ExportReader(runtime.intake());
+  const pause = new Pause(context.env, context.scope.signal);
+  try {
+    for await (const bytes of untilAborted(source, scope.signal)) {
+      if (!(bytes instanceof Uint8Array)) throw new DecodeError("not bytes");
+      for (let at = 0; at < bytes.length; at += LIMITS.snapshotChunkBytes) {
+        reader.feed(bytes.subarray(at, at + LIMITS.snapshotChunkBytes));
+        do if (pause.isDue) await pause.take();
+        while (reader.decodeNext());
+      }
+    }
+    return reader.end();
+  } catch (cause) {
+    if (cause instanceof DecodeError) throw snapshotRefused("damaged", cause);
+    if (MosaikError.is(cause) || scope.isClosed) throw cause;
+    throw snapshotRefused("source-failed", cause);
+  }
+}
+
+/** Iterates a source that may never answer. An abort ends the wait. @throws the reason of `signal` */
+async function* untilAborted<T>(
+  source: AsyncIterable<T> | Iterable<T>,
+  signal: AbortSignal,
+): AsyncGenerator<T, void, void> {
+  const iterator = Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]();
+  let isDone = false;
+  try {
+    while (!isDone) {
+      signal.throwIfAborted();
+      const next = await orAborted(Promise.resolve(iterator.next()), signal);
+      isDone = next.done === true;
+      if (next.done !== true) yield next.value;
+    }
+  } finally {
+    if (!isDone) void (async () => iterator.return?.())().catch(() => undefined);
+  }
+}
+
+/** True if an import made this store, and no member has run on it since then. */
+export function isImported({ last, hardState, snapshot }: Storage): boolean {
+  return snapshot?.index === BEGIN.index && last.index === BEGIN.index && hardState.term === firstTerm(BEGIN.term);
+}
+
+/** Atomically forms a single-member group with this state. @param mayBegin - as for `writeNewIncarnation` @throws as `writeNewIncarnation` */
+export async function writeImport(
+  context: MemberContext,
+  storage: Storage,
+  incarnation: IncarnationId,
+  replica: Replica,
+  mayBegin: () => Promise<boolean>,
+): Promise<boolean> {
+  replica.beginIncarnation(incarnation);
+  const pieces = replica.encodeSnapshot();
+  assert(pieces !== undefined, "a restored state machine can take a snapshot");
+  const pause = new Pause(context.env, context.scope.signal);
+  return writeNewIncarnation({ context, storage, incarnation, pieces, last: BEGIN, term: BEGIN.term, pause, mayBegin });
+}

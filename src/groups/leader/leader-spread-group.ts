@@ -1,0 +1,155 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import type { RaftDriver } from "../driver/raft-driver.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { Bond } from "../peers/bond.ts";
+import { observersOf } from "../peers/observer-peers.ts";
+import type { Replica } from "../replica/replica.ts";
+import { supportsSpreading } from "./chosen-leader.ts";
+import type { LeaderDuties } from "./leader-duties.ts";
+import type { Placement } from "./leader-spread-rule.ts";
+import type { LeaderSpreader, Spreadable } from "./leader-spreader.ts";
+
+/** A group moves only once all its voters have been connected to each other for this long, so that a crash loop or a rolling deploy does not move it repeatedly. */
+const STABLE_MS = 30_000;
+/** A target must have applied what the leader had applied at most this long ago. Members report their position only once a second. */
+const APPLY_LAG_MS = 5_000;
+
+/** The parts of a `RaftNode` that spreading uses. */
+export interface SpreadNode {
+  readonly leader: PeerId | undefined;
+  readonly voters: readonly MemberId[];
+  readonly driver: RaftDriver;
+  readonly duties: LeaderDuties;
+  readonly replica: Replica;
+}
+
+/** Connects one group to the node's `LeaderSpreader`: reports changes to it, and decides whether the group may move, and to which voters. */
+export class LeaderSpreadGroup implements Spreadable {
+  readonly #c: MemberContext;
+  readonly #spreader: LeaderSpreader;
+  readonly #raftNode: () => SpreadNode | undefined;
+  readonly #wasWilling = new WeakMap<Bond, boolean>();
+  /** Since when a member has been connected to all voters. */
+  readonly #reachesSinceUs = new WeakMap<Bond, number>();
+  /** At the last check, the group had a member that might not reach a different leader. */
+  #isNeededHere = false;
+  #leader: PeerId | undefined;
+  #voters: readonly MemberId[] | undefined;
+  #holds = 0;
+  /** A recent position of this leader, which a target has to reach. */
+  #mark: { readonly position: number; readonly atUs: number } | undefined;
+
+  constructor(context: MemberContext, spreader: LeaderSpreader, raftNode: () => SpreadNode | undefined) {
+    this.#c = context;
+    this.#spreader = spreader;
+    this.#raftNode = raftNode;
+    spreader.add(this);
+  }
+
+  get settledLeader(): PeerId | undefined {
+    const node = this.#raftNode();
+    return node?.driver.raft.isHandingOver === true ? undefined : node?.leader;
+  }
+
+  /** Keeps spreading from moving leadership away from this member until `work` has settled. */
+  async holdDuring(work: () => Promise<void>): Promise<void> {
+    this.#holds++;
+    try {
+      await work();
+    } finally {
+      this.#holds--;
+      this.#spreader.wake();
+    }
+  }
+
+  onView({ leader, voters }: Readonly<{ leader: PeerId | undefined; voters: readonly MemberId[] | undefined }>): void {
+    if (leader === this.#leader && voters === this.#voters) return;
+    this.#leader = leader;
+    this.#voters = voters;
+    this.#spreader.wake();
+  }
+
+  /** A member connected, or reported a new status. */
+  onBond(bond: Bond): void {
+    if (!bond.status.isEligible) return;
+    if (!reachesVoters(bond)) this.#reachesSinceUs.delete(bond);
+    else if (!this.#reachesSinceUs.has(bond)) {
+      this.#reachesSinceUs.set(bond, this.#c.env.clock.monotonicUs());
+      this.#spreader.wake();
+    }
+    if (this.#wasWilling.get(bond) === isWilling(bond)) return;
+    this.#wasWilling.set(bond, isWilling(bond));
+    this.#spreader.wake();
+  }
+
+  /** A member may have left. */
+  onPeersChange(): void {
+    if (this.#isNeededHere) this.#spreader.wake();
+  }
+
+  announce(): void {
+    this.#c.onChange();
+  }
+
+  close(): void {
+    this.#spreader.delete(this);
+  }
+
+  placement(): Placement | undefined {
+    const node = this.#raftNode();
+    if (node?.leader === undefined) return undefined;
+    const isHeld = this.#holds > 0 || node.duties.chosen.isChosen || this.#c.timing.spreadLeaders === false;
+    const mayMove = node.driver.isLeader && !isHeld;
+    this.#isNeededHere = mayMove && !this.#allReachVoters;
+    const bonds = mayMove && !this.#isNeededHere ? this.#bondsToOtherVoters(node) : [];
+    const candidates = bonds.filter(isWilling).map(({ peer }) => peer);
+    return { id: this.#c.groupId, leader: node.leader, voters: node.voters.map(peerOf), candidates };
+  }
+
+  moveTo(to: PeerId, surplus: number): boolean {
+    const { env, logger, name } = this.#c;
+    const node = this.#raftNode();
+    if (node === undefined || !node.duties.isServing || !node.duties.mayLead) return false;
+    const nowUs = env.clock.monotonicUs();
+    const bonds = this.#bondsToOtherVoters(node);
+    const target = bonds.find(({ peer }) => peer === to);
+    const isStable = (bond: Bond): boolean => nowUs - (this.#reachesSinceUs.get(bond) ?? nowUs) >= STABLE_MS * 1_000;
+    if (target === undefined || !bonds.every(isStable)) return false;
+    if (this.#mark === undefined || nowUs - this.#mark.atUs > APPLY_LAG_MS * 1_000)
+      this.#mark = { position: node.replica.position, atUs: nowUs };
+    if (target.status.position < this.#mark.position || !node.duties.handOverIfSmooth(target)) return false;
+    const text = `transferring leadership of group \`${name}\` to spread leaders over the nodes`;
+    logger.info({ group: name, to, surplus }, text);
+    return true;
+  }
+
+  /** True if every member is known to reach every voter. That is never known of an observer, because it connects to only a few members. */
+  get #allReachVoters(): boolean {
+    const { bonds, directory, groupId } = this.#c;
+    return bonds.all.every(reachesVoters) && directory.inGroup(observersOf(groupId)).length === 0;
+  }
+
+  /** The connections to all other voters. Empty if one is missing, because a degraded group should keep the leader that works. */
+  #bondsToOtherVoters({ voters }: SpreadNode): Bond[] {
+    const { bonds, selfId } = this.#c;
+    const others: Bond[] = [];
+    for (const voter of voters) {
+      if (peerOf(voter) === selfId) continue;
+      const bond = bonds.get(peerOf(voter));
+      if (bond?.member !== voter) return [];
+      others.push(bond);
+    }
+    return others;
+  }
+}
+
+function reachesVoters(bond: Bond): boolean {
+  return supportsSpreading(bond) && bond.status.reachesVoters;
+}
+
+function isWilling(bond: Bond): boolean {
+  const { role, isLeaving, isReluctant, isFull, isUnfit } = bond.status;
+  return role === "voter" && !(isLeaving || isReluctant || isFull || isUnfit);
+}

@@ -1,0 +1,150 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { test } from "node:test";
+import { peer, sharedLinks } from "../../../test/support/groups/kit.ts";
+import { DecodeError } from "../../wire/index.ts";
+import type { Bond } from "./bond.ts";
+import type { BondFrame } from "./frames.ts";
+import { GROUP_FEATURE, type SharedHeartbeatLinks } from "./shared-heartbeat-links.ts";
+
+const [BOB, JOBS, LOCKS, MAPS] = [peer("bob"), peer("jobs"), peer("locks"), peer("maps")];
+const HEARTBEAT = { type: "raft", binding: new Uint8Array(8), messages: [{ type: "timeout-now", term: 1 }] } as const;
+const ANSWER = {
+  ...HEARTBEAT,
+  messages: [{ type: "append-reply", term: 1, round: 1, index: 1, conflict: undefined }],
+} as const;
+
+class FakeBond {
+  readonly peer = BOB;
+  readonly sent: BondFrame[] = [];
+  readonly received: BondFrame[] = [];
+  isOpen = true;
+  isResting = true;
+  closedWith: string | undefined;
+  unansweredShared = 0;
+  wasHeardShared = false;
+  readonly sinceUs = 7;
+  readonly link = { features: GROUP_FEATURE.sharedHeartbeats as number, queuedBytes: 0, isInitiator: true };
+  send(frame: BondFrame): boolean {
+    this.sent.push(frame);
+    return true;
+  }
+  recordHeard(isShared: boolean): void {
+    this.unansweredShared = 0;
+    this.wasHeardShared = isShared;
+  }
+  async close(_code: number, reason: string): Promise<void> {
+    this.closedWith = reason;
+  }
+}
+
+function share(links: SharedHeartbeatLinks, group: typeof JOBS, onFrame?: (frame: BondFrame) => void): FakeBond {
+  const bond = new FakeBond();
+  links.add({
+    group,
+    bond: bond as unknown as Bond,
+    isResting: () => bond.isResting,
+    onOffer: () => undefined,
+    onFrame: onFrame ?? ((frame) => bond.received.push(frame)),
+  });
+  return bond;
+}
+
+test("the link of the first group that rests carries the heartbeats of all", () => {
+  const links = sharedLinks();
+  const [jobs, locks, maps] = [share(links, JOBS), share(links, LOCKS), share(links, MAPS)];
+  const carriersOf = (): number[] => {
+    for (const { sent } of [jobs, locks, maps]) sent.length = 0;
+    maps.unansweredShared = 0;
+    links.send(MAPS, maps as unknown as Bond, HEARTBEAT);
+    return [jobs, locks, maps].map(({ sent }) => sent.length);
+  };
+  deepEqual(carriersOf(), [1, 0, 0]);
+  deepEqual(jobs.sent, [{ ...HEARTBEAT, type: "shared-raft", group: MAPS }]);
+  equal(links.send(JOBS, jobs as unknown as Bond, HEARTBEAT), false, "its own link is the one");
+
+  jobs.isResting = false;
+  deepEqual(carriersOf(), [0, 1, 0], "one that works may have megabytes to send");
+  jobs.isResting = true;
+  jobs.link.queuedBytes = 1_000_000;
+  deepEqual(carriersOf(), [0, 1, 0]);
+  jobs.link.queuedBytes = 0;
+  jobs.link.features = 0;
+  deepEqual(carriersOf(), [0, 1, 0], "Version 0.1.0 would skip the frame");
+  links.remove(LOCKS, locks as unknown as Bond);
+  maps.unansweredShared = 0;
+  equal(links.send(MAPS, maps as unknown as Bond, HEARTBEAT), false, "nobody else is left");
+});
+
+test("a frame reaches the group that it names, if that has a bond with the same peer", () => {
+  const links = sharedLinks();
+  const [jobs, locks] = [share(links, JOBS), share(links, LOCKS)];
+  links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
+  links.deliver(peer("eve"), { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
+  links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: MAPS });
+  deepEqual([jobs.received, locks.received], [[], [HEARTBEAT]]);
+});
+
+test("what a group refuses ends its own bond, not the one that carried it", () => {
+  const links = sharedLinks();
+  const jobs = share(links, JOBS);
+  const locks = share(links, LOCKS, () => {
+    throw new DecodeError("Raft term is implausibly far ahead");
+  });
+  links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
+  deepEqual([jobs.closedWith, locks.closedWith], [undefined, "Raft term is implausibly far ahead"]);
+});
+
+test("the bond that took the place of another stays when that one ends", () => {
+  const links = sharedLinks();
+  const former = share(links, JOBS);
+  const now = share(links, JOBS);
+  links.remove(JOBS, former as unknown as Bond);
+  links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: JOBS });
+  deepEqual([former.received, now.received], [[], [HEARTBEAT]]);
+});
+
+test("after two heartbeats without an answer the group's own link is taken: the other one may be dead", () => {
+  const links = sharedLinks();
+  share(links, JOBS);
+  const locks = share(links, LOCKS);
+  const send = (): boolean => links.send(LOCKS, locks as unknown as Bond, HEARTBEAT);
+  deepEqual([send(), send(), send(), send()], [true, true, false, false]);
+  locks.recordHeard(false);
+  equal(send(), true);
+});
+
+test("an answer takes the way that the question took", () => {
+  const links = sharedLinks();
+  share(links, JOBS);
+  const locks = share(links, LOCKS);
+  const answer = (): boolean => links.send(LOCKS, locks as unknown as Bond, ANSWER);
+  equal(answer(), false);
+  links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
+  equal(answer(), true);
+  locks.recordHeard(false);
+  equal(answer(), false);
+});
+
+test("who listens hears of each link that a peer makes", () => {
+  const links = sharedLinks();
+  const by: unknown[] = [];
+  const unsubscribe = links.onDialled((peer) => by.push(peer));
+  share(links, JOBS);
+  equal(links.lastDialledUs(BOB), Number.NEGATIVE_INFINITY, "we dialled");
+  const shareDialled = (group: typeof JOBS): void => {
+    const bond = new FakeBond();
+    bond.link.isInitiator = false;
+    links.add({
+      group,
+      bond: bond as unknown as Bond,
+      isResting: () => true,
+      onFrame: () => {},
+      onOffer: () => undefined,
+    });
+  };
+  shareDialled(LOCKS);
+  equal(links.lastDialledUs(BOB), 7);
+  unsubscribe();
+  shareDialled(MAPS);
+  deepEqual(by, [BOB]);
+});

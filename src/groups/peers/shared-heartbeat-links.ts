@@ -1,0 +1,201 @@
+import { type Env, LIMITS } from "../../env/index.ts";
+import type { PeerId, UniqueId } from "../../identity/index.ts";
+import { DecodeError } from "../../wire/index.ts";
+import type { Bond } from "./bond.ts";
+import type { BondFrame } from "./frames.ts";
+import type { BeatFrame, SeatOffer } from "./heartbeat-frame-codec.ts";
+import { PairHeartbeat, type Seat, type Sleeper } from "./pair-heartbeat.ts";
+
+/** Features that a node announces in the hello of a link, as bits. */
+export const GROUP_FEATURE = {
+  /** The node accepts heartbeats of its other groups over this link. */
+  sharedHeartbeats: 1,
+  /** The node accepts several links multiplexed over one connection. */
+  carrier: 2,
+  /** The node removes a lost voter if an operator asks for it. */
+  removal: 4,
+  /** The node supports a group's `require`, and waits while a member has not evaluated it yet. */
+  roles: 8,
+  /** The member adds the history's base to the term that it reports to the application. Since 0.3.0. */
+  termBase: 16,
+  /** The member answers the frames of a custom state sync, even if its state machine has none. Since 0.3.0. */
+  stateSync: 32,
+  /** The node answers `beat`, so its quiet groups can hibernate. Since 0.3.0. */
+  hibernation: 64,
+  /** The member takes part in spreading leaders, and tells the target of a leadership transfer if it was requested. Since 0.3.0. */
+  spreading: 128,
+} as const;
+
+/** A link with a longer queue carries no heartbeats for other groups, because they could arrive too late. */
+const QUEUED_BYTES_MAX = 65_536;
+/** After this many unanswered heartbeats the shared link may be dead, so the next one uses the group's own link before an election timeout expires. */
+const UNANSWERED_MAX = 2;
+
+type RaftFrame = BondFrame & { readonly type: "raft" };
+
+/** A group's connection with a peer, as the other groups of this node use it. */
+export interface SharedBond {
+  readonly group: UniqueId;
+  readonly bond: Bond;
+  /** Nothing changed in this group for a second, and nothing is pending. */
+  isResting(): boolean;
+  onFrame(frame: RaftFrame): void;
+  /** The peer asks this group's member to hibernate. @returns the member if it does */
+  onOffer(offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined;
+}
+
+export interface SharedHeartbeatLinksOptions {
+  readonly env: Env;
+  readonly timers: Pick<Env, "after">;
+  readonly selfId: PeerId;
+  /** How many of the groups that two nodes share get a dedicated connection. */
+  readonly ownConnectionsMax?: number | undefined;
+  /** False for tests of upgrades, in which this node behaves like an earlier version. */
+  readonly mayHibernate: boolean;
+}
+
+/**
+ * Sends the heartbeats of all of this node's idle groups over one link per peer.
+ * Two nodes have one link per shared group, so that groups do not block each other. Heartbeats on hundreds of links would keep a node busy, so idle groups send
+ * theirs over a single link, in one write.
+ */
+export class SharedHeartbeatLinks {
+  readonly #byPeer = new Map<PeerId, Map<UniqueId, SharedBond>>();
+  readonly #dialledUs = new Map<PeerId, number>();
+  readonly #listeners = new Set<(peer: PeerId) => void>();
+  /** Groups that this node is in, and the ids under which their observers are advertised. */
+  readonly #groups = new Map<UniqueId, UniqueId>();
+  readonly #heartbeats = new Map<PeerId, PairHeartbeat>();
+  readonly #ownConnectionsMax: number;
+  readonly #o: SharedHeartbeatLinksOptions;
+
+  constructor(options: SharedHeartbeatLinksOptions) {
+    this.#o = options;
+    this.#ownConnectionsMax = options.ownConnectionsMax ?? LIMITS.ownConnectionsMax;
+  }
+
+  enter(group: UniqueId, observers: UniqueId): void {
+    this.#groups.set(group, observers);
+  }
+
+  leave(group: UniqueId): void {
+    this.#groups.delete(group);
+  }
+
+  /**
+   * True if the link of this group shares a connection with others. The first few groups get dedicated connections, so that they do not block each other.
+   *
+   * @param advertised - the ids that the peer advertises
+   */
+  isCarried(group: UniqueId, advertised: readonly UniqueId[]): boolean {
+    let before = 0;
+    for (const [other, observers] of this.#groups) {
+      if (before >= this.#ownConnectionsMax) break;
+      if (other < group && (advertised.includes(other) || advertised.includes(observers))) before++;
+    }
+    return before >= this.#ownConnectionsMax;
+  }
+
+  /** Calls `listener` for each peer that opens a link to this node. @returns a function that unsubscribes */
+  onDialled(listener: (peer: PeerId) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Adds a group's connection, replacing its previous one to the same peer. */
+  add(shared: SharedBond): void {
+    const { group, bond } = shared;
+    const bonds = this.#byPeer.get(bond.peer) ?? new Map<UniqueId, SharedBond>();
+    this.#byPeer.set(bond.peer, bonds);
+    bonds.set(group, shared);
+    if (bond.link.isInitiator) return;
+    this.#dialledUs.set(bond.peer, bond.sinceUs);
+    for (const listener of this.#listeners) listener(bond.peer);
+  }
+
+  remove(group: UniqueId, bond: Bond): void {
+    const bonds = this.#byPeer.get(bond.peer);
+    if (bonds?.get(group)?.bond !== bond) return;
+    bonds.delete(group);
+    if (bonds.size > 0) return;
+    this.#byPeer.delete(bond.peer);
+    this.#dialledUs.delete(bond.peer);
+    this.#heartbeats.get(bond.peer)?.close();
+    this.#heartbeats.delete(bond.peer);
+  }
+
+  /** The heartbeat between this node and the peer. Undefined if the link is closed, or one of the two cannot hibernate. */
+  heartbeatOf({ peer, link, isOpen }: Bond): PairHeartbeat | undefined {
+    const { env, timers, selfId, mayHibernate } = this.#o;
+    if (!mayHibernate || !isOpen || (link.features & GROUP_FEATURE.hibernation) === 0) return undefined;
+    const known = this.#heartbeats.get(peer);
+    if (known !== undefined) return known;
+    const heartbeat = new PairHeartbeat({
+      env,
+      timers,
+      isLower: selfId < peer,
+      pickBond: (current, failed) => this.#bondForBeat(peer, current, failed),
+      onOffer: (offer, seatFor) => this.#byPeer.get(peer)?.get(offer.group)?.onOffer(offer, seatFor),
+    });
+    this.#heartbeats.set(peer, heartbeat);
+    return heartbeat;
+  }
+
+  onBeat(bond: Bond, frame: BeatFrame): void {
+    this.heartbeatOf(bond)?.onBeat(bond, frame);
+  }
+
+  /** When this peer last opened a link to this node, on the monotonic clock. `-Infinity` if it has none. */
+  lastDialledUs(peer: PeerId): number {
+    return this.#dialledUs.get(peer) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /**
+   * Sends a heartbeat of an idle group, or the answer to one, over another group's link.
+   *
+   * @returns false if no such link can be used, in which case the caller uses the group's own link
+   */
+  send(group: UniqueId, bond: Bond, { binding, messages }: RaftFrame): boolean {
+    const { unansweredShared, wasHeardShared } = bond;
+    const isAnswer = messages.every(({ type }) => type === "append-reply");
+    if (isAnswer ? !wasHeardShared : unansweredShared >= UNANSWERED_MAX) return false;
+    const shared = this.#hibernatingWith(bond.peer);
+    if (shared === undefined || shared.group === group) return false;
+    if (!isAnswer) bond.unansweredShared++;
+    shared.bond.send({ type: "shared-raft", group, binding, messages });
+    return true;
+  }
+
+  /** Delivers a frame that arrived over another group's link. It is ignored if its group is not connected to the peer. */
+  deliver(peer: PeerId, { group, binding, messages }: BondFrame & { readonly type: "shared-raft" }): void {
+    const shared = this.#byPeer.get(peer)?.get(group);
+    if (shared?.bond.isOpen !== true) return;
+    shared.bond.recordHeard(true);
+    try {
+      shared.onFrame({ type: "raft", binding, messages });
+    } catch (cause) {
+      if (!(cause instanceof DecodeError)) throw cause;
+      void shared.bond.close(cause.closeCode, cause.message);
+    }
+  }
+
+  /** Keeps the current link while it is idle and works. Otherwise takes the next one, preferably that of an idle group. */
+  #bondForBeat(peer: PeerId, current: Bond | undefined, failed: Bond | undefined): Bond | undefined {
+    if (current?.isOpen === true && current !== failed && current.link.queuedBytes < QUEUED_BYTES_MAX) return current;
+    const all = [...(this.#byPeer.get(peer)?.values() ?? [])];
+    const next = all.findIndex(({ bond }) => bond === current) + 1;
+    const able = [...all.slice(next), ...all.slice(0, next)].filter(({ bond }) => this.heartbeatOf(bond) !== undefined);
+    return (able.find(mayShare) ?? able[0])?.bond;
+  }
+
+  #hibernatingWith(peer: PeerId): SharedBond | undefined {
+    for (const shared of this.#byPeer.get(peer)?.values() ?? []) if (mayShare(shared)) return shared;
+    return undefined;
+  }
+}
+
+function mayShare({ bond, isResting }: SharedBond): boolean {
+  const { features, queuedBytes } = bond.link;
+  const canRead = (features & GROUP_FEATURE.sharedHeartbeats) !== 0;
+  return canRead && bond.isOpen && queuedBytes < QUEUED_BYTES_MAX && isResting();
+}

@@ -1,0 +1,37 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { test } from "node:test";
+import { clockOf, LIMITS } from "../env/index.ts";
+import { UniqueId } from "../identity/index.ts";
+import { HistoryRecorder } from "./history-recorder.ts";
+
+const id = UniqueId.from("orders");
+
+test("the history of a group has its last points, the oldest first, and a rate", () => {
+  let nowMs = 0;
+  const history = new HistoryRecorder(clockOf({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 }));
+  const calls = { sumSeconds: 0, buckets: [[Number.POSITIVE_INFINITY, 0]] };
+  const member = { state: "online", position: 0, stats: { calls } };
+  const note = (): void => history.record([{ id, member }] as never);
+  deepEqual([history.of(id), history.perSecond(id, member)], [[], undefined]);
+  for (let count = 1; count <= LIMITS.historyPointsMax + 20; count++) {
+    nowMs += 5_000;
+    member.position += 50;
+    // Two calls of 10 ms come before each second point.
+    if (count % 2 === 0) {
+      calls.sumSeconds += 0.02;
+      calls.buckets = [[Number.POSITIVE_INFINITY, count]];
+    }
+    note();
+  }
+  const points = history.of(id);
+  equal(points.length, LIMITS.historyPointsMax);
+  deepEqual(points[0], { atMs: 21 * 5_000, position: 21 * 50, calls: 20, callsMs: 200 });
+  deepEqual(points.at(-1), { atMs: nowMs, position: member.position, calls: 200, callsMs: 2_000 });
+  equal(history.perSecond(id, member), 10);
+  Object.assign(member, { incarnation: "recovered", position: 1e15 });
+  equal(history.perSecond(id, member), undefined);
+  note();
+  equal(history.of(id).length, 1);
+  history.record([]);
+  deepEqual(history.of(id), []);
+});

@@ -1,0 +1,98 @@
+import { type Clock, LIMITS } from "../env/index.ts";
+import type { JoinedMember } from "../groups/index.ts";
+import type { UniqueId } from "../identity/index.ts";
+
+/** Where a group was at a moment. */
+export interface HistoryPoint {
+  /** By the wall clock, in ms since 1970. */
+  readonly atMs: number;
+  /** Commands that this member had applied. */
+  readonly position: number;
+  /** All calls of this node so far, and the time that they took together, from `execute` to the result. */
+  readonly calls: number;
+  readonly callsMs: number;
+}
+
+/** A rate is computed from this many points, over at least this much time. */
+const RATE_POINTS = 6;
+const RATE_MS_MIN = 1_000;
+/** Numbers of one point. */
+export const POINT_NUMBERS = 4;
+
+/** Remembers positions and calls of a node's groups for a quarter of an hour. */
+export class HistoryRecorder {
+  readonly #clock: Clock;
+  readonly #groups = new Map<UniqueId, Points>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Adds a point for each group, and forgets groups that this node has left. Called every `LIMITS.historyIntervalMs`. */
+  record(members: readonly JoinedMember[]): void {
+    const atMs = this.#clock.wallMs();
+    const ids = new Set(members.map(({ id }) => id));
+    for (const id of [...this.#groups.keys()]) if (!ids.has(id)) this.#groups.delete(id);
+    for (const { id, member } of members) {
+      // While a member reads its store, the position goes from 0 to where it was. That is no rate of commands.
+      if (member.state === "joining") continue;
+      const { sumSeconds, buckets } = member.stats.calls;
+      const known = this.#groups.get(id);
+      // Positions jump with a new incarnation, which is no rate either.
+      const points =
+        known !== undefined && known.incarnation === member.incarnation ? known : new Points(member.incarnation);
+      this.#groups.set(id, points);
+      const calls = buckets.at(-1)?.[1] ?? 0;
+      points.add({ atMs, position: member.position, calls, callsMs: Math.round(sumSeconds * 1_000) });
+    }
+  }
+
+  /** The points of a group, the oldest first. */
+  of(group: UniqueId): readonly HistoryPoint[] {
+    return this.#groups.get(group)?.last(LIMITS.historyPointsMax) ?? [];
+  }
+
+  /**
+   * Commands applied in a second, from half a minute ago until now.
+   *
+   * @param member - its present position and incarnation
+   * @returns undefined while the remembered time is too short
+   */
+  perSecond(
+    group: UniqueId,
+    { position, incarnation }: { position: number; incarnation?: string | undefined },
+  ): number | undefined {
+    const points = this.#groups.get(group);
+    const first = points?.last(RATE_POINTS)[0];
+    if (first === undefined || points?.incarnation !== incarnation) return undefined;
+    const ms = this.#clock.wallMs() - first.atMs;
+    return ms < RATE_MS_MIN ? undefined : Math.max(0, ((position - first.position) * 1_000) / ms);
+  }
+}
+
+/** The last points of one group, as plain numbers. Every node keeps them for every group, and objects would take three times the memory. */
+class Points {
+  readonly incarnation: string | undefined;
+  /** The fields of each point, in their order. Once it is full, the newest point replaces the oldest. */
+  readonly #numbers = new Float64Array(LIMITS.historyPointsMax * POINT_NUMBERS);
+  #added = 0;
+
+  constructor(incarnation: string | undefined) {
+    this.incarnation = incarnation;
+  }
+
+  add({ atMs, position, calls, callsMs }: HistoryPoint): void {
+    this.#numbers.set([atMs, position, calls, callsMs], (this.#added % LIMITS.historyPointsMax) * POINT_NUMBERS);
+    this.#added++;
+  }
+
+  /** The last `count` points at most, oldest first. */
+  last(count: number): readonly HistoryPoint[] {
+    const length = Math.min(count, this.#added, LIMITS.historyPointsMax);
+    return Array.from({ length }, (_, index) => {
+      const at = ((this.#added - length + index) % LIMITS.historyPointsMax) * POINT_NUMBERS;
+      const [atMs = 0, position = 0, calls = 0, callsMs = 0] = this.#numbers.subarray(at, at + POINT_NUMBERS);
+      return { atMs, position, calls, callsMs };
+    });
+  }
+}

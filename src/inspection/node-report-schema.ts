@@ -1,0 +1,225 @@
+import { boolean, list, number, object, optional, peerId, text, texts } from "./schema-builders.ts";
+
+export type ReportedProblem = ReturnType<typeof reportedProblem>;
+const reportedProblem = object({
+  code: text,
+  /** Distinguishes problems with the same code. Equal on all nodes that report the same fact, such as the id of an unreachable voter. */
+  key: text,
+  /** The id of the group concerned. */
+  group: optional(text),
+  message: text,
+  sinceMs: number,
+});
+
+export type CollectionReport = ReturnType<typeof collectionReport>;
+const collectionReport = object({
+  name: text,
+  /** The kind of collection, such as `map`, `priority-queue` or `locks`. */
+  kind: text,
+  entries: number,
+});
+
+export type LockReport = ReturnType<typeof lockReport>;
+const lockReport = object({
+  /** The name of the locks that it belongs to. */
+  collection: text,
+  /** As text, and shortened if it is long. Version 0.2.0 does not report it. */
+  key: optional(text),
+  /** The id of the peer that holds it. Of several holders the first one. */
+  holder: peerId,
+  holders: number,
+  /** The token of the first holder's lease, which distinguishes the locks of one collection. */
+  token: number,
+  /** The lock has been held at least since this time. A node keeps 15 minutes of history, in steps of 5 s. */
+  sinceMs: number,
+  /** Calls that wait for it. */
+  waiting: number,
+});
+
+export type QueueReport = ReturnType<typeof queueReport>;
+export const queueReport = object({
+  name: text,
+  counts: object({
+    waiting: number,
+    delayed: number,
+    blocked: number,
+    running: number,
+    done: number,
+    failed: number,
+    cancelled: number,
+  }),
+  workers: number,
+  isPaused: boolean,
+  /** How long ago the oldest waiting job first became due. Undefined if no job is waiting. */
+  oldestWaitingMs: optional(number),
+});
+
+/** Statistics of a collection group, without entries. */
+export type CollectionsReport = ReturnType<typeof collectionsReport>;
+const collectionsReport = object({
+  /** The memory that all collections take, and the memory that they may take. */
+  bytes: number,
+  bytesMax: number,
+  count: number,
+  /** Those with most entries, of `count`. */
+  listed: list(collectionReport),
+  lockCount: number,
+  /** Some of the `lockCount` held locks: most waiters first, then longest held. */
+  locks: list(lockReport),
+  /** Calls that wait for any lock. */
+  waiting: number,
+  /** Both are undefined if the group has no job queues. */
+  queueCount: optional(number),
+  /** Some of the `queueCount` queues: those whose jobs have no worker, then those with the most jobs. */
+  queues: optional(list(queueReport)),
+});
+
+/** One member's view of a group. A group with its own secret or `require` reports only the fields up to `votersConnected`. */
+export type GroupReport = ReturnType<typeof groupReport>;
+const groupReport = object({
+  id: text,
+  state: text,
+  voters: number,
+  /** Only two members may vote, so a single failure can stop the group. */
+  isPair: optional(boolean),
+  votersConnected: number,
+  name: optional(text),
+  term: optional(number),
+  leader: optional(text),
+  /** The ids of the voters. */
+  voterIds: optional(texts),
+  /** The ids of the voters that this member cannot reach. */
+  missingIds: optional(texts),
+  /** Commands that this member applied. */
+  position: optional(number),
+  /** Commands applied in a second, over the last half minute. */
+  perSecond: optional(number),
+  /** Only on the leader: committed log entries that the slowest reachable voter has not acknowledged yet. */
+  lag: optional(number),
+  /** Undefined if the group runs a custom state machine. */
+  collections: optional(collectionsReport),
+});
+
+export type PeerReport = ReturnType<typeof peerReport>;
+const peerReport = object({
+  id: peerId,
+  name: text,
+  addresses: texts,
+  /** When an unreachable voter was last heard from. Undefined for other peers. */
+  heardMs: optional(number),
+  /** The validators' descriptions of its tickets, and their expiry. Undefined if no rule has admitted it. */
+  admitted: optional(object({ by: texts, untilMs: optional(number) })),
+  isRelay: optional(boolean),
+  /** Only from a relay: whether it can open a circuit to this peer. */
+  hasRelayLink: optional(boolean),
+  /** The relays that carry links between the reporting node and this peer. */
+  relayedBy: optional(list(peerId)),
+});
+
+export type StreamPeerReport = ReturnType<typeof streamPeerReport>;
+const streamPeerReport = object({
+  id: peerId,
+  values: number,
+  missed: number,
+  /** Values that wait for the consumer. */
+  queued: number,
+  /** The part of the values that the consumer got, over the last half minute, from 0 to 1. Undefined if there were none. */
+  share: optional(number),
+});
+
+export type StreamReport = ReturnType<typeof streamReport>;
+const streamReport = object({
+  name: text,
+  /** `producer` or `consumer`. */
+  role: text,
+  /** Values sent, once for each consumer, or received, since the node opened the stream. */
+  values: number,
+  /** Values that consumers wanted and did not get. */
+  missed: number,
+  /** The linked consumers of a producer, or the linked producers of a consumer. */
+  peerCount: number,
+  /** Some of these, the slowest ones first. */
+  peers: list(streamPeerReport),
+});
+
+export type ServiceReport = ReturnType<typeof serviceReport>;
+const serviceReport = object({
+  name: text,
+  /** `server` or `caller`. */
+  role: text,
+  /** Calls that a server has started or a caller has finished. */
+  calls: number,
+  /** Handlers that failed, or calls that got no answer. A `Rejection` is not a failure. */
+  failed: number,
+  /** Handlers that are running, or calls that were sent and wait for their reply. */
+  inFlight: number,
+  /** Calls that wait for a server. Always 0 on a server. */
+  queued: number,
+});
+
+export type AdmissionReport = ReturnType<typeof admissionReport>;
+const admissionReport = object({
+  /** Peers that this node knows of, and does not admit. */
+  notAdmitted: list(
+    object({
+      id: peerId,
+      name: text,
+      /** True if a validator cannot decide right now, false if the peer is rejected. */
+      isUndecided: boolean,
+      reason: text,
+    }),
+  ),
+});
+
+export type RotationReport = ReturnType<typeof rotationReport>;
+const rotationReport = object({
+  /** The number of the node's secrets. */
+  secrets: number,
+  /** `new` if the node got its first secret after the others, `old` if it got another one later, `unknown` if it got them together. */
+  first: text,
+  /** The visitor has proved the node's first secret. */
+  isFirstProved: boolean,
+  /** The ids of linked peers that have not. */
+  peersWithoutFirst: texts,
+});
+
+/** A node's report to an inspection client. Plain JSON; later versions only add fields. */
+export type NodeReport = ReturnType<typeof readReport>;
+
+/**
+ * Checks a report that came from a node. Unknown fields are dropped.
+ *
+ * @throws DecodeError
+ */
+export const readReport = object({
+  version: number,
+  /** The wall clock of the node. */
+  atMs: number,
+  id: text,
+  name: text,
+  addresses: texts,
+  isRelay: optional(boolean),
+  /** The version of mosaik. */
+  software: text,
+  isReady: boolean,
+  /** The node's uptime. */
+  upMs: number,
+  /** The memory of the whole process. Undefined in a simulation. */
+  memoryBytes: optional(number),
+  /** Free space on the data directory's disk. Undefined without a data directory. */
+  diskFreeBytes: optional(number),
+  problems: list(reportedProblem),
+  groups: list(groupReport),
+  /** Other nodes that this one knows, including unreachable voters of its groups. */
+  peers: list(peerReport),
+  /** Streams that the node produces or consumes: the first ones of `streamCount`. A stream that it does both with is there twice. */
+  streams: optional(list(streamReport)),
+  streamCount: optional(number),
+  /** The first services of `serviceCount`, once for each role that the node has in them. Version 0.2.0 reports neither field. */
+  services: optional(list(serviceReport)),
+  serviceCount: optional(number),
+  /** Undefined if the network has no `require` on this node. */
+  admission: optional(admissionReport),
+  /** Undefined unless the node has several secrets. */
+  rotation: optional(rotationReport),
+});

@@ -1,0 +1,184 @@
+import type { PeerDirectory, PeerEntry } from "../../discovery/index.ts";
+import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env/index.ts";
+import { type GroupRegistry, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
+import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
+import type { RelayServer } from "../../relay/index.ts";
+import type { ServiceRegistry, ServiceStats } from "../../services/index.ts";
+import type { Link } from "../../wire/index.ts";
+import type { HistoryRecorder } from "../history-recorder.ts";
+import type {
+  CollectionsReport,
+  GroupReport,
+  NodeReport,
+  PeerReport,
+  ReportedProblem,
+  ServiceReport,
+} from "../node-report-schema.ts";
+import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
+import type { RecentStreamCounts, ReportedStreams } from "./recent-stream-counts.ts";
+
+const REPORT_VERSION = 1;
+/** Other nodes in a report, voters first. */
+const PEERS_MAX = 1_024;
+
+/** Collections that are listed in a report, and locks: of one group, and of all groups together. */
+const LISTED = { ofGroup: 64, ofAll: 1_024 } as const;
+
+const SERVICES_MAX = 128;
+/** The errors that no server counts. */
+const UNANSWERED = ["no-reply", "no-server", "overloaded"];
+
+/** The collections of a group in numbers, without the times that a report has. */
+type CollectionsNumbers = Omit<CollectionsReport, "locks"> & {
+  readonly locks: readonly (Omit<CollectionsReport["locks"][number], "sinceMs"> & { readonly position: number })[];
+};
+
+/** The parts of a node that its report is made of. */
+export interface ReportedNode {
+  readonly clock: Clock;
+  /** The monotonic clock when the node started. */
+  readonly startedUs: number;
+  readonly directory: PeerDirectory;
+  readonly admission: ReportedAdmission;
+  /** Undefined unless this node is a relay. */
+  readonly relay: RelayServer | undefined;
+  readonly links: ReadonlySet<Link>;
+  readonly secretHistory: SecretHistory;
+  readonly groups: GroupRegistry;
+  readonly problems: Problems;
+  readonly knownVoters: KnownVoters;
+  /** Undefined in a simulation. */
+  readonly memoryBytes: (() => number) | undefined;
+  /** Undefined without a data directory. */
+  readonly disk: { readonly freeBytes: number | undefined } | undefined;
+  readonly isReady: () => boolean;
+  readonly history: HistoryRecorder;
+  readonly streams: ReportedStreams;
+  readonly streamHistory: RecentStreamCounts;
+  readonly services: Pick<ServiceRegistry, "statsOfEach">;
+  /** A collection group's statistics, listing at most `listedMax` collections and locks. Undefined for other groups. */
+  readonly collections: (group: UniqueId, listedMax: number) => CollectionsNumbers | undefined;
+}
+
+/** The report of this node for visitors: its own state, and the groups and peers that it sees. */
+export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
+  const { clock, directory, groups, problems } = node;
+  const members = groups.members;
+  for (const { member } of members) member.updateProblems();
+  const { id, name, addresses, isRelay } = directory.self;
+  return {
+    version: REPORT_VERSION,
+    atMs: clock.wallMs(),
+    id,
+    name,
+    addresses,
+    isRelay,
+    software: VERSION,
+    isReady: node.isReady(),
+    upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
+    memoryBytes: node.memoryBytes?.(),
+    diskFreeBytes: node.disk?.freeBytes,
+    problems: problems.keyed.map((problem) => {
+      // The group may have gained its rule or secret after the problem started.
+      const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
+      return reportProblem({ ...problem, isSecret }, directory.self.network);
+    }),
+    groups: members.map((joined) => reportGroup(joined, node)),
+    peers: reportPeers(node),
+    admission: reportAdmission(node.admission),
+    rotation: node.secretHistory.report(inspector),
+    ...node.streamHistory.report(node.streams),
+    ...reportServices(node.services.statsOfEach),
+  };
+}
+
+function reportProblem(
+  { code, key, group, isSecret, message, sinceMs }: KeyedProblem,
+  network: UniqueId,
+): ReportedProblem {
+  if (group === undefined) return { code, key, message, sinceMs };
+  const id = idOfName(network, group);
+  // The message would reveal the group's name.
+  const hidden = `group ${UniqueId.short(id)}, which only its members may see, has a problem`;
+  const reported = isSecret ? `${hidden} (\`${code}\`): \`status()\` on a member has the details` : message;
+  return { code, key: isSecret ? "" : key, group: id, message: reported, sinceMs };
+}
+
+/** A group as visitors may see it. */
+export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: ReportedNode): GroupReport {
+  const { history } = node;
+  const { health, raftNode } = member;
+  const { voterCount: voters, votersConnected } = health;
+  const common = { id, state: member.state, voters, isPair: health.isPair || undefined, votersConnected };
+  if (isHidden) return common;
+  return {
+    ...common,
+    name,
+    term: member.term,
+    leader: member.leader,
+    voterIds: raftNode?.voters.map(peerOf) ?? [],
+    missingIds: health.missingVoters,
+    position: member.position,
+    perSecond: history.perSecond(id, member),
+    lag: lagOf(member),
+    collections: reportCollections(id, node),
+  };
+}
+
+function reportCollections(group: UniqueId, node: ReportedNode): CollectionsReport | undefined {
+  const { clock, collections, groups, history } = node;
+  const listedMax = Math.min(LISTED.ofGroup, Math.ceil(LISTED.ofAll / groups.size));
+  const numbers = collections(group, listedMax);
+  if (numbers === undefined) return undefined;
+  const points = numbers.locks.length === 0 ? [] : history.of(group);
+  const sinceMs = (granted: number): number =>
+    points.find(({ position }) => position >= granted)?.atMs ?? clock.wallMs();
+  return { ...numbers, locks: numbers.locks.map(({ position, ...lock }) => ({ ...lock, sinceMs: sinceMs(position) })) };
+}
+
+/** Unreachable followers do not count as lagging, because they are reported as a separate problem. */
+function lagOf({ raftNode, bonds }: JoinedMember["member"]): number | undefined {
+  if (raftNode?.isLeader !== true) return undefined;
+  const { commit, voters, progress } = raftNode.driver.raft.status();
+  const here = progress.filter(({ member }) => voters.includes(member) && bonds.get(peerOf(member)) !== undefined);
+  return Math.max(0, ...here.map(({ match }) => commit - match));
+}
+
+function reportPeers({ directory, knownVoters, groups, admission, relay, links }: ReportedNode): readonly PeerReport[] {
+  const relayedBy = new Map<PeerId, readonly PeerId[]>();
+  for (const { remoteId, relay: by } of links) {
+    const known = relayedBy.get(remoteId) ?? [];
+    if (by !== undefined && !known.includes(by)) relayedBy.set(remoteId, [...known, by]);
+  }
+  const voters = new Set(groups.members.flatMap(({ member }) => member.raftNode?.voters.map(peerOf) ?? []));
+  const missing = new Set(groups.members.flatMap(({ member }) => member.health.missingVoters));
+  const peers = new Map<PeerId, PeerReport>();
+  const add = (id: PeerId, entry: PeerEntry | undefined): void => {
+    const known = entry ?? knownVoters.get(id);
+    if (id === directory.selfId || peers.has(id) || peers.size >= PEERS_MAX) return;
+    const { name = "", addresses = [] } = known ?? {};
+    const heardMs = missing.has(id) ? knownVoters.get(id)?.heardMs : undefined;
+    const relaying = { isRelay: entry?.isRelay, hasRelayLink: relay?.isLinked(id), relayedBy: relayedBy.get(id) };
+    peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id), ...relaying });
+  };
+  for (const id of voters) add(id, directory.get(id));
+  for (const { id } of directory.peers()) add(id, directory.get(id));
+  return [...peers.values()];
+}
+
+/** The services of this node, once for each role that it has in them. */
+function reportServices(statsOfEach: ReadonlyMap<string, ServiceStats>): Pick<NodeReport, "services" | "serviceCount"> {
+  const all: ServiceReport[] = [];
+  for (const [name, stats] of statsOfEach) {
+    const { servers, clients, running, sent, waiting } = stats;
+    if (servers.length > 0) {
+      const { handled: calls, handledFailed: failed } = stats;
+      all.push({ name, role: "server", calls, failed, inFlight: running, queued: 0 });
+    }
+    if (clients.length > 0) {
+      const failed = UNANSWERED.reduce((total, code) => total + (stats.callErrors.get(code) ?? 0), 0);
+      all.push({ name, role: "caller", calls: stats.calls, failed, inFlight: sent, queued: waiting });
+    }
+  }
+  return { services: all.slice(0, SERVICES_MAX), serviceCount: all.length };
+}

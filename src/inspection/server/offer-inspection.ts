@@ -1,0 +1,115 @@
+import type { NetworkGate } from "../../discovery/index.ts";
+import { type EventLog, LIMITS, type LoggedEvent, type Logger, type Scope } from "../../env/index.ts";
+import type { JoinedMember } from "../../groups/index.ts";
+import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
+import type { CountingEndpoint } from "../../transport/index.ts";
+import { TOPIC } from "../frames.ts";
+import { flatPoints, type ReportedHistory } from "../history-codec.ts";
+import { HistoryRecorder } from "../history-recorder.ts";
+import { SecretHistory } from "./access-report.ts";
+import { type ReadableNode, readFor } from "./answer-collection-read.ts";
+import { type ReportedNode, reportGroup, reportOf } from "./build-node-report.ts";
+import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
+import { RecentStreamCounts } from "./recent-stream-counts.ts";
+
+/** A node that visitors may ask. */
+export interface InspectedNode
+  extends Omit<ReportedNode, "history" | "streamHistory" | "secretHistory" | "links">,
+    ReadableNode {
+  readonly groups: ReportedNode["groups"];
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly admission: NetworkGate;
+  /** Whether the network's `require` has `ticket` now. */
+  readonly requiresTicket: () => boolean;
+  readonly events: EventLog;
+  /** As `Network.inspect`. */
+  readonly inspect: () => { readonly groups: readonly object[] };
+  /** As `Network.metrics`. `groupLabel` returns the label to write for the name of a group. */
+  readonly metrics: (groupLabel: (name: string) => string) => string;
+}
+
+type Answering = InspectedNode & ReportedNode;
+
+/** Starts recording history and serving inspection requests. Must be called before the endpoint listens. */
+export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode): void {
+  const { clock, scope, logger, admission, problems, groups, streams, relay } = node;
+  const history = new HistoryRecorder(clock);
+  const streamHistory = new RecentStreamCounts();
+  const secretHistory = new SecretHistory(endpoint, node.directory.selfId);
+  scope.everyAligned(LIMITS.historyIntervalMs, () => {
+    history.record(groups.members);
+    streamHistory.record(streams);
+    secretHistory.record();
+  });
+  const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection request failed because of a bug");
+  const report = (topic: number, since: number, inspector: PeerId): object | undefined =>
+    answerOn(topic, since, inspector, { ...node, history, streamHistory, secretHistory, links: endpoint.links });
+  const needsProof = (): boolean => endpoint.secrets.length > 0 || node.requiresTicket();
+  const read: InspectionServerOptions["read"] = (link, request, signal) => readFor(link, request, node, signal);
+  new InspectionServer({
+    clock,
+    scope,
+    admission,
+    problems,
+    needsProof,
+    onBug,
+    documentFor: report,
+    read,
+    relay,
+  }).offer(endpoint);
+}
+
+function answerOn(topic: number, since: number, inspector: PeerId, node: Answering): object | undefined {
+  switch (topic) {
+    case TOPIC.report:
+      return reportOf(node, inspector);
+    case TOPIC.inspect:
+      return inspectionOf(node);
+    case TOPIC.metrics:
+      return { version: 1, text: metricsOf(node) };
+    case TOPIC.events:
+      return { version: 1, events: eventsOf(node, since) };
+    case TOPIC.history:
+      return { version: 1, groups: historyOf(node, since) };
+    default:
+      return undefined;
+  }
+}
+
+/** The node's internal state. For a group with its own secret or `require`, clients see no more than in the report. */
+function inspectionOf(node: Answering): object {
+  const inner = node.inspect();
+  const hidden = new Map<unknown, object>(hiddenGroups(node).map((joined) => [joined.id, reportGroup(joined, node)]));
+  return { ...inner, groups: inner.groups.map((group) => hidden.get(Reflect.get(group, "id")) ?? group) };
+}
+
+/** The node's metrics. A group with its own secret or `require` is labeled with its short id. */
+function metricsOf(node: Answering): string {
+  const shortIds = new Map<string, string>(hiddenGroups(node).map(({ id, name }) => [name, UniqueId.short(id)]));
+  return node.metrics((group) => shortIds.get(group) ?? group);
+}
+
+function eventsOf(node: Answering, since: number): readonly object[] {
+  const shown = new Set(node.groups.members.filter(({ isHidden }) => !isHidden).map(({ name }) => name));
+  const { network } = node.directory.self;
+  return node.events.since(since).map((event: LoggedEvent) => {
+    if (event.group === undefined) return event;
+    const group = idOfName(network, event.group);
+    if (shown.has(event.group)) return { ...event, group };
+    // The group is hidden, or this node has left it and it may have been hidden.
+    const { number, atMs, type } = event;
+    return { number, atMs, type, group };
+  });
+}
+
+/** The last 15 minutes of each group, except groups with their own secret or `require`. */
+function historyOf({ groups, history }: Answering, since: number): readonly ReportedHistory[] {
+  return groups.members
+    .filter(({ isHidden }) => !isHidden)
+    .map(({ id }) => ({ id, points: flatPoints(history.of(id).filter(({ atMs }) => atMs > since)) }));
+}
+
+function hiddenGroups({ groups }: Answering): readonly JoinedMember[] {
+  return groups.members.filter(({ isHidden }) => isHidden);
+}

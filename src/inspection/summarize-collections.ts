@@ -1,0 +1,51 @@
+import type { CollectionsReport, LockReport } from "./node-report-schema.ts";
+
+/** Statistics of a collection group. */
+export interface CollectionsSummary extends Omit<CollectionsReport, "locks"> {
+  /** The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`. */
+  readonly locks: readonly LockSummary[];
+}
+
+/** A reported lock, with `sinceMs` converted to the local clock. */
+export interface LockSummary extends Omit<LockReport, "holder"> {
+  /** The name of the node that holds it. Of several holders the first one. */
+  readonly holder: string;
+}
+
+/** One member's report. */
+interface MemberView {
+  readonly collections: CollectionsReport | undefined;
+  /** How far this host's clock is ahead of the member's. */
+  readonly aheadMs: number;
+}
+
+/**
+ * Uses one member's statistics. A restarted member has less history, so each lock gets the earliest time that any member reports.
+ *
+ * @param views - the most credible one first
+ */
+export function summarizeCollections(
+  views: readonly MemberView[],
+  nameOf: (id: string) => string,
+): CollectionsSummary | null {
+  const collections = views.find((view) => view.collections !== undefined)?.collections;
+  if (collections === undefined) return null;
+  const times = new Map<string, number>();
+  for (const view of views) {
+    for (const lock of view.collections?.locks ?? []) {
+      const sinceMs = lock.sinceMs + view.aheadMs;
+      times.set(keyOf(lock), Math.min(sinceMs, times.get(keyOf(lock)) ?? sinceMs));
+    }
+  }
+  const { listed, locks, queues, queueCount, ...numbers } = collections;
+  return {
+    ...numbers,
+    listed: [...listed].sort((a, b) => (a.name < b.name ? -1 : 1)),
+    ...(queues && { queueCount, queues: [...queues].sort((a, b) => (a.name < b.name ? -1 : 1)) }),
+    locks: locks.map((lock) => ({ ...lock, holder: nameOf(lock.holder), sinceMs: times.get(keyOf(lock)) as number })),
+  };
+}
+
+function keyOf({ collection, token }: LockReport): string {
+  return `${token} ${collection}`;
+}

@@ -1,0 +1,53 @@
+import type { GroupRegistry, JoinedMember } from "../groups/index.ts";
+import type { UniqueId } from "../identity/index.ts";
+import { OperatorError, type OperatorRequest } from "./messages.ts";
+import { planRecovery, recover } from "./recover.ts";
+import { planRemoval, remove } from "./remove-voter.ts";
+import { findForRestore } from "./restore.ts";
+import { lead } from "./transfer-leadership.ts";
+import type { Voters } from "./voter-lookup.ts";
+
+/** The parts of a node that operators change. */
+export interface OperatedNode extends Voters {
+  readonly networkId: UniqueId;
+  readonly groups: GroupRegistry;
+}
+
+/** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
+export async function* performTask(
+  node: OperatedNode,
+  { task, group, node: voter, isForced = false, timeoutMs = 0 }: OperatorRequest,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, object, void> {
+  if (task === "find-for-restore") return findForRestore(node, group);
+  const joined = findGroup(node, group);
+  switch (task) {
+    case "backup":
+      return yield* backUp(joined, signal);
+    case "lead":
+      return lead(node, joined, voter, { timeoutMs, signal });
+    case "plan-recovery":
+      return planRecovery(node, joined);
+    case "recover":
+      return recover(joined, isForced, signal);
+    case "plan-removal":
+      return planRemoval(node, joined, voter ?? "");
+    case "remove":
+      return remove(node, joined, voter ?? "", { timeoutMs, signal });
+  }
+}
+
+/** @throws OperatorError */
+function findGroup({ groups }: OperatedNode, name: string): JoinedMember {
+  const { members } = groups;
+  const joined = members.find((one) => one.name === name);
+  if (joined !== undefined) return joined;
+  const names = members.map((one) => `\`${one.name}\``).join(", ");
+  const those = names === "" ? "it has joined none" : `it has joined ${names}`;
+  throw new OperatorError("no-group", `this node is not a member of group \`${name}\`: ${those}`);
+}
+
+async function* backUp({ name, member }: JoinedMember, signal: AbortSignal): AsyncGenerator<Uint8Array, object, void> {
+  const { position, entriesLeftOut } = yield* member.export(signal);
+  return { group: name, position, ...(entriesLeftOut > 0 ? { entriesLeftOut } : {}) };
+}

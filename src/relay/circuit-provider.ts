@@ -1,0 +1,78 @@
+import { Scope } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import type { Address, Circuit, CircuitSource } from "../transport/index.ts";
+import { CLOSE } from "../wire/index.ts";
+import { FRAME_BYTES_MAX, RELAY_PROTOCOL } from "./messages.ts";
+import { RelayClient, type RelayClientOptions } from "./relay-client.ts";
+import { RelayServer, TOO_MANY_LINKS } from "./relay-server.ts";
+
+export interface CircuitProviderOptions extends Omit<RelayClientOptions, "scope"> {
+  /** Called with an error that indicates a bug in mosaik. */
+  readonly onBug: (cause: unknown) => void;
+}
+
+/** Supplies the endpoint of a node with circuits. It has no timers until it learns of a relay. */
+export class CircuitProvider implements CircuitSource {
+  /** Undefined unless this node is a relay. */
+  readonly server: RelayServer | undefined;
+  readonly #directory: CircuitProviderOptions["directory"];
+  readonly #scope: Scope;
+  readonly #client: RelayClient;
+
+  /** Must be called before the endpoint listens. */
+  constructor(options: CircuitProviderOptions) {
+    const { env, endpoint, transport, directory } = options;
+    const server = directory.self.isRelay === true ? new RelayServer(directory.selfId, transport) : undefined;
+    this.server = server;
+    this.#directory = directory;
+    this.#scope = new Scope(env, options.onBug);
+    this.#client = new RelayClient({ ...options, scope: this.#scope });
+    endpoint.useCircuits(this);
+    endpoint.handle(RELAY_PROTOCOL, {
+      frameBytesMax: FRAME_BYTES_MAX,
+      versionMin: 1,
+      versionMax: 1,
+      features: 0,
+      accept: (_, { remoteId }) => {
+        if (server === undefined) return { refuse: CLOSE.invalidAlpn, reason: "this node is not a relay" };
+        if (!server.hasRoomFor(remoteId)) return { refuse: CLOSE.overloaded, reason: TOO_MANY_LINKS };
+        return { payload: new Uint8Array(0) };
+      },
+      onLink: (link) => server?.onLink(link),
+    });
+  }
+
+  get hasRelays(): boolean {
+    return this.#directory.hasRelays;
+  }
+
+  addressesOf(peer: PeerId): readonly Address[] {
+    return this.#directory.get(peer)?.addresses ?? [];
+  }
+
+  /** This node comes first if the peer is linked to it, and then the relays that need no new link. */
+  relaysOf(peer: PeerId): readonly PeerId[] {
+    const { self } = this.#directory;
+    // The peer's newest entry may not have arrived yet. Most networks have few relays, so it probably uses ours.
+    const named = this.#directory.get(peer)?.relays ?? self.relays ?? [];
+    const others = named.filter((relay) => relay !== self.id && relay !== peer);
+    // Entries sort their relays by id. Half of all pairs start from the other end, so that the lowest id does not carry most circuits.
+    if (Number.parseInt(self.id.slice(-1), 16) % 2 === Number.parseInt(peer.slice(-1), 16) % 2) others.reverse();
+    return [
+      ...(this.server?.isLinked(peer) === true ? [self.id] : []),
+      ...others.filter((relay) => this.#client.isLinked(relay)),
+      ...others.filter((relay) => !this.#client.isLinked(relay)),
+    ];
+  }
+
+  async request(relay: PeerId, peer: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
+    if (relay !== this.#directory.selfId || this.server === undefined)
+      return this.#client.request(relay, peer, signal, isEssential);
+    return { relay, address: undefined, token: this.server.openCircuit(undefined, peer, isEssential) };
+  }
+
+  /** Stops dialing relays. The endpoint closes the links. */
+  close(): Promise<void> {
+    return this.#scope.close();
+  }
+}
