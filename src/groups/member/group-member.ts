@@ -71,7 +71,7 @@ const ELECTION_TIMEOUTS_MAX = 4;
  * This node's membership in one group. Owns the connections to other members, the store and everything that runs on it,
  * and this node's pending commands and reads.
  *
- * Whatever may change the member goes through `#applyEventAndPublish`, which passes one `MemberView` to all parts.
+ * Whatever may change the member goes through `#update`, which passes one `MemberView` to all parts.
  */
 export class GroupMember implements OwningMember {
   readonly bonds: Bonds;
@@ -137,7 +137,7 @@ export class GroupMember implements OwningMember {
       onDuties: (count, seenCount) => this.#runDuties(count, seenCount),
       onFailure: (cause) => this.shutdown.stop(cause),
     });
-    this.diskSpace = new DiskFullTracker({ scope: this.#scope, onChange: () => this.#applyEventAndPublish() });
+    this.diskSpace = new DiskFullTracker({ scope: this.#scope, onChange: () => this.#update() });
     const nowUs = (): number => env.clock.monotonicUs();
     this.stats = new MemberStats(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
@@ -362,13 +362,13 @@ export class GroupMember implements OwningMember {
       openings: () => (this.#storage === undefined ? NO_STORE_HISTORY : storeHistoryOf(this.#storage)),
       refusalOf: (peer, version) => this.compatibility.refusalOf(peer, version),
       handlers: {
-        onOpen: (bond) => this.#applyEventAndPublish(() => this.#onBondUp(bond)),
+        onOpen: (bond) => this.#update(() => this.#onBondUp(bond)),
         onFrame: (bond, frame) => this.#onFrame(bond, frame),
         onDrain: (bond) => {
           this.#raftNode?.onDrain(bond);
           this.proposer.pump();
         },
-        onClose: (bond, close) => this.#applyEventAndPublish(() => this.#onBondDown(bond, close)),
+        onClose: (bond, close) => this.#update(() => this.#onBondDown(bond, close)),
         onAttempted: (peer, error) => {
           this.#lost.recordAttempt(peer, error);
           this.#onPeersChange();
@@ -414,7 +414,7 @@ export class GroupMember implements OwningMember {
         onCommand: (command) => this.events.emit(command),
       },
       ticker: this.#ticker,
-      onChange: () => this.#applyEventAndPublish(),
+      onChange: () => this.#update(),
       onStep: (step) => this.#onRaftStep(step),
       onApplied: () => this.#onApplied(),
       onRestored: () => this.#onRestored(),
@@ -444,13 +444,13 @@ export class GroupMember implements OwningMember {
    * Applies an event, and lets all parts react. A sleeping member first counts the ticks that it has missed, because they belong to the time before
    * the event. Safe during a Raft step.
    */
-  #applyEventAndPublish(event?: () => void): void {
+  #update(event?: () => void): void {
     this.#ticker.markActive();
     event?.();
     this.#publishView();
   }
 
-  /** Passes the current view to the parts. Unlike `#applyEventAndPublish`, this does not keep the member awake. */
+  /** Passes the current view to the parts. Unlike `#update`, this does not keep the member awake. */
   #publishView(): void {
     const view = viewOf(this.#raftNode, this.isClosed);
     this.#view = view;
@@ -495,7 +495,7 @@ export class GroupMember implements OwningMember {
   #attachRaftNode(raftNode: RaftNode): void {
     this.#raftNode = raftNode;
     this.#ticker.restart();
-    this.#applyEventAndPublish(() => {
+    this.#update(() => {
       // Other members evaluate what `onBond` sends against the status.
       this.#sendStatus();
       for (const bond of this.bonds.all) raftNode.onBond(bond);
@@ -512,7 +512,7 @@ export class GroupMember implements OwningMember {
     this.proposer.onSessionLost();
     this.readiness.forget();
     this.events.emit({ type: "reset", position: 0 });
-    this.#applyEventAndPublish();
+    this.#update();
   }
 
   #onBondUp(bond: Bond): void {
@@ -532,7 +532,7 @@ export class GroupMember implements OwningMember {
     this.bonds.enforce(peer);
     // A rule may answer while this member decides something else.
     this.#scope.after(0, () => {
-      this.#applyEventAndPublish(() => {
+      this.#update(() => {
         this.bonds.refresh(peer);
         this.#onPeersChange();
       });
@@ -564,32 +564,32 @@ export class GroupMember implements OwningMember {
   /** Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change. */
   #onFrame(bond: Bond, frame: BondFrame): void {
     // The bond already has the new status, so the duties must not catch up as if it had held during the sleep.
-    if (frame.type === "status") return this.#applyEventAndPublish(() => this.#onStatus(bond));
+    if (frame.type === "status") return this.#update(() => this.#onStatus(bond));
     if (!isRoutine(frame)) this.#ticker.wake();
     switch (frame.type) {
       case "raft":
         return this.#onRaftFrame(bond, frame);
       case "genesis":
-        return this.#applyEventAndPublish(() => this.formation.onGenesis(frame.entry));
+        return this.#update(() => this.formation.onGenesis(frame.entry));
       case "dissolve":
-        return this.#applyEventAndPublish(() => this.formation.onDissolve(bond, frame.incarnation));
+        return this.#update(() => this.formation.onDissolve(bond, frame.incarnation));
       case "merge-ask":
-        return this.#applyEventAndPublish(() => this.formation.merging.onAsk(bond, frame));
+        return this.#update(() => this.formation.merging.onAsk(bond, frame));
       case "merge-reply":
-        return this.#applyEventAndPublish(() => this.formation.merging.onReply(bond, frame));
+        return this.#update(() => this.formation.merging.onReply(bond, frame));
       case "released":
-        return this.#applyEventAndPublish(() => this.leaveProtocol.onReleased(bond, frame.incarnation));
+        return this.#update(() => this.leaveProtocol.onReleased(bond, frame.incarnation));
       case "transfer":
-        if (frame.step === "staying") return this.#applyEventAndPublish(() => this.leaveProtocol.onStaying(bond));
+        if (frame.step === "staying") return this.#update(() => this.leaveProtocol.onStaying(bond));
         return this.#raftNode?.onFrame(bond, frame);
       case "machine":
-        return this.#applyEventAndPublish();
+        return this.#update();
       case "lost":
-        return this.#applyEventAndPublish(() => this.#lost.record(frame.members));
+        return this.#update(() => this.#lost.record(frame.members));
       case "vacancy":
-        return this.#applyEventAndPublish(() => this.readiness.onVacancy(bond, frame));
+        return this.#update(() => this.readiness.onVacancy(bond, frame));
       case "remove-voter-reply":
-        return this.#applyEventAndPublish(() => this.voterRemoval.onReply(bond, frame));
+        return this.#update(() => this.voterRemoval.onReply(bond, frame));
       case "commands-unsupported":
       case "commands-refused":
       case "write-refused":
