@@ -39,8 +39,6 @@ export {
   EXPIRED_KEYS_MAX,
   expire,
   forgetClient,
-  isMaintenance,
-  isUrgent,
   setBound,
   stayInLine,
 } from "./maintenance-operations.ts";

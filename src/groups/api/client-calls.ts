@@ -212,7 +212,8 @@ export class ClientCalls {
     const { roles, raftNode } = this.#member;
     const now = roles.verdictOf("write", this.#selfId);
     if (now.type === "admitted") return undefined;
-    if (raftNode?.role === "voter" && roles.isUpkeep !== undefined && values.every(roles.isUpkeep)) return undefined;
+    const { isUpkeep } = this.#runtime;
+    if (raftNode?.role === "voter" && isUpkeep !== undefined && values.every(isUpkeep)) return undefined;
     if (now.type === "refused") throw writeRefused(values, now.reason);
     return (isLate) => {
       const verdict = roles.verdictOf("write", this.#selfId);

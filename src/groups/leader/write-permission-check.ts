@@ -50,8 +50,8 @@ export class WritePermissionCheck {
   }
 
   #isMaintenance(author: PeerId, batches: readonly NumberedBatch[]): boolean {
-    const { roles, runtime, compatibility } = this.#c;
-    const { isUpkeep } = roles;
+    const { runtime, compatibility } = this.#c;
+    const { isUpkeep } = runtime;
     if (isUpkeep === undefined || !this.#isVoter(author)) return false;
     try {
       return batches.every((batch) =>

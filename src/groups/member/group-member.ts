@@ -120,7 +120,7 @@ export class GroupMember implements OwningMember {
   constructor(given: JoinOptions) {
     const options = { ...given, problems: this.#makeProblems(given) };
     this.#o = options;
-    this.roles = new RolePermissions({ ...options, ...given.hooks, onChange: (peer) => this.#onVerdictChange(peer) });
+    this.roles = new RolePermissions({ ...options, onChange: (peer) => this.#onVerdictChange(peer) });
     const { env, selfId, groupId, directory, logger, support } = options;
     this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
     this.events = new MemberEvents(logger, options.name, this);
@@ -141,7 +141,7 @@ export class GroupMember implements OwningMember {
     const nowUs = (): number => env.clock.monotonicUs();
     this.stats = new MemberStats(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
-    this.proposer = new Proposer(drawKey, nowUs, () => this.offline, given.hooks.mayUseReserve);
+    this.proposer = new Proposer(drawKey, nowUs, () => this.offline, options.runtime.mayUseReserve);
     this.reads = new ReadRequests(
       nowUs,
       () => this.#raftNode?.replica.index ?? 0,

@@ -23,11 +23,6 @@ export interface RolePermissionsOptions {
   readonly rule: CheckedRule;
   readonly directory: Pick<PeerDirectory, "watch">;
   readonly problems: ProblemReporter;
-  /**
-   * Identifies maintenance commands, such as key expiry. A voter may send them without the `write` role, because no
-   * other member would. Undefined if the state machine has none.
-   */
-  readonly isUpkeep?: ((command: unknown) => boolean) | undefined;
   /** Called when a peer, or this node, has gained or lost a role. */
   readonly onChange: (peer: PeerId) => void;
 }
@@ -45,7 +40,6 @@ interface Candidate {
  * A role without a rule has no watch, so a group without `require` costs nothing.
  */
 export class RolePermissions {
-  readonly isUpkeep: RolePermissionsOptions["isUpkeep"];
   readonly #o: RolePermissionsOptions;
   readonly #watches: Partial<Record<GroupRole, RuleWatch>> = {};
   #rule: CheckedRule;
@@ -54,7 +48,6 @@ export class RolePermissions {
 
   constructor(options: RolePermissionsOptions) {
     this.#o = options;
-    this.isUpkeep = options.isUpkeep;
     this.#rule = options.rule;
     this.#bits = bitsOf(options.rule);
     for (const role of GROUP_ROLES) if (this.has(role)) this.#watchRoleRule(role, options.rule[role]);
