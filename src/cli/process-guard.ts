@@ -111,7 +111,7 @@ class Guard {
   constructor(program: readonly string[]) {
     this.#program = program;
     this.#mayStart = program.length > 0;
-    setInterval(() => this.#checkDeadline(), SUSPENDED_CHECK_MS);
+    setInterval(() => this.#killIfPastDeadline(), SUSPENDED_CHECK_MS);
     const isInJob = this.#mayStart && sharesTerminal();
     if (this.#mayStart) {
       this.#witness = new SignalBroadcastDetector(isInJob, (name) => {
@@ -174,7 +174,7 @@ class Guard {
     // After a suspension of either process, the order may be void, or expire before the next one is read.
     if (this.#mayStart && leftMs < Math.max(allowedMs / 2, 2 * BEAT_MS)) return;
     // After a suspension, the lease holder may not know yet that the lease has moved on.
-    this.#checkDeadline();
+    this.#killIfPastDeadline();
     clearTimeout(this.#limit);
     this.#limit = setTimeout(() => this.#killProgram(), Math.max(0, Math.min(leftMs, TIMER_MS_MAX)));
     this.#limitWallMs = now.wallMs + leftMs;
@@ -182,7 +182,7 @@ class Guard {
     sendOrder(this.#backup, { allowedMs, since });
   }
 
-  #checkDeadline(): void {
+  #killIfPastDeadline(): void {
     if (Date.now() > this.#limitWallMs) this.#killProgram();
   }
 
@@ -208,7 +208,7 @@ class Guard {
     });
     child.on("exit", async (code, signal) => {
       // The backup may have killed the program while this guard was suspended.
-      if (signal === "SIGKILL") this.#checkDeadline();
+      if (signal === "SIGKILL") this.#killIfPastDeadline();
       await this.#endChildren();
       this.#reportAndExit(code ?? exitCodeOfSignal(signal ?? "SIGKILL"));
     });

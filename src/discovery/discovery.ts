@@ -127,7 +127,7 @@ export class PublicDiscovery implements Discovery {
   events(options: PeerRule & Wait = {}): Subscription<PeerEvent> {
     checkPeerRule(options, ["signal"], { method: "discovery.events", logger: this.#logger });
     const fitting = new Map(this.#matchingPeers(options).map((peer) => [peer.id, peer]));
-    const release = this.#measureRoundTrips(options);
+    const release = this.#startMeasuringRoundTrips(options);
     const unsubscribe = this.#directory.onChange((change) => {
       try {
         const event = this.#peerEventOf(change, fitting, options);
@@ -222,7 +222,7 @@ export class PublicDiscovery implements Discovery {
       if (this.#driver.isClosed) return reject(closed());
       if (signal?.aborted === true) return reject(signal.reason);
       if (found.length >= minimumOf) return resolve(found);
-      const release = this.#measureRoundTrips(rule);
+      const release = this.#startMeasuringRoundTrips(rule);
       const settle = (action: () => void): void => {
         unsubscribe();
         release();
@@ -267,7 +267,7 @@ export class PublicDiscovery implements Discovery {
   }
 
   /** Measures the peers with the tags of the rule, if it has `maxRttMs`. The returned function stops measuring. */
-  #measureRoundTrips({ maxRttMs, tags }: PeerRule): () => void {
+  #startMeasuringRoundTrips({ maxRttMs, tags }: PeerRule): () => void {
     if (maxRttMs === undefined || this.#driver.isClosed) return () => {};
     const wanted = asList(tags);
     return this.#directory.measure((entry) => wanted.every((tag) => entry.tags.includes(tag)));

@@ -152,7 +152,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.dialer = this.#makeDialer();
     this.watches = this.#makeWatches();
     this.#reachability = this.#makeReachability();
-    this.#dialBacks = this.#makeDialBacks();
+    this.#dialBacks = this.#makeDialBackServer();
     this.#clocks = this.#makeClockDrift();
     this.#registerProtocols(init.endpoint);
   }
@@ -525,7 +525,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     return new ClockDrift({ problems: this.#init.problems, wallMs, entryOf: (id) => this.catalog.get(id) });
   }
 
-  #makeDialBacks(): DialBackServer {
+  #makeDialBackServer(): DialBackServer {
     const { signal } = this.#scope;
     const { endpoint } = this.#init;
     return new DialBackServer({

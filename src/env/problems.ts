@@ -192,7 +192,7 @@ export class Problems implements ProblemReporter {
     const nowUs = this.#clock.monotonicUs();
     for (const [id, problem] of [...this.#open]) {
       if (nowUs >= problem.endsUs) this.#closeProblem(id);
-      else this.#logProblem(id, problem, nowUs);
+      else this.#logProblemIfDue(id, problem, nowUs);
     }
   }
 
@@ -211,10 +211,10 @@ export class Problems implements ProblemReporter {
     const now = { ...head, message, diagnosis, fields, quietMs, endsUs, isLogged };
     const problem: OpenProblem = Object.assign(since, now);
     this.#open.set(id, problem);
-    this.#logProblem(id, problem, nowUs);
+    this.#logProblemIfDue(id, problem, nowUs);
   }
 
-  #logProblem(id: string, problem: OpenProblem, nowUs: number): void {
+  #logProblemIfDue(id: string, problem: OpenProblem, nowUs: number): void {
     if (problem.isLogged || problem.lastLogged === problem.message) return;
     const lastUs = this.#reportedUs.get(id) ?? Number.NEGATIVE_INFINITY;
     if (nowUs - problem.sinceUs < problem.quietMs * 1_000 || nowUs - lastUs < REPORTED_EVERY_US) return;

@@ -96,7 +96,7 @@ export class InspectionClient {
     this.#selfId = identity.peerId;
     this.#renewal = new TicketRenewal({
       ...{ env, logger, selfId: identity.peerId, problems: new Problems(env.clock, logger), onFailure: onBug },
-      show: (tickets) => this.#sendCredentials({ tickets, tags: this.#tags }),
+      show: (tickets) => this.#setCredentials({ tickets, tags: this.#tags }),
     });
     this.#endpoint = createEndpoint({ env, selfId: identity.peerId, transport, network, secrets, logger, onBug });
     this.#endpoint.handle(INSPECTION_PROTOCOL, {
@@ -127,12 +127,12 @@ export class InspectionClient {
   async present(sources: readonly TicketSource[], tags: readonly string[] = []): Promise<readonly Ticket[]> {
     this.#tags = checkTags(tags);
     const tickets = await this.#renewal.issue(sources);
-    this.#sendCredentials({ tickets, tags: this.#tags });
+    this.#setCredentials({ tickets, tags: this.#tags });
     this.#renewal.hold(sources, tickets);
     return tickets;
   }
 
-  #sendCredentials(shown: ShownTickets): void {
+  #setCredentials(shown: ShownTickets): void {
     const payload = encodeShown(shown);
     if (payload.length > LIMITS.entryBytesMax)
       throw mosaikError("too-large", `tickets and tags exceed ${LIMITS.entryBytesMax} bytes`);

@@ -101,7 +101,7 @@ export class NodeSearch {
   /** Searches again, unless the last search was recent. */
   searchAgain(): void {
     const nowUs = this.#env.clock.monotonicUs();
-    if (nowUs - this.#checkedUs >= AGAIN_MS * 1_000) this.#startSearch();
+    if (nowUs - this.#checkedUs >= AGAIN_MS * 1_000) this.#refreshSearches();
   }
 
   /** Keeps searching, and calls `onChange` after each change, until the returned function is called. */
@@ -109,7 +109,7 @@ export class NodeSearch {
     let timer: Timer;
     const later = (): void => {
       timer = this.#env.after(AGAIN_MS, () => {
-        this.#startSearch();
+        this.#refreshSearches();
         later();
       });
     };
@@ -129,7 +129,7 @@ export class NodeSearch {
     await this.#closing;
   }
 
-  #startSearch(): void {
+  #refreshSearches(): void {
     if (this.#closing !== undefined) return;
     this.#checkedUs = this.#env.clock.monotonicUs();
     for (const { search } of this.#searches) {

@@ -194,11 +194,11 @@ class Round {
       this.#startNextQueries();
     });
     endSearch?.();
-    if (this.reports.size === 0 && this.#o.search !== undefined) this.#explainFailure(this.#o.search);
+    if (this.reports.size === 0 && this.#o.search !== undefined) this.#recordSearchFailures(this.#o.search);
   }
 
   /** Says why a search led to no report. Records also have loopback addresses, which are silent on every other host. */
-  #explainFailure({ empty, unreached }: NodeSearch): void {
+  #recordSearchFailures({ empty, unreached }: NodeSearch): void {
     const report = this.#stale.filter(({ address, failure }) => failure !== "silent" || !LOOPBACK.test(address));
     for (const one of report.length > 0 ? report : this.#stale) this.unasked.set(one.address, one);
     const isUnreached = [...this.unasked.values()].every(({ failure }) => failure === "silent");
@@ -303,11 +303,11 @@ class Round {
   #markForRelay(target: Target): void {
     if (target.id === undefined) return;
     this.#notDirect.set(target.id, target);
-    this.#tryRelays(target.id);
+    this.#enqueueRelayedQuery(target.id);
   }
 
   /** Called when a node's addresses have had their chance, and when a relay names it, which may happen in either order. */
-  #tryRelays(id: string): void {
+  #enqueueRelayedQuery(id: string): void {
     const target = this.#notDirect.get(id);
     if (target === undefined || !this.#relays.has(id) || this.#linked.has(id) || this.#relayed.has(id)) return;
     this.#relayed.add(id);
@@ -385,7 +385,7 @@ class Round {
         // A circuit starts at the relay's address, so the relay must be reached directly.
         if (hasRelayLink !== true || visit.relay !== undefined || !this.#known.has(id)) continue;
         this.#relays.set(id, [...(this.#relays.get(id) ?? []), visit]);
-        this.#tryRelays(id);
+        this.#enqueueRelayedQuery(id);
       }
     } catch (cause) {
       this.#visits.delete(visit.id);

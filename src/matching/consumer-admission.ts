@@ -81,7 +81,7 @@ export class ConsumerAdmission<Key> {
     this.#advanceClock(nowMs);
     if (candidate === undefined) return refusal(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
     if (this.#owners.size >= this.#max) return refusal(CLOSE.streamNoCapacity, "the producer has no free slot");
-    const client = this.#clientOf(candidate);
+    const client = this.#upsertClient(candidate);
     const objection = client.objection(this.#nowMs);
     if (objection !== undefined) return refusal(client.refusalCode, objection);
     const isSettled = client.isSettled(this.#nowMs);
@@ -106,7 +106,7 @@ export class ConsumerAdmission<Key> {
   /** Called when the entry or the round trip of a peer changed. Peers without a consumer here are ignored. */
   onPeer(candidate: Candidate, nowMs: number): void {
     this.#advanceClock(nowMs);
-    if (this.#clients.has(candidate.peer.id)) this.#clientOf(candidate);
+    if (this.#clients.has(candidate.peer.id)) this.#upsertClient(candidate);
   }
 
   /** Applies the rule to all peers again, including those that have left the catalog. */
@@ -169,7 +169,7 @@ export class ConsumerAdmission<Key> {
   }
 
   /** Finds or creates the client of a peer, and updates it if this candidate is newer. */
-  #clientOf(candidate: Candidate): ConsumerPeer<Key> {
+  #upsertClient(candidate: Candidate): ConsumerPeer<Key> {
     const nowMs = this.#nowMs;
     const known = this.#clients.get(candidate.peer.id);
     // A peer that left the catalog and came back may have restarted its version count.

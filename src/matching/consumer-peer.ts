@@ -21,7 +21,7 @@ export class ConsumerPeer<Key> {
     this.#candidate = candidate;
     this.#fit = fit;
     this.review = options.needsTickets ? new TicketReview(candidate.version) : undefined;
-    this.#trackUnmeasured(options.nowMs);
+    this.#updateUnmeasuredSince(options.nowMs);
   }
 
   get candidate(): Candidate {
@@ -33,14 +33,14 @@ export class ConsumerPeer<Key> {
     this.review?.onVersion(candidate.version, isSameToValidators(this.#candidate, candidate));
     this.#candidate = candidate;
     this.#fit = fit;
-    this.#trackUnmeasured(nowMs);
+    this.#updateUnmeasuredSince(nowMs);
   }
 
   /** Takes a new result of the rule for the same entry, and asks the validators again. */
   reevaluate(fit: Fit, nowMs: number): void {
     this.review?.again();
     this.#fit = fit;
-    this.#trackUnmeasured(nowMs);
+    this.#updateUnmeasuredSince(nowMs);
   }
 
   /** The code for an `objection`. A consumer that waits for a key server retries as soon as one that waits for a slot. */
@@ -76,7 +76,7 @@ export class ConsumerPeer<Key> {
     return [this.review?.nextAtMs ?? never, (this.#unmeasuredSinceMs ?? never) + MEASURE_MS_MAX];
   }
 
-  #trackUnmeasured(nowMs: number): void {
+  #updateUnmeasuredSince(nowMs: number): void {
     if (this.#fit !== "unmeasured") this.#unmeasuredSinceMs = undefined;
     else this.#unmeasuredSinceMs ??= nowMs;
   }

@@ -112,7 +112,7 @@ export class DialBackoff {
     this.#failures += 1;
     const row = (this.#rows.get(ended) ?? 0) + 1;
     this.#rows.set(ended, row);
-    this.#notBeforeMs = nowMs + this.#waitMs(PACES[ended], row);
+    this.#notBeforeMs = nowMs + this.#jitteredBackoffMs(PACES[ended], row);
   }
 
   /** Called when the consumer itself ended the link. */
@@ -122,7 +122,7 @@ export class DialBackoff {
     this.#acceptedMs = undefined;
     this.#ended = undefined;
     this.#cuts += 1;
-    this.#notBeforeMs = nowMs + this.#waitMs(SOON, this.#cuts);
+    this.#notBeforeMs = nowMs + this.#jitteredBackoffMs(SOON, this.#cuts);
   }
 
   /** Shortens the current wait if the change may help. The counts of failures stay, because entries change often. */
@@ -135,7 +135,7 @@ export class DialBackoff {
     // not.
     const isOnceMore = change !== "self" && !isNewLife;
     if (isOnceMore) this.#cuts += 1;
-    this.#notBeforeMs = Math.min(this.#notBeforeMs, nowMs + this.#waitMs(SOON, isOnceMore ? this.#cuts : 1));
+    this.#notBeforeMs = Math.min(this.#notBeforeMs, nowMs + this.#jitteredBackoffMs(SOON, isOnceMore ? this.#cuts : 1));
   }
 
   #wasLinkStable(nowMs: number): boolean {
@@ -148,7 +148,7 @@ export class DialBackoff {
   }
 
   /** @param row - how many failures with this reason there were, including this one */
-  #waitMs(backoff: Backoff, row: number): number {
+  #jitteredBackoffMs(backoff: Backoff, row: number): number {
     return backoffMs(row, backoff, { below: (bound) => Math.round((bound - 1) * this.#random()) });
   }
 }

@@ -87,7 +87,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
       }
     }
     this.#isSettling = false;
-    this.#reportProblem();
+    this.#logRuleError();
     this.#timer?.cancel();
     const { nextAtMs } = core;
     if (nextAtMs === undefined) return;
@@ -103,7 +103,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
     this.#timer?.cancel();
   }
 
-  #reportProblem(): void {
+  #logRuleError(): void {
     const { context, core, whose } = this.#o;
     const problem = core.takeProblem();
     if (problem === undefined) return;
@@ -124,7 +124,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
             { peer: UniqueId.short(id), reason: verdict.reason },
             `a ${whose.end} rejected a peer's tickets`,
           );
-        core.onVerdict(id, candidate.version, this.#verdictOf(verdict), this.nowMs);
+        core.onVerdict(id, candidate.version, this.#toMonotonicVerdict(verdict), this.nowMs);
         this.settle();
       })
       .catch(context.onBug);
@@ -139,7 +139,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   }
 
   /** Tickets expire by the wall clock, but the core's timers use the monotonic clock. */
-  #verdictOf(verdict: PeerVerdict): TicketVerdict {
+  #toMonotonicVerdict(verdict: PeerVerdict): TicketVerdict {
     if (verdict.type !== "admitted") return verdict.type;
     const leftMs = verdict.untilMs - this.#o.context.env.clock.wallMs();
     return { validUntilMs: Number.isFinite(leftMs) ? this.nowMs + leftMs : undefined };

@@ -78,7 +78,7 @@ export class ProducerPeer {
     const { candidate } = facts;
     this.#facts = facts;
     this.isGone = false;
-    this.#trackUnmeasured(nowMs);
+    this.#updateUnmeasuredSince(nowMs);
     this.review?.onVersion(candidate.version, isSameToValidators(before, candidate));
     if (hasRestarted(before, candidate)) this.backoff.onChange("life", nowMs);
     else if (isOlder(before, candidate)) this.backoff.onChange("entry", nowMs);
@@ -89,7 +89,7 @@ export class ProducerPeer {
     return this.#unmeasuredSinceMs === undefined ? Number.NEGATIVE_INFINITY : this.#unmeasuredSinceMs + MEASURE_MS_MAX;
   }
 
-  #trackUnmeasured(nowMs: number): void {
+  #updateUnmeasuredSince(nowMs: number): void {
     if (this.fit !== "unmeasured") this.#unmeasuredSinceMs = undefined;
     else this.#unmeasuredSinceMs ??= nowMs;
   }

@@ -243,7 +243,7 @@ export class ProducerSelection {
       this.#disconnect(source.id, "the producer did not admit this consumer in time");
       this.#onSourceEnded(source, CLOSE.handshakeTimeout, "outage");
     } else if (source.phase === "validating" && source.isSettled(nowMs)) this.#connectSource(source);
-    else this.#validateTickets(source);
+    else this.#requestTicketValidation(source);
   }
 
   #dropSurplusSources(): void {
@@ -280,7 +280,7 @@ export class ProducerSelection {
   #validateOrConnect(source: ProducerPeer): void {
     if (source.isSettled(this.#nowMs)) return this.#connectSource(source);
     source.become("validating", this.#nowMs);
-    this.#validateTickets(source);
+    this.#requestTicketValidation(source);
   }
 
   #connectSource(source: ProducerPeer): void {
@@ -288,7 +288,7 @@ export class ProducerSelection {
     this.#effects.push({ type: "connect", id: source.id });
   }
 
-  #validateTickets({ id, review, candidate }: ProducerPeer): void {
+  #requestTicketValidation({ id, review, candidate }: ProducerPeer): void {
     if (!review?.isWanted(this.#nowMs)) return;
     review.ask(this.#nowMs);
     this.#effects.push({ type: "validate", id, candidate });

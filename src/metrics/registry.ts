@@ -96,7 +96,7 @@ export class MetricsRegistry {
 
   #addSeries(metric: Metric, labels: Labels, collect: Collect): () => void {
     const key = labelText(checkedLabels(labels));
-    const family = this.#familyOf(metric);
+    const family = this.#getOrCreateFamily(metric);
     assert(!family.sources.has(key), `metric ${metric.name} already has a series with these labels`);
     family.sources.set(key, collect);
     return () => {
@@ -105,7 +105,7 @@ export class MetricsRegistry {
     };
   }
 
-  #familyOf(metric: Metric): Family {
+  #getOrCreateFamily(metric: Metric): Family {
     assert(/^[a-z][a-z0-9_]*$/.test(metric.name), `metric name ${JSON.stringify(metric.name)} must be snake_case`);
     const known = this.#families.get(metric.name);
     if (known === undefined) {

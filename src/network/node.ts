@@ -458,7 +458,7 @@ export class Node {
   }
 
   /** True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it is killed. */
-  #isLastMember(): boolean {
+  #isVoterWithoutSuccessor(): boolean {
     const joined = this.#groups.members.filter(({ member }) => member.raftNode?.role === "voter");
     const hasSuccessor = joined.some(({ member: { bonds, raftNode } }) =>
       bonds.all.some(({ status }) => status.incarnation === raftNode?.incarnation && !status.isLeaving),
@@ -470,7 +470,7 @@ export class Node {
     const { slot, dataDir } = this.#options;
     this.#groups.drain();
     if (slot !== undefined && dataDir === undefined && cause === undefined)
-      await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isLastMember());
+      await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isVoterWithoutSuccessor());
     this.#adminServer?.close();
     // Servers and workers go first, because their running handlers may use everything else.
     if (this.#collections.hasQueueTasks) await Promise.all([this.#collections.drain(), this.#services.drain()]);

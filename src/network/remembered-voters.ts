@@ -48,7 +48,7 @@ export class RememberedVoters {
     if (this.#notes === undefined) return;
     this.voters.onNews = () => void this.write();
     scope.every(WRITE_EVERY_MS, () => void this.write());
-    if (this.voters.all.length > 0) this.#dialLater(scope, discovery, DIAL_MS, 1);
+    if (this.voters.all.length > 0) this.#scheduleRedialWhileAlone(scope, discovery, DIAL_MS, 1);
   }
 
   /** Writes the voters, and resolves when all that are known now are written. Disk errors are ignored. */
@@ -67,11 +67,11 @@ export class RememberedVoters {
     }
   }
 
-  #dialLater(scope: Scope, discovery: Discovery, backoff: Backoff, round: number): void {
+  #scheduleRedialWhileAlone(scope: Scope, discovery: Discovery, backoff: Backoff, round: number): void {
     scope.after(backoffMs(round, backoff), () => {
-      if (discovery.peers().length > 0) return this.#dialLater(scope, discovery, CHECK_MS, 1);
+      if (discovery.peers().length > 0) return this.#scheduleRedialWhileAlone(scope, discovery, CHECK_MS, 1);
       this.#dialVoters(discovery);
-      this.#dialLater(scope, discovery, backoff, round + 1);
+      this.#scheduleRedialWhileAlone(scope, discovery, backoff, round + 1);
     });
   }
 

@@ -62,8 +62,8 @@ export class AdminServer {
   open(): void {
     // A named pipe would be open to all users on the host.
     if (process.platform === "win32") return;
-    this.#checkSocket();
-    this.#timer = this.#o.scope.everyAligned(this.#o.checkEveryMs ?? CHECK_EVERY_MS, () => this.#checkSocket());
+    this.#reopenOrCloseSocket();
+    this.#timer = this.#o.scope.everyAligned(this.#o.checkEveryMs ?? CHECK_EVERY_MS, () => this.#reopenOrCloseSocket());
   }
 
   /** Aborts all responses immediately. Never throws. */
@@ -79,7 +79,7 @@ export class AdminServer {
     }
   }
 
-  #checkSocket(): void {
+  #reopenOrCloseSocket(): void {
     if (!this.#o.directory.isInUse) {
       this.#stopListening();
       for (const socket of this.#sockets) socket.destroy();

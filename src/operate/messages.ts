@@ -134,13 +134,13 @@ export class AnswerReader {
       if (end < 0) break;
       const line = left.toString("utf8", 0, end);
       left = left.subarray(end + 1);
-      const piece = this.#readLine(line);
+      const piece = this.#parseLine(line);
       if (piece !== undefined) yield piece;
     }
     this.#rest = Buffer.from(left);
   }
 
-  #readLine(line: string): Piece | undefined {
+  #parseLine(line: string): Piece | undefined {
     const { bytes, done, error } = fieldsOf(line);
     if (typeof error === "object" && error !== null) throw errorOf(error);
     if (done !== undefined) return { type: "done", result: done };

@@ -72,7 +72,7 @@ export class Core {
     this.timer = new ElectionTimer(options.electionTicks);
     this.nowMs = options.nowMs ?? 0;
     this.formerLeases = new FormerLeases(options.self, options.leaseMs ?? 0);
-    this.#readFormerLeases(options);
+    this.#restoreFormerLeases(options);
   }
 
   get self(): MemberId {
@@ -119,7 +119,7 @@ export class Core {
   }
 
   append(entry: Entry): void {
-    this.#readLease(entry, this.log.lastTerm);
+    this.#recordLeaseOfEntry(entry, this.log.lastTerm);
     this.log.append(entry);
     if (this.configuration.onAppend(entry)) this.leadership?.replication.setVoters(this.voters);
   }
@@ -146,19 +146,19 @@ export class Core {
   }
 
   /** After a restart, a member does not know when it last acknowledged a leader. It may have been a moment ago. */
-  #readFormerLeases({ entries, hardState: { term, votedFor } }: RaftOptions): void {
+  #restoreFormerLeases({ entries, hardState: { term, votedFor } }: RaftOptions): void {
     const { base, lastTerm } = this.log;
     // A single voter led the last term itself, and its lease ended with its process.
     if (this.voters.length === 1 && this.isVoter && votedFor === this.self && term === lastTerm) return;
     if (base.index > 0) this.formerLeases.onUnknownTerms(base.term, this.nowMs);
     let termBefore = base.term;
     for (const entry of entries) {
-      this.#readLease(entry, termBefore);
+      this.#recordLeaseOfEntry(entry, termBefore);
       termBefore = entry.term;
     }
   }
 
-  #readLease(entry: Entry, termBefore: Term): void {
+  #recordLeaseOfEntry(entry: Entry, termBefore: Term): void {
     if (entry.kind !== ENTRY_NOOP) return;
     if (entry.term > termBefore) this.formerLeases.onTerm(entry, this.nowMs);
     else this.formerLeases.onNoop(entry);

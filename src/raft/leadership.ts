@@ -108,7 +108,7 @@ export class Leadership {
     const { options, term } = this.#core;
     // CheckQuorum (the thesis, section 6.2): a leader without replies from a quorum may already have a successor.
     if (!this.replication.hasQuorumWithin(options.electionTicksMin)) this.#core.becomeFollower(term, undefined);
-    else if (this.#isTransferLate(count)) {
+    else if (this.#tickTransferTimeout(count)) {
       this.#transfer = undefined;
       // The transfer target may still campaign and treat this leader's lease as released. A later term makes that
       // campaign fail.
@@ -119,7 +119,7 @@ export class Leadership {
     return options.neverLeads === true && !this.#core.isLastResort && this.#transfer === undefined;
   }
 
-  #isTransferLate(count: number): boolean {
+  #tickTransferTimeout(count: number): boolean {
     if (this.#transfer === undefined) return false;
     this.#transfer.ticks += count;
     return this.#transfer.ticks >= this.#core.options.electionTicksMin;
@@ -163,7 +163,7 @@ export class Leadership {
       : Math.max(this.#answeredMs, this.#roundTimes.begunAt(answered) ?? this.#answeredMs);
     this.replication.flush(core.commit, core.snapshot);
     this.#roundTimes.record(this.replication.round, core.nowMs);
-    this.#flushTransfer();
+    this.#sendTimeoutNowIfCaughtUp();
     // A leader that removed itself leads until its removal is committed (the thesis, section 4.2.2).
     if (!core.isVoter && core.configuration.index <= core.commit) core.becomeFollower(core.term, undefined);
   }
@@ -173,7 +173,7 @@ export class Leadership {
     this.#core.append({ index: log.lastIndex + 1, term, kind, data });
   }
 
-  #flushTransfer(): void {
+  #sendTimeoutNowIfCaughtUp(): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.isSent) return;
     const target = this.replication.find(transfer.to);

@@ -122,19 +122,19 @@ export class Replication {
   flush(commit: Index, snapshot: LogPosition | undefined): void {
     for (const follower of this.#followers) {
       if (follower.next <= this.#log.base.index) {
-        this.#flushSnapshot(follower, snapshot);
+        this.#sendSnapshotNotice(follower, snapshot);
         continue;
       }
       if (this.#isRoundDue) this.#sendAppend(follower, NO_ENTRIES, commit);
-      if (follower.state === "probe") this.#flushProbe(follower, commit);
-      else this.#flushReplicate(follower, commit);
+      if (follower.state === "probe") this.#sendProbeOnce(follower, commit);
+      else this.#sendNewEntries(follower, commit);
     }
     if (this.#isRoundDue) this.#heartbeatElapsedTicks = 0;
     this.#isRoundDue = false;
   }
 
   /** Notifies a follower that it needs a snapshot: once immediately, then in every round. */
-  #flushSnapshot(follower: Progress, snapshot: LogPosition | undefined): void {
+  #sendSnapshotNotice(follower: Progress, snapshot: LogPosition | undefined): void {
     assert(snapshot !== undefined, "a snapshot must cover the compacted entries");
     if (follower.state === "snapshot" && !this.#isRoundDue) return;
     if (!this.#isRoundDue) this.#round++;
@@ -144,14 +144,14 @@ export class Replication {
     this.#outbox.send(follower.member, notice);
   }
 
-  #flushProbe(follower: Progress, commit: Index): void {
+  #sendProbeOnce(follower: Progress, commit: Index): void {
     if (follower.isProbeSent) return;
     follower.isProbeSent = true;
     this.#round++;
     this.#sendAppend(follower, this.#nextBatch(follower), commit);
   }
 
-  #flushReplicate(follower: Progress, commit: Index): void {
+  #sendNewEntries(follower: Progress, commit: Index): void {
     while (follower.next <= this.#log.lastIndex && follower.window.bytes < this.#options.inflightBytesMax) {
       const entries = this.#nextBatch(follower);
       this.#sendAppend(follower, entries, commit);

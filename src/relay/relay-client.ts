@@ -68,7 +68,7 @@ export class RelayClient {
   async request(relay: PeerId, target: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
     const candidate = this.#findCandidate(relay);
     if (candidate === undefined) throw new DialError("unreachable", "the relay is not in the network");
-    const link = candidate.link ?? (await orAborted(this.#connectOnce(candidate), signal));
+    const link = candidate.link ?? (await orAborted(this.#joinOrStartDial(candidate), signal));
     if (link instanceof DialError) throw link;
     return link.request(target, signal, isEssential);
   }
@@ -110,13 +110,13 @@ export class RelayClient {
     let missing = RELAYS;
     for (const candidate of this.#candidates) {
       if (missing === 0) return;
-      if (candidate.link === undefined) void this.#connectOnce(candidate);
+      if (candidate.link === undefined) void this.#joinOrStartDial(candidate);
       if (candidate.link !== undefined || (candidate.failures === 0 && !candidate.isSlow)) missing--;
     }
   }
 
   /** Callers share one dial. The promise never rejects. */
-  #connectOnce(candidate: Candidate): Promise<RelayLink | DialError> {
+  #joinOrStartDial(candidate: Candidate): Promise<RelayLink | DialError> {
     const { scope } = this.#o;
     if (candidate.pause !== undefined || scope.isClosed)
       return Promise.resolve(candidate.full ?? new DialError("unreachable", "the relay is not reachable"));

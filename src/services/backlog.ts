@@ -50,11 +50,11 @@ export class Backlog<Call, Entry> {
       this.#spentMs += endMs - lastMs;
       lastMs = endMs;
       if (this.#spentMs >= SLICE_MS) return this.#yieldToEventLoop();
-      if (this.#untimed >= UNTIMED_MAX) return this.#timeMicrotasks(endMs);
+      if (this.#untimed >= UNTIMED_MAX) return this.#resumeOrYieldAfterMicrotasks(endMs);
     }
   }
 
-  #timeMicrotasks(startMs: number): void {
+  #resumeOrYieldAfterMicrotasks(startMs: number): void {
     atEndOfTurn(() => {
       const { nowMs } = this.#alarm;
       this.#spentMs += nowMs - startMs;

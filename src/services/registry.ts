@@ -90,7 +90,7 @@ export class ServiceRegistry implements Services {
     }
     const context = this.#openContext(service);
     const server = new Server(context, { handler: handler as ServerOptions["handler"], require, concurrency });
-    const handle = this.#handleOf(server, context);
+    const handle = this.#makeServerHandle(server, context);
     this.#servers.set(server, handle);
     this.#serving.set(id, server);
     try {
@@ -183,7 +183,7 @@ export class ServiceRegistry implements Services {
     await this.#scope.close();
   }
 
-  #handleOf(server: Server, { id, service, logger }: ServiceContext): Handle {
+  #makeServerHandle(server: Server, { id, service, logger }: ServiceContext): Handle {
     const closer = new Closer({ method: "server.close", logger });
     const shutDown = async (): Promise<void> => {
       this.#serving.delete(id);

@@ -78,7 +78,7 @@ export class ServerLinks {
       connect: context.dial,
       onLink: (dial, link) => this.#onLink(dial, link),
       onEnded: (dial) => this.#onEnded(dial),
-      onChange: (id) => this.#onPeerChange(id),
+      onChange: (id) => this.#refreshServerRtt(id),
     });
     scope.every(MEASURE_MS, () => {
       if (!this.#isUsed) this.#stopMeasuringRoundTrips();
@@ -133,7 +133,7 @@ export class ServerLinks {
     this.#stopMeasuring = undefined;
   }
 
-  #onPeerChange(id: PeerId | undefined): void {
+  #refreshServerRtt(id: PeerId | undefined): void {
     const server = id === undefined ? undefined : this.#dialer.dials.get(id)?.server;
     if (server === undefined) return;
     server.rttMs = this.#o.context.directory.peer(server.id)?.rttMs ?? server.rttMs;

@@ -66,7 +66,7 @@ export class Server {
     this.#slots = new ConcurrencySlots(options.concurrency, scope);
     this.#alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#expireDueCalls(nowMs));
     this.#backlog = new Backlog(scope, this.#alarm, (running, arrival, nowMs) =>
-      this.#onSlotGranted(running, arrival, nowMs),
+      this.#startOrDropQueuedCall(running, arrival, nowMs),
     );
     this.#links = new ClientLinks({
       ...{ context, scope, require: options.require, concurrency: options.concurrency },
@@ -75,7 +75,7 @@ export class Server {
       onDraining: (client) => {
         this.#slots.leave(client);
         for (const running of client.calls.values())
-          if (running.state === "queued") this.#returnToClient(running, client);
+          if (running.state === "queued") this.#returnCallUnstarted(running, client);
       },
       onRevoked: (client) => this.#abortCallsOfClient(client, "the caller no longer matches `require`"),
       onClosed: (client) => {
@@ -145,15 +145,15 @@ export class Server {
     this.#backlog.add(running, { client, value, metadata, startByMs: nowMs + 0.9 * (dueMs - nowMs) });
   }
 
-  #onSlotGranted(running: RunningCall, arrival: Arrival, nowMs: number): void {
+  #startOrDropQueuedCall(running: RunningCall, arrival: Arrival, nowMs: number): void {
     const { client } = arrival;
     if (running.dueMs <= nowMs) this.#expireCall(running, client);
-    else if (arrival.startByMs < nowMs || client.outbox.isFull) this.#returnToClient(running, client);
+    else if (arrival.startByMs < nowMs || client.outbox.isFull) this.#returnCallUnstarted(running, client);
     else this.#asyncContext.run(this.#start, running, arrival);
   }
 
   /** Returns a queued call to its client. */
-  #returnToClient(running: RunningCall, client: ClientLink): void {
+  #returnCallUnstarted(running: RunningCall, client: ClientLink): void {
     this.#context.counters.passedOn++;
     client.outbox.add(MESSAGE.notStarted, running.id);
     this.#releaseCall(running, client);
@@ -232,7 +232,7 @@ export class Server {
       const failure = MosaikError.is(cause, "too-large") ? FAILURE.replyTooLarge : invalid;
       return this.#failCall(running, client, failure, cause);
     }
-    if (this.#isLinkFull(client, bytes.length)) {
+    if (this.#exceedsUnreadReplyLimit(client, bytes.length)) {
       return this.#failCall(
         running,
         client,
@@ -244,7 +244,7 @@ export class Server {
   }
 
   /** A full link starts no more calls, but those that are running may still have large replies. */
-  #isLinkFull({ link, outbox }: ClientLink, bytes: number): boolean {
+  #exceedsUnreadReplyLimit({ link, outbox }: ClientLink, bytes: number): boolean {
     if (!outbox.isFull) return false;
     let total = bytes;
     for (const other of this.#links.all) total += other.link.queuedBytes;
@@ -269,7 +269,7 @@ export class Server {
     else this.#running.delete(running);
     client.calls.delete(running.id);
     if (running.state === "queued" || running.state === "awaited") client.awaited--;
-    else if (running.state === "stuck") this.#countStuckHandlers(-1);
+    else if (running.state === "stuck") this.#adjustStuckCount(-1);
     this.#slots.release(running.memory);
     this.#links.closeIfDrained(client);
     if (this.#isClosing) this.#waits.notify();
@@ -307,14 +307,14 @@ export class Server {
       else {
         running.state = "stuck";
         running.dueMs = Number.POSITIVE_INFINITY;
-        this.#countStuckHandlers(1);
+        this.#adjustStuckCount(1);
       }
     }
     this.#waits.notify();
     return nextMs;
   }
 
-  #countStuckHandlers(change: number): void {
+  #adjustStuckCount(change: number): void {
     const { problems, service } = this.#context;
     this.#stuck += change;
     if (this.#scope.isClosed) return;

@@ -176,7 +176,7 @@ export class GroupInvariants implements GroupMonitor {
       this.#present.set(`${source.peer}/${source.group}`, source);
       this.#time.onStart(source, entries);
       if (this.#stale.has(source.member)) return;
-      if (start !== undefined) this.#recordImport(source, start);
+      if (start !== undefined) this.#recordBackupRestore(source, start);
       this.#starts.set(source.member, this.startsOf(source.member) + 1);
       this.#logs.set(source.member, { facts: [...facts], base, committed: start?.snapshot.index ?? 0 });
       this.#positions.set(source.member, 0);
@@ -187,7 +187,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /** An incarnation that starts with a snapshot of entry 1 was restored from a backup. No member has seen that entry. */
-  #recordImport({ incarnation }: MonitorSource, { snapshot }: LogStart): void {
+  #recordBackupRestore({ incarnation }: MonitorSource, { snapshot }: LogStart): void {
     if (incarnation === undefined || snapshot.index !== 1 || this.#observers.has(incarnation)) return;
     const { index, term, voters } = snapshot;
     this.#observers.set(incarnation, new RaftInvariants([{ index, term, digest: "backup", voters }]));

@@ -72,7 +72,7 @@ export class HistoryChecker {
     const failures = new FailedCommands();
     const entries = this.#simulation.invariants.appliedIn(this.#groupId as UniqueId);
     for (const place of recordedIn(entries)) failures.add(place, "recorded");
-    while (!this.#checkResults(failures));
+    while (!this.#replayAndCheckResults(failures));
   }
 
   #interceptProperty(target: Group<AnyMachine>, property: string | symbol): unknown {
@@ -153,7 +153,7 @@ export class HistoryChecker {
   }
 
   /** @returns false if a command without a failure record damaged the state. It is in `failures` now, so the next replay gets further */
-  #checkResults(failures: FailedCommands): boolean {
+  #replayAndCheckResults(failures: FailedCommands): boolean {
     const expected = new Map<number, unknown>();
     const queries = this.#witnessed.filter(({ type }) => type === "query");
     const atPosition = new Map<number, Witnessed[]>();

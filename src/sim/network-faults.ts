@@ -70,12 +70,12 @@ export class NetworkFaults implements NetworkConditions {
   }
 
   cutAt(from: Address, to: Address, length: number): number {
-    const cut = this.#isPartitioned(from, to, length);
+    const cut = this.#pickSplitOffset(from, to, length);
     this.onArrival(from, to, cut);
     return cut;
   }
 
-  #isPartitioned(from: Address, to: Address, length: number): number {
+  #pickSplitOffset(from: Address, to: Address, length: number): number {
     for (const { kind, isCutting, perMillion } of this.#faultsBetween(from, to)) {
       if (isCutting !== true || length < 2 || this.#escapesFault(perMillion)) continue;
       this.#counter.count(kind);

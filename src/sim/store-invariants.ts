@@ -96,8 +96,9 @@ export class StoreInvariants {
     for (const entry of entries) {
       store.voters = votersOf(entry) ?? store.voters;
       if (entry.kind === ENTRY_GENESIS) this.#beginningOf(store).holders.add(member);
-      else if (entry.kind === ENTRY_OPEN) this.#onOpen(name, member, store, entry);
-      else if (entry.kind === ENTRY_COMMANDS || entry.kind === ENTRY_SESSION) this.#onCommands(name, store, entry);
+      else if (entry.kind === ENTRY_OPEN) this.#checkOpenEntry(name, member, store, entry);
+      else if (entry.kind === ENTRY_COMMANDS || entry.kind === ENTRY_SESSION)
+        this.#checkCommandEntry(name, store, entry);
     }
   }
 
@@ -119,7 +120,7 @@ export class StoreInvariants {
     this.#broken("open-store-stays", `${name} discarded a store that held commands`);
   }
 
-  #onOpen(name: string, member: MemberId, store: StoreFacts, { index }: Entry): void {
+  #checkOpenEntry(name: string, member: MemberId, store: StoreFacts, { index }: Entry): void {
     const beginning = this.#beginningOf(store);
     const isFirst = store.opens.length === 0;
     store.opens.push(index);
@@ -136,7 +137,7 @@ export class StoreInvariants {
     );
   }
 
-  #onCommands(name: string, store: StoreFacts, { index }: Entry): void {
+  #checkCommandEntry(name: string, store: StoreFacts, { index }: Entry): void {
     store.commands++;
     if (store.opens.length >= 2) return;
     this.#broken(

@@ -76,19 +76,19 @@ class CustomStorage implements Storage {
   }
 
   get incarnation(): IncarnationId | undefined {
-    return this.#readFields("incarnation");
+    return this.#readFieldOrLastKnown("incarnation");
   }
   get hardState(): HardState {
-    return this.#readFields("hardState");
+    return this.#readFieldOrLastKnown("hardState");
   }
   get snapshot(): SnapshotHead | undefined {
-    return this.#readFields("snapshot");
+    return this.#readFieldOrLastKnown("snapshot");
   }
   get last(): LogPosition {
-    return this.#readFields("last");
+    return this.#readFieldOrLastKnown("last");
   }
   get available(): { readonly start: Index; readonly end: Index } {
-    return this.#readFields("available");
+    return this.#readFieldOrLastKnown("available");
   }
 
   get(index: Index): Promise<Entry | undefined> {
@@ -190,7 +190,7 @@ class CustomStorage implements Storage {
   }
 
   /** Never throws, because these fields are read in the middle of unrelated work that an exception would abort. */
-  #readFields<Name extends keyof Live>(name: Name): Live[Name] {
+  #readFieldOrLastKnown<Name extends keyof Live>(name: Name): Live[Name] {
     try {
       const value = this.#given[name];
       const wrong = FIELDS[name](value);

@@ -194,11 +194,11 @@ export class LocalConsumer {
       return endpoint.dial({ id, addresses }, STREAM_PROTOCOL, { signal, ...hello });
     });
     const isUnderstood = criteria?.form !== 2 || decodeAbilities(link.remoteSections).valueForm >= 2;
-    return isUnderstood ? link : this.#rejectLink(link);
+    return isUnderstood ? link : this.#rejectOutdatedProducer(link);
   }
 
   /** A 0.1.0 producer ignores these criteria, and would send all values. */
-  #rejectLink(link: PeerLink): never {
+  #rejectOutdatedProducer(link: PeerLink): never {
     const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read these criteria" };
     link.start({ onFrame: () => {}, onClose: () => {} });
     void link.close(close.code, close.reason);
@@ -241,7 +241,7 @@ export class LocalConsumer {
       while (this.inbox.hasRoom && !this.#isThrottled) {
         const { invalid } = decoder;
         const arrival = decoder.next(LIMITS.streamRefusedBeforeRestMax - this.#refused);
-        this.#countInvalidValues(decoder.invalid - invalid);
+        this.#throttleOnInvalidValues(decoder.invalid - invalid);
         if (arrival === undefined) break;
         this.inbox.push(arrival);
       }
@@ -264,7 +264,7 @@ export class LocalConsumer {
     return this.#refused >= LIMITS.streamRefusedBeforeRestMax;
   }
 
-  #countInvalidValues(count: number): void {
+  #throttleOnInvalidValues(count: number): void {
     if (count === 0) return;
     if (this.#refused === 0) {
       this.#scope.after(0, () => {

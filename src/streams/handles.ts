@@ -20,7 +20,7 @@ import { COUNT_FIELDS, type OnlineState } from "../matching/index.ts";
 import { type SendTrace, type Span, sendTracer } from "../tracing/index.ts";
 import type { LocalConsumer } from "./consumer.ts";
 import type { LocalProducer } from "./producer.ts";
-import type { ProducerCallbacks } from "./producer-callbacks.ts";
+import type { ProducerCallbacks } from "./producer-value-functions.ts";
 import type { Channel, Consumer, Message, Producer, StreamWhen } from "./types.ts";
 
 const WAIT = ["signal"];

@@ -15,7 +15,7 @@ import {
   STREAM_FRAME,
 } from "./messages.ts";
 import type { CheckedProducerOptions } from "./options.ts";
-import type { ProducerCallbacks, WaitingValue } from "./producer-callbacks.ts";
+import type { ProducerCallbacks, WaitingValue } from "./producer-value-functions.ts";
 import { SendQueue } from "./send-queue.ts";
 import type { Channel } from "./types.ts";
 
@@ -289,7 +289,7 @@ export class LocalProducer {
         if (kind < STREAM_FRAME.skippable) throw new DecodeError(`unexpected frame kind ${kind} from a consumer`);
       },
       onDrain: () => this.#onDrain(client),
-      onClose: () => this.#removeAfterOffer(client),
+      onClose: () => this.#removeConsumerAfterFanout(client),
     });
     const verdict =
       this.#end === undefined
@@ -318,9 +318,9 @@ export class LocalProducer {
 
   #addConsumer(client: ConsumerLink): void {
     const { criteria, link, abilities } = client;
-    if (criteria !== undefined) this.#warnOfCriteria(client);
+    if (criteria !== undefined) this.#warnIfCriteriaIgnored(client);
     const onLagging = (): void => this.#evictConsumer(client, CLOSE.streamTooSlow, "the consumer reads too slowly");
-    const onUnreadable = (): void => this.#warnOfForm(client);
+    const onUnreadable = (): void => this.#warnOfUnreadableValues(client);
     const readsAll = abilities.valueForm >= OUR_ABILITIES.valueForm;
     const subscriber = this.#fanout.enter(link, criteria, onLagging, readsAll ? undefined : onUnreadable);
     if (subscriber === undefined)
@@ -334,7 +334,7 @@ export class LocalProducer {
   }
 
   /** Warns the user that the criteria of a consumer have no effect. */
-  #warnOfCriteria({ id }: ConsumerLink): void {
+  #warnIfCriteriaIgnored({ id }: ConsumerLink): void {
     const { name, matches } = this.#o.runtime;
     if (matches !== undefined || this.#hasWarned) return;
     this.#hasWarned = true;
@@ -345,7 +345,7 @@ export class LocalProducer {
     );
   }
 
-  #warnOfForm({ id }: ConsumerLink): void {
+  #warnOfUnreadableValues({ id }: ConsumerLink): void {
     if (this.#hasWarnedOfForm) return;
     this.#hasWarnedOfForm = true;
     const fields = { stream: this.#o.runtime.name, peer: UniqueId.short(id) };
@@ -364,12 +364,12 @@ export class LocalProducer {
     this.#fanout.afterOffer(() => {
       if (!this.#clients.has(client)) return;
       this.#context.counters.consumersRejected++;
-      this.#removeAfterOffer(client);
+      this.#removeConsumerAfterFanout(client);
       void client.link.close(code, reason);
     });
   }
 
-  #removeAfterOffer(client: ConsumerLink): void {
+  #removeConsumerAfterFanout(client: ConsumerLink): void {
     this.#fanout.afterOffer(() => this.#removeConsumer(client));
   }
 

@@ -17,7 +17,7 @@ import {
 } from "./messages.ts";
 import { type CheckedProducerOptions, checkConsumerOptions, checkProducerOptions } from "./options.ts";
 import { LocalProducer } from "./producer.ts";
-import { ProducerCallbacks } from "./producer-callbacks.ts";
+import { ProducerCallbacks } from "./producer-value-functions.ts";
 import type {
   Channel,
   Consumer,

@@ -82,7 +82,7 @@ class MachineCheck {
 
   run(runs: number): void {
     this.#state = this.#first.snapshot();
-    this.#compareStates(this.#state, this.#second.snapshot(), "the initial state differs between two replicas");
+    this.#assertSameState(this.#state, this.#second.snapshot(), "the initial state differs between two replicas");
     const half = Math.ceil(runs / 2);
     for (let done = 0; done < runs; ) {
       // Rounds end half-way, where the copy is restored.
@@ -98,7 +98,7 @@ class MachineCheck {
       });
     }
     if (runtimeOf(this.#machine).batchAcrossCalls !== true) return;
-    for (const sizeMax of BATCH_SIZES_MAX) this.#compareBatches(sizeMax);
+    for (const sizeMax of BATCH_SIZES_MAX) this.#checkBatchingMatchesSingle(sizeMax);
     const { count, thrown } = this.#batches;
     if (count > 0 && thrown.length === count)
       throw this.#errorWithSeed(
@@ -107,7 +107,7 @@ class MachineCheck {
       );
   }
 
-  #compareBatches(sizeMax: number): void {
+  #checkBatchingMatchesSingle(sizeMax: number): void {
     const [single, batching] = [new MachineCopy(this.#machine), new MachineCopy(this.#machine)];
     // Like a group's own comparison, this one ignores the order of chunks. Only a custom sync depends on it.
     const stateOf = (copy: MachineCopy) =>
@@ -141,7 +141,7 @@ class MachineCheck {
           `${both} returned different results for ${which}: ${differenceOf("results", results, expected)}`,
         );
       if (isDeepStrictEqual(stateOf(batching), stateOf(single))) continue;
-      this.#compareStates(batching.snapshot(), single.snapshot(), `${both} had different effects for ${which}`);
+      this.#assertSameState(batching.snapshot(), single.snapshot(), `${both} had different effects for ${which}`);
     }
   }
 
@@ -159,7 +159,11 @@ class MachineCheck {
     const step = { number, command, logged, result: resultOf(outcome), state: this.#state };
     if (outcome.type === "failed") throw this.#stepError(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
     if (outcome.type === "rejected") {
-      this.#compareStates(before, this.#state, `${this.#describeStep(step)} changed the state before it was rejected`);
+      this.#assertSameState(
+        before,
+        this.#state,
+        `${this.#describeStep(step)} changed the state before it was rejected`,
+      );
     }
     return step;
   }
@@ -175,7 +179,7 @@ class MachineCheck {
         `returned different results on two replicas: ${differenceOf("result", results[0], results[1])}`,
       );
     }
-    this.#compareStates(
+    this.#assertSameState(
       step.state,
       this.#second.snapshot(),
       `${this.#describeStep(step)} had different effects on two replicas`,
@@ -186,10 +190,10 @@ class MachineCheck {
     const before = this.#second.snapshot();
     this.#second.restart();
     const what = `a snapshot after command ${number} does not restore the original state`;
-    this.#compareStates(before, this.#second.snapshot(), what);
+    this.#assertSameState(before, this.#second.snapshot(), what);
   }
 
-  #compareStates(
+  #assertSameState(
     one: readonly Uint8Array[] | undefined,
     other: readonly Uint8Array[] | undefined,
     message: string,

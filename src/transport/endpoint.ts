@@ -164,7 +164,7 @@ class LinkEndpoint implements CountingEndpoint {
       ownAddresses: () => options.transport.localAddresses,
       movableLinks: () => [...this.#links].filter(isMovable),
       watchedLinks: () => [...this.#links].filter(({ protocol }) => this.#handlers.get(protocol)?.watchesExits),
-      answersDirectly: (...target) => this.#answersDirectly(...target),
+      answersDirectly: (...target) => this.#probeDirectly(...target),
       onDirect: (peer) => {
         this.#carriers.retireRelayed(peer);
         for (const handler of this.#handlers.values()) handler.onDirect?.(peer);
@@ -355,7 +355,8 @@ class LinkEndpoint implements CountingEndpoint {
     if (!this.#allowsMultiplexing(id, protocol) || !hasCarrier()) {
       const link = await this.#limiter.run(turnOf(peer, protocol, options), async (onAnswer) => {
         // Another link may have shown that the peer allows it while this dial waited for its turn.
-        if (!this.#allowsMultiplexing(id, protocol)) return this.#dialFastest(peer, protocol, { ...options, onAnswer });
+        if (!this.#allowsMultiplexing(id, protocol))
+          return this.#dialDirectOrRelayed(peer, protocol, { ...options, onAnswer });
         if (!hasCarrier()) await orAborted(this.#getOrDialCarrier(peer, id, onAnswer), options.signal);
         return undefined;
       });
@@ -375,7 +376,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   #dialDedicated(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     return this.#limiter.run(turnOf(peer, protocol, options), (onAnswer) =>
-      this.#dialFastest(peer, protocol, { ...options, onAnswer }),
+      this.#dialDirectOrRelayed(peer, protocol, { ...options, onAnswer }),
     );
   }
 
@@ -385,7 +386,9 @@ class LinkEndpoint implements CountingEndpoint {
    */
   #getOrDialCarrier(peer: PeerAddress, id: PeerId, onAnswer: () => void): Promise<Carrier> {
     return this.#carriers.reach(id, () =>
-      this.#handshakes.run(undefined, (signal) => this.#dialFastest(peer, CARRIER_PROTOCOL, { signal, onAnswer })),
+      this.#handshakes.run(undefined, (signal) =>
+        this.#dialDirectOrRelayed(peer, CARRIER_PROTOCOL, { signal, onAnswer }),
+      ),
     );
   }
 
@@ -404,7 +407,7 @@ class LinkEndpoint implements CountingEndpoint {
     }
   }
 
-  #dialFastest(peer: PeerAddress, protocol: Protocol, options: AttemptOptions): Promise<Link> {
+  #dialDirectOrRelayed(peer: PeerAddress, protocol: Protocol, options: AttemptOptions): Promise<Link> {
     const { id } = peer;
     const direct: Ways["direct"] = (signal, onProgress, onTry) =>
       this.#raceAddresses(peer, signal, (address, either, onAnswer) => {
@@ -445,7 +448,7 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   /** Closes the connection after the TLS handshake. The address is tried first from now on. */
-  async #answersDirectly(id: PeerId, addresses: readonly Address[], protocol: Protocol): Promise<boolean> {
+  async #probeDirectly(id: PeerId, addresses: readonly Address[], protocol: Protocol): Promise<boolean> {
     const probe = (signal: AbortSignal, onAnswer: () => void): Promise<Connection> =>
       this.#raceAddresses({ id, addresses }, signal, async (address, either) => {
         this.#rejectOwnAddress(address);
@@ -540,7 +543,7 @@ class LinkEndpoint implements CountingEndpoint {
       this.#adoptLink(link, connection);
       return link;
     } catch (cause) {
-      throw this.#dialError(cause, connection);
+      throw this.#handleHandshakeFailure(cause, connection);
     }
   }
 
@@ -568,7 +571,7 @@ class LinkEndpoint implements CountingEndpoint {
    * The error for the caller of a failed dial. A peer that closed the connection or did not respond has not rejected us.
    * So that case is a `DialError`, and the next address is tried.
    */
-  #dialError(cause: unknown, connection: Connection): unknown {
+  #handleHandshakeFailure(cause: unknown, connection: Connection): unknown {
     if (!(cause instanceof HandshakeError)) {
       connection.destroy();
       return cause;

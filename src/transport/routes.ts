@@ -43,7 +43,7 @@ export class Routes {
   readonly #lastHosts = new Map<PeerId, string>();
   /** The hosts at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a different host. */
   readonly #reachedHosts = new Map<PeerId, readonly string[]>();
-  /** The addresses at which `#tryPeerAddresses` last tried each peer. */
+  /** The addresses at which `#probePeerAddressesOnce` last tried each peer. */
   readonly #located = new Map<PeerId, string>();
   #ownAddresses: readonly Address[] = [];
   #locating: Timer | undefined;
@@ -70,7 +70,7 @@ export class Routes {
     if (!isInitiator && isFromElsewhere) this.#forgetHosts(remoteId);
     if (relay !== undefined) this.#scheduleDirectProbe();
     else if (host !== undefined) setNewest(this.#lastHosts, remoteId, host);
-    this.#locateSoon();
+    this.#scheduleAddressProbes();
   }
 
   /** Called when a peer has proved its id at a numeric address that this node dialed. */
@@ -87,7 +87,7 @@ export class Routes {
     this.#ownAddresses = now;
     if (before.every((address) => now.includes(address))) return;
     for (const known of [this.#lastHosts, this.#reachedHosts, this.#located]) known.clear();
-    this.#locateSoon();
+    this.#scheduleAddressProbes();
   }
 
   hasReached(peer: PeerId): boolean {
@@ -161,24 +161,24 @@ export class Routes {
     return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
   }
 
-  /** The peer was linked by another route, so it may have moved. If it has not, `#tryPeerAddresses` finds it again. */
+  /** The peer was linked by another route, so it may have moved. If it has not, `#probePeerAddressesOnce` finds it again. */
   #forgetHosts(peer: PeerId): void {
     const wasKnown = [this.#lastHosts.delete(peer), this.#reachedHosts.delete(peer)].includes(true);
     if (!wasKnown) return;
     this.#located.delete(peer);
-    this.#locateSoon();
+    this.#scheduleAddressProbes();
   }
 
-  #locateSoon(): void {
+  #scheduleAddressProbes(): void {
     if (this.#isClosed || this.source?.hasRelays !== true) return;
     this.#locating ??= this.#o.env.after(LOCATE_AFTER_MS, () => {
       this.#locating = undefined;
-      for (const link of this.#o.watchedLinks()) this.#tryPeerAddresses(link);
+      for (const link of this.#o.watchedLinks()) this.#probePeerAddressesOnce(link);
     });
   }
 
   /** Tries a peer once at its addresses, unless it is known to have been at one. Otherwise no failed dial could ever prove its exit. */
-  #tryPeerAddresses({ remoteId: peer, protocol }: Link): void {
+  #probePeerAddressesOnce({ remoteId: peer, protocol }: Link): void {
     const addresses = this.source?.addressesOf(peer) ?? [];
     if (addresses.length === 0 || this.#located.get(peer) === addresses.join()) return;
     setNewest(this.#located, peer, addresses.join());

@@ -31,7 +31,7 @@ export class UnresponsiveHosts {
 
   /** Implements `LinkOptions.mayBeBlocked`. */
   mayBeBlocked(link: Link, silentMs: number): boolean {
-    const address = this.#addressOf(link);
+    const address = this.#listenAddressOf(link);
     const state = address === undefined ? undefined : this.#getOrStartProbe(address).state;
     if (state === "open" || state === "closed") return state === "open";
     // No answer proves nothing about a peer that we did not dial directly, because it may be behind a NAT or firewall.
@@ -44,7 +44,7 @@ export class UnresponsiveHosts {
   }
 
   /** Where the peer listens on the host at the other end of the link. Undefined for a circuit, and behind a NAT. */
-  #addressOf(link: Link): Address | undefined {
+  #listenAddressOf(link: Link): Address | undefined {
     const host = parseAddress(link.remoteAddress)?.host;
     if (host === undefined) return undefined;
     if (link.isInitiator) return link.remoteAddress;

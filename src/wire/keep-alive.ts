@@ -62,7 +62,7 @@ export class KeepAlive {
   start({ isInitiator }: { readonly isInitiator: boolean }): void {
     this.#probedAfter = isInitiator ? PROBED_AFTER.initiator : PROBED_AFTER.acceptor;
     this.#silentIntervals = 0;
-    this.#endInterval();
+    this.#startNextInterval();
   }
 
   stop(): void {
@@ -70,7 +70,7 @@ export class KeepAlive {
     this.#timer = undefined;
   }
 
-  #endInterval(): void {
+  #startNextInterval(): void {
     this.#lastReceivedBytes = this.receivedBytes;
     this.#lastSentBytes = this.#handlers.sentBytes();
     this.#lastLeftBytes = this.#handlers.leftBytes();
@@ -91,7 +91,7 @@ export class KeepAlive {
     const isListening = heardBytes > SIGNS_BYTES_MAX && this.#handlers.sentBytes() === this.#lastSentBytes;
     if (isPaused || isListening) this.#handlers.sendPong();
     else if (this.#silentIntervals >= this.#probedAfter) this.#handlers.sendPing();
-    this.#endInterval();
+    this.#startNextInterval();
   }
 
   /**

@@ -83,7 +83,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     if (count < 1 || count > 2) throw new DecodeError("neither [name] nor [name, input]");
     this.#enterContainer(count, 0, MEMORY.array + count * MEMORY.place);
     // Higher tokens are long texts, marked texts, and values that are not texts.
-    const name = this.bytes.peek() <= TEXT.token + TEXT.short ? this.#readRecentText() : this.item(1);
+    const name = this.bytes.peek() <= TEXT.token + TEXT.short ? this.#readCachedText() : this.item(1);
     if (typeof name !== "string") throw new DecodeError("the name in [name, input] is not a string");
     return { name, input: count === 2 ? this.item(1) : undefined };
   }
@@ -96,10 +96,10 @@ class ValueReader extends ValueBudget<ByteReader> {
     if (token < 0x90) return this.#readRecord(token - 0x80, depth);
     if (token < 0xa0) return this.#readArray(token - 0x90, depth);
     if (token < 0xc0) return this.#readText(token - 0xa0);
-    return this.#readLong(token, depth);
+    return this.#readMultiByteValue(token, depth);
   }
 
-  #readLong(token: number, depth: number): unknown {
+  #readMultiByteValue(token: number, depth: number): unknown {
     switch (token) {
       case TEXT.in1:
       case TEXT.in2:
@@ -306,7 +306,7 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 
   #readKey(): string {
-    const key = this.bytes.peek() === TOKEN.fixext1 ? this.#readMarkedKey() : this.#readRecentText();
+    const key = this.bytes.peek() === TOKEN.fixext1 ? this.#readMarkedKey() : this.#readCachedText();
     if (key === "__proto__") throw new DecodeError("the key `__proto__` is not allowed");
     return key;
   }
@@ -321,7 +321,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     throw new DecodeError("a key is not a string");
   }
 
-  #readRecentText(): string {
+  #readCachedText(): string {
     const length = this.#readLength(TEXT, this.bytes.u8());
     const slot = (length * 31 + this.bytes.peek()) % KEYS_MAX;
     const recent = recentKeys[slot];

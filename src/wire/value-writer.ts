@@ -282,11 +282,11 @@ class ValueWriter extends ValueBudget<ByteWriter> {
       if (writer.ascii(text)) return;
       writer.truncate(start);
     }
-    if (isWellFormed(text)) this.#writeLongText(text);
+    if (isWellFormed(text)) this.#writeUtf8Text(text);
     else this.#writeText16(text);
   }
 
-  #writeLongText(text: string): void {
+  #writeUtf8Text(text: string): void {
     const length = Buffer.byteLength(text);
     if (text.charCodeAt(0) === BYTE_ORDER_MARK) {
       this.#writeMarker(EXTENSION.text);

@@ -92,7 +92,7 @@ export class Cluster {
 
   add(namespace: string, receiver: Receiver): void {
     this.#receivers.set(namespace, receiver);
-    this.#sendHeartbeat(namespace, TYPE.ping);
+    this.#sendControlMessage(namespace, TYPE.ping);
   }
 
   /** Closes the cluster with its last namespace. */
@@ -169,7 +169,7 @@ export class Cluster {
   }
 
   /** Sends a ping or a heartbeat, ahead of any held messages. */
-  #sendHeartbeat(namespace: string, type: number, to?: string): void {
+  #sendControlMessage(namespace: string, type: number, to?: string): void {
     this.#transport.send({ ...this.#makeEnvelope(namespace, type, undefined, to), recorded: this.#recordedSent });
   }
 
@@ -236,11 +236,11 @@ export class Cluster {
       this.#pingAtMs = nowMs + CHECK_BUSY_MS;
       // Version 0.2.0 replies only in its own namespaces. The main one comes last, because its reply ends the wait.
       const others = this.#onStarted === undefined ? [] : [...this.#receivers.keys()].filter((name) => name !== "/");
-      for (const namespace of [...others, "/"]) this.#sendHeartbeat(namespace, TYPE.ping);
+      for (const namespace of [...others, "/"]) this.#sendControlMessage(namespace, TYPE.ping);
     }
     if (nowMs >= this.#heartbeatAtMs && this.#roster.isOld()) {
       this.#heartbeatAtMs = nowMs + HEARTBEAT_MS;
-      for (const namespace of this.#receivers.keys()) this.#sendHeartbeat(namespace, TYPE.ping);
+      for (const namespace of this.#receivers.keys()) this.#sendControlMessage(namespace, TYPE.ping);
     }
     const mayFindPeers =
       this.#node.hasBootstrap && this.#onStarted !== undefined && this.#activeMs < BOOTSTRAP_WITHIN_MS;
@@ -263,7 +263,7 @@ export class Cluster {
     if (REPLIES.includes(type)) this.#requests.onReply(server, message);
     else if (type === TYPE.namespaceClosed) this.#requests.onGone(server, false, nsp);
     else if (type === TYPE.ping) {
-      if (receiver !== undefined || !isOld) this.#sendHeartbeat(nsp, TYPE.heartbeat, server);
+      if (receiver !== undefined || !isOld) this.#sendControlMessage(nsp, TYPE.heartbeat, server);
     } else if (receiver !== undefined) this.call(() => receiver(message, server));
     else if (data?.requestId !== undefined && !isOld) {
       this.send(nsp, TYPE.noNamespace, { requestId: data.requestId }, server);
@@ -277,9 +277,9 @@ export class Cluster {
       await new Promise<void>((done) => (this.#draining = { untilMs, done }));
     }
     this.#sendHeldMessages();
-    for (const namespace of this.#receivers.keys()) this.#sendHeartbeat(namespace, TYPE.namespaceClosed);
+    for (const namespace of this.#receivers.keys()) this.#sendControlMessage(namespace, TYPE.namespaceClosed);
     // No namespace has an empty name, so 0.2.0 skips this message.
-    this.#sendHeartbeat("", TYPE.serverClosed);
+    this.#sendControlMessage("", TYPE.serverClosed);
     this.#receivers.clear();
     this.#stopImmediately();
     await Promise.all([this.#transport.close(), this.recovery?.flush()]);

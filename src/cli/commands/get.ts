@@ -166,7 +166,7 @@ class Printer {
   /** @returns false if there is more than it printed. @throws CliFailure if there is nothing */
   all(content: ReadCollection, name: string): boolean {
     const { kind, position, size, items } = content;
-    this.#applyHeader(content);
+    this.#inspectKeysAndCodec(content);
     if (size === 0) {
       const what =
         this.#hasKey && kind !== undefined ? `key not found in \`${name}\`` : `\`${name}\` is empty or does not exist`;
@@ -189,7 +189,7 @@ class Printer {
 
   /** Prints additions and deletions. Lists only report additions, and locks only report holders, not waiters. */
   changes(before: ReadCollection | undefined, now: ReadCollection): void {
-    this.#applyHeader(now);
+    this.#inspectKeysAndCodec(now);
     const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
     if (isReset) this.#announceReset();
     const printedTo = this.#printedTo;
@@ -219,7 +219,7 @@ class Printer {
   }
 
   /** Notes what decides how items are printed. @throws CliFailure if the user named a key, and there are none */
-  #applyHeader({ kind, items, opened }: ReadCollection): void {
+  #inspectKeysAndCodec({ kind, items, opened }: ReadCollection): void {
     for (const { key } of items) this.#keyTypes.add(typeof key);
     this.#hasCodec ||= opened?.hasCodec === true;
     const isWithout = kind === "cell" || kind === "once" || kind === "list";

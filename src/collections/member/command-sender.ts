@@ -417,7 +417,7 @@ export class CommandSender {
     options: Deadline,
   ): Promise<WriteOutcome> {
     if (resultOf !== undefined && MosaikError.is(error, "outcome-unknown") && positionIn(error) === undefined) {
-      this.#awaitLateOutcome(error.details.receipt, { call, resultOf, isTake });
+      this.#trackLateOutcome(error.details.receipt, { call, resultOf, isTake });
       throw error;
     }
     try {
@@ -425,13 +425,13 @@ export class CommandSender {
         return { position: this.#o.group.position, reason: "conflict", data: undefined };
       // The group's error contains the command, but the caller needs its own values.
       if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
-      return await this.#rejectionOrStoredOutcome(error, call, options);
+      return await this.#outcomeFromErrorOrState(error, call, options);
     } finally {
       this.#markCallSettled(call);
     }
   }
 
-  #awaitLateOutcome(receipt: Receipt, late: LateCall): void {
+  #trackLateOutcome(receipt: Receipt, late: LateCall): void {
     const wasWaiting = this.#late.isWaiting;
     this.#late.add(receipt, late);
     if (wasWaiting) return;
@@ -442,7 +442,7 @@ export class CommandSender {
     this.#o.until(collect, {}).catch(ignore);
   }
 
-  async #rejectionOrStoredOutcome(error: unknown, call: number, options: Deadline): Promise<WriteOutcome> {
+  async #outcomeFromErrorOrState(error: unknown, call: number, options: Deadline): Promise<WriteOutcome> {
     const isRefused = MosaikError.is(error, "command-rejected");
     if (isRefused && error.details.reason !== "unknown") {
       return { position: this.#o.group.position, reason: error.details.reason, data: error.details.data };

@@ -54,7 +54,7 @@ export class DraftAccess implements Access {
     if (timeoutMs !== undefined)
       this.#draft.timeoutMs = Math.min(checkTimeout(timeoutMs), this.#draft.timeoutMs ?? Number.POSITIVE_INFINITY);
     if (signal) this.#draft.signals.add(signal);
-    const unmet = notes.find((note) => !this.#requireLease(note));
+    const unmet = notes.find((note) => !this.#recordAndCheckPrecondition(note));
     // A failed condition is recorded instead of thrown, so that a `catch` in the transaction cannot commit the rest.
     if (unmet !== undefined) this.#draft.failure ??= { error: conditionFailed(unmet.collection) };
     else if (MosaikError.is(failure?.error, "condition-failed")) this.#draft.failure ??= failure;
@@ -89,7 +89,7 @@ export class DraftAccess implements Access {
   }
 
   /** Only the group can validate a lease. If it is lost, the whole transaction fails. */
-  #requireLease(note: Precondition): boolean {
+  #recordAndCheckPrecondition(note: Precondition): boolean {
     if (note.type === "lease") {
       this.#draft.need(note);
       return true;

@@ -36,7 +36,7 @@ export interface LeaseHeartbeatOptions {
  */
 export class LeaseHeartbeat {
   /** The durations of the leases that need renewing. */
-  readonly renewed = new ShortestTime(() => this.#onRenewed());
+  readonly renewed = new ShortestTime(() => this.#onShorterLease());
   /** The durations of the leases that expire without a renewal. */
   readonly held = new ShortestTime(() => this.#scheduleTimer());
   readonly #o: LeaseHeartbeatOptions;
@@ -94,7 +94,7 @@ export class LeaseHeartbeat {
     return Math.max(this.#heard.us, this.#renewedUs) + delayMs * 1_000;
   }
 
-  #onRenewed(): void {
+  #onShorterLease(): void {
     // The command that requests the first lease is in flight, and counts as a renewal.
     if (this.#timer === undefined && this.#renewing === 0) this.#renewedUs = this.#o.env.clock.monotonicUs();
     this.#scheduleTimer();

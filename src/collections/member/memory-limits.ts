@@ -92,12 +92,12 @@ export class MemoryLimits {
     const state = this.state;
     if (state === undefined || !member.isOnline || this.#isEnding) return;
     const reported = state.bounds.get(room.peer);
-    if (reported !== room.bytesMax) this.#publishOwnLimit(state, reported);
+    if (reported !== room.bytesMax) this.#publishLimitOrStop(state, reported);
     if (member.isLeader) this.#removeStaleLimits(state);
     this.#reportFull(state);
   }
 
-  #publishOwnLimit({ bytes, bytesMax }: CollectionsState, reported: number | undefined): void {
+  #publishLimitOrStop({ bytes, bytesMax }: CollectionsState, reported: number | undefined): void {
     const { env, room, end } = this.#o;
     const isVoter = this.#voters.includes(room.peer);
     // An initial member may have commands in its new group before it reports its limit.

@@ -50,13 +50,13 @@ export class AttemptFailures {
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
   noRoomDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEndedJobs(queue);
-    const waitedMs = this.#startWait(job);
+    const waitedMs = this.#recordPostponedJob(job);
     if (waitedMs >= NO_ROOM_GRACE_MS) return undefined;
     return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
   }
 
   /** @returns how long the job has waited so far */
-  #startWait(job: JobRecord): number {
+  #recordPostponedJob(job: JobRecord): number {
     const [jobs, name, nowMs] = [this.#noRoom, nameOf(job), this.#nowMs];
     const isFull = jobs.size >= LIMITS.jobConcurrencyMax;
     if (!isFull) this.#fullSinceMs = undefined;

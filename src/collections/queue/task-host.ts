@@ -227,16 +227,16 @@ export class QueueTaskHost {
 
   /** Runs `work` once the workers have finished their jobs, or have handed them back after five seconds. They take none until it has ended. */
   async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
-    this.#countSuspension(1);
+    this.#adjustSuspensions(1);
     try {
-      if (this.hasTasks) await this.#untilIdle(signal);
+      if (this.hasTasks) await this.#drainThenHandBackJobs(signal);
       await work();
     } finally {
-      this.#countSuspension(-1);
+      this.#adjustSuspensions(-1);
     }
   }
 
-  async #untilIdle(signal: AbortSignal | undefined): Promise<void> {
+  async #drainThenHandBackJobs(signal: AbortSignal | undefined): Promise<void> {
     const isIdle = (): true | undefined => this.#hostedTaskList().every((task) => task.isIdle) || undefined;
     const wait = (timeoutMs: number): Promise<unknown> =>
       tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
@@ -245,7 +245,7 @@ export class QueueTaskHost {
     await wait(HAND_BACK_MS);
   }
 
-  #countSuspension(change: 1 | -1): void {
+  #adjustSuspensions(change: 1 | -1): void {
     this.#suspensions += change;
     for (const task of this.#tasks) this.wake(task);
   }

@@ -78,7 +78,7 @@ export abstract class QueueTask implements HostedTask {
     try {
       assertKind(state.find(this.queue), KIND.queue);
       const sending = this.step(state);
-      if (sending !== undefined) void this.#awaitSend(sending);
+      if (sending !== undefined) void this.#handleSendOutcome(sending);
     } catch (error) {
       this.#stopWithError(error);
     }
@@ -133,7 +133,7 @@ export abstract class QueueTask implements HostedTask {
     return leftMs <= 0;
   }
 
-  async #awaitSend(sending: Promise<unknown>): Promise<void> {
+  async #handleSendOutcome(sending: Promise<unknown>): Promise<void> {
     this.#isBusy = true;
     try {
       await sending;

@@ -83,7 +83,7 @@ export class CallResults {
 
   /** Drops the outcomes of the calls up to `settled`, except for the doubtful ones. */
   settle(settled: number, doubtful: readonly number[]): void {
-    if (this.#doubtful.size > 0) this.#settleDoubtfulCalls(doubtful);
+    if (this.#doubtful.size > 0) this.#dropSettledOutcomes(doubtful);
     const calls = this.#calls;
     let start = this.#start;
     for (; start < calls.length && (calls[start] as number) <= settled; start++) {
@@ -131,7 +131,7 @@ export class CallResults {
     return items;
   }
 
-  #settleDoubtfulCalls(doubtful: readonly number[]): void {
+  #dropSettledOutcomes(doubtful: readonly number[]): void {
     for (const [call, outcome] of this.#doubtful) {
       if (doubtful.includes(call)) continue;
       this.#doubtful.delete(call);

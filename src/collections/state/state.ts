@@ -169,7 +169,7 @@ export class CollectionsState extends Store {
       mayAddBacklog ||= operation.kind === KIND.queue || operation.kind === KIND.list;
     }
     if (this.line.size > 0) this.#rejectIfContended(write);
-    for (const note of notes) if (!this.#preconditionHolds(note)) this.#rejectStaleReads(write, note);
+    for (const note of notes) if (!this.#preconditionHolds(note)) this.#rejectFailedPrecondition(write, note);
     if (mayAddBacklog) checkBacklog(this, this.#types, operations);
     if (isCacheWrite(operations)) this.#checkHeadroom(operations);
     else if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
@@ -342,7 +342,7 @@ export class CollectionsState extends Store {
   }
 
   /** Rejects a command whose reads are out of date. */
-  #rejectStaleReads(write: Write, { type, position }: Precondition): never {
+  #rejectFailedPrecondition(write: Write, { type, position }: Precondition): never {
     if (type === "lease") refuse("lease-lost", position);
     if (write.isRepeated) this.line.join(write, this.#keysNeededBy(write), this);
     refuse("conflict");

@@ -75,13 +75,13 @@ export class CacheWriteQueue {
           if (outcomes[0]?.status === "fulfilled") this.#progressUs = this.#env.clock.monotonicUs();
           this.#sendQueued();
         });
-        this.#takeNextItems(call, count, sent);
+        this.#dequeueWithOutcomes(call, count, sent);
       }
     }
   }
 
   /** Takes the next items of a call off the queue. */
-  #takeNextItems(call: Call, count: number, outcomes: Promise<ItemOutcome[]> | ItemOutcome[]): void {
+  #dequeueWithOutcomes(call: Call, count: number, outcomes: Promise<ItemOutcome[]> | ItemOutcome[]): void {
     call.parts.push(outcomes);
     this.#queued.count -= count;
     for (let left = count; left > 0; left--) this.#queued.bytes -= call.sizes[call.next++] as number;
@@ -100,7 +100,7 @@ export class CacheWriteQueue {
     }
     const reason = overloaded("a Keyv write timed out behind earlier ones: check that the group has a quorum");
     const count = call.sizes.length - call.next;
-    this.#takeNextItems(call, count, Array(count).fill({ status: "rejected", reason }));
+    this.#dequeueWithOutcomes(call, count, Array(count).fill({ status: "rejected", reason }));
   }
 
   #timeoutLeftMs({ sinceUs = 0, timeoutMs }: Call): number {

@@ -65,7 +65,7 @@ export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
 
   add({ before, after, position, isExpired, isRenewal }: ItemChange): void {
     const { key } = (after ?? before) as StoredEntry;
-    if (isRenewal === true) return this.#emitIfLive(after as StoredEntry, position);
+    if (isRenewal === true) return this.#emitSkippedIfLive(after as StoredEntry, position);
     if (this.#skipped.size > 0) this.#skipped.delete(key);
     if (!this.#where(key)) return;
     this.push({
@@ -87,11 +87,11 @@ export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
     }
     for (const key of this.#skipped) {
       const entry = entriesOf(after)?.get(key);
-      if (entry !== undefined) this.#emitIfLive(entry, position);
+      if (entry !== undefined) this.#emitSkippedIfLive(entry, position);
     }
   }
 
-  #emitIfLive(after: StoredEntry, position: number): void {
+  #emitSkippedIfLive(after: StoredEntry, position: number): void {
     if (this.#isLive(after) && this.#skipped.delete(after.key))
       this.push({ key: after.key, position, before: undefined, after, isExpired: false });
   }

@@ -118,7 +118,7 @@ export class AdmissionGate {
   #onFrame(pendingPeer: PendingPeer, kind: number, payload: Uint8Array): void {
     const { link, frames } = pendingPeer;
     if (kind === FRAME.tickets) return this.#onTickets(pendingPeer, payload);
-    const shown = kind === FRAME.news ? this.#findPeerEntry(link, payload) : undefined;
+    const shown = kind === FRAME.news ? this.#decodePeerEntry(link, payload) : undefined;
     frames.push({ kind, payload: Uint8Array.from(payload) });
     if (shown === undefined) {
       const bytes = frames.reduce((sum, frame) => sum + frame.payload.length, 0);
@@ -146,7 +146,7 @@ export class AdmissionGate {
   }
 
   /** TLS has proved that the entry comes from its peer, so only the catalog verifies the signature, after admission. @throws DecodeError */
-  #findPeerEntry({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
+  #decodePeerEntry({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
     const { network } = this.#init;
     for (const news of decodeNews(payload, network)) {
       if (news.type !== "entry" || !isKnownForm(news.bytes) || peekEntry(news.bytes).id !== remoteId) continue;

@@ -86,7 +86,7 @@ export class NetworkAdmission implements NetworkGate {
       decide: (shown, withinMs) => this.#decideAdmission(this.get(shown.id) ?? shown, withinMs),
       decideBare: (shown, withinMs) => this.#bareVerdicts.decide(shown, withinMs),
       onBareAccepted: (link) =>
-        link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#sendMinimalEntry(link)),
+        link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#sendTicketsOrEntry(link)),
       onRefused: (link, reason) => this.#reportRefusal(link, reason),
     });
     endpoint.guard(this);
@@ -253,12 +253,12 @@ export class NetworkAdmission implements NetworkGate {
   async #sendCredentials(link: Link): Promise<void> {
     const isUnauthenticated =
       !this.#init.hasSecret() && !this.admits(link.remoteId) && asList(this.#verdicts.rule.ticket).length > 0;
-    if (isUnauthenticated) await this.#sendMinimalEntry(link);
+    if (isUnauthenticated) await this.#sendTicketsOrEntry(link);
     else this.#sendEntry(link);
   }
 
   /** Sends our bare tickets, or our entry if they would not be enough. */
-  async #sendMinimalEntry(link: Link): Promise<void> {
+  async #sendTicketsOrEntry(link: Link): Promise<void> {
     const { local, env, logger } = this.#init;
     // Both verdicts are about one entry. After a renewal between them, an expired ticket would look like a rule that needs attributes.
     const { entry } = local;

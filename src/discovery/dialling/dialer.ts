@@ -98,14 +98,14 @@ export class Dialer {
     const planned = missing <= 0 ? 0 : this.#countActivePlans();
     missing = Math.min(missing - planned, PLANS_MAX - planned);
     if (missing <= 0) this.#missingMs = undefined;
-    if (missing <= 0 || this.#waitsForJoinsToSettle()) return;
+    if (missing <= 0 || this.#deferWhilePeersJoin()) return;
     const candidates = entries()
       .map((entry) => entry.id)
       .filter((id) => !isLinked(id) && !this.#plans.has(id));
     while (missing > 0 && candidates.length > 0) {
       const chosen = candidates.length <= missing ? 0 : env.random.below(candidates.length);
       const [id] = candidates.splice(chosen, 1);
-      if (id !== undefined) this.#scheduleDial(id, this.#newPlan(id), this.#firstDelayMs(id));
+      if (id !== undefined) this.#scheduleDial(id, this.#addPlan(id), this.#firstDelayMs(id));
       missing -= 1;
     }
   }
@@ -121,7 +121,7 @@ export class Dialer {
     const breaks = livedMs >= STEADY_MS ? 0 : (this.#breaks.get(id) ?? 0) + 1;
     if (breaks === 0) this.#breaks.delete(id);
     else this.#breaks.set(id, breaks);
-    const plan = this.#plans.get(id) ?? this.#newPlan(id);
+    const plan = this.#plans.get(id) ?? this.#addPlan(id);
     plan.lostMs = this.#init.nowMs();
     plan.unreachableAfterMs = this.#init.unreachableAfterMs;
     plan.failures = 0;
@@ -133,7 +133,7 @@ export class Dialer {
   onSuspected(id: PeerId): void {
     const { entries, env } = this.#init;
     if (entries().length > SUSPECTED_PEERS_MAX) return;
-    const plan = this.#plans.get(id) ?? this.#newPlan(id);
+    const plan = this.#plans.get(id) ?? this.#addPlan(id);
     if (plan.lostMs !== undefined) return;
     plan.lostMs = this.#init.nowMs();
     // The neighbour has waited already, so half of the time is enough here.
@@ -144,7 +144,7 @@ export class Dialer {
 
   /** Does not dial a peer for some time, because it or this node has closed their link on purpose. */
   onClosedOnPurpose(id: PeerId): void {
-    const plan = this.#plans.get(id) ?? this.#newPlan(id);
+    const plan = this.#plans.get(id) ?? this.#addPlan(id);
     plan.lostMs = undefined;
     plan.failures = 1;
     this.#scheduleDial(id, plan, PENALTY_MS);
@@ -198,7 +198,7 @@ export class Dialer {
     return count;
   }
 
-  #waitsForJoinsToSettle(): boolean {
+  #deferWhilePeersJoin(): boolean {
     const { linkCount, nowMs, scope } = this.#init;
     const now = nowMs();
     this.#missingMs ??= now;
@@ -214,7 +214,7 @@ export class Dialer {
     return true;
   }
 
-  #newPlan(id: PeerId): DialPlan {
+  #addPlan(id: PeerId): DialPlan {
     const plan: DialPlan = {
       failures: 0,
       isDialling: false,

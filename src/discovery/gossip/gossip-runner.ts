@@ -18,6 +18,7 @@ import type { DiscoveryCounters } from "./counters.ts";
 import type { KeyConflict } from "./duplicate-identity.ts";
 import { DuplicateIdentityRunner } from "./duplicate-identity-runner.ts";
 import { Gossip, type GossipEffect } from "./gossip.ts";
+import { NewsQueue } from "./incoming-news-queue.ts";
 import type { LinkTable, Neighbour } from "./link-table.ts";
 import {
   decodeDigest,
@@ -29,7 +30,6 @@ import {
   type News,
   type Suspicion,
 } from "./messages.ts";
-import { NewsQueue } from "./news-queue.ts";
 
 export interface GossipRunnerInit {
   readonly catalog: Catalog;

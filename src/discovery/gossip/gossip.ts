@@ -146,7 +146,7 @@ export class Gossip {
     if (verdict === "news" || verdict === "self") {
       return news.type === "entry" ? this.#onEntry(from, news, now) : this.#onDeparture(from, news, now);
     }
-    if (verdict !== "skipped") return this.#rejectNews(from, news, verdict, now);
+    if (verdict !== "skipped") return this.#onKnownOrOutdatedNews(from, news, verdict, now);
     this.#counters.entriesSkipped += 1;
     return [];
   }
@@ -197,7 +197,7 @@ export class Gossip {
     }
   }
 
-  #rejectNews(from: PeerId, news: UnverifiedNews, reason: RejectReason, now: Now): GossipEffect[] {
+  #onKnownOrOutdatedNews(from: PeerId, news: UnverifiedNews, reason: RejectReason, now: Now): GossipEffect[] {
     const { id } = news.type === "entry" ? peekEntry(news.bytes) : news.departure;
     if (reason === "stale" || reason === "clock-drift") {
       this.#counters.entriesRejected += 1;
@@ -238,12 +238,12 @@ export class Gossip {
 
   /** Changes our own entry in one signed update. @throws `too-large` */
   change(content: Partial<LocalContent>, now: Now): GossipEffect[] {
-    return this.#broadcastOwnEntry(this.#local.change(now.wallMs, content));
+    return this.#setAndSpreadOwnEntry(this.#local.change(now.wallMs, content));
   }
 
   /** Signs a greater version than `other`, which another node has signed with our key. */
   raiseAbove(other: EntryVersion, now: Now): GossipEffect[] {
-    return this.#broadcastOwnEntry(this.#local.raiseAbove(other, now.wallMs));
+    return this.#setAndSpreadOwnEntry(this.#local.raiseAbove(other, now.wallMs));
   }
 
   /** Records that neighbours are alive, removes expired peers, and corrects our own entry after our clock was set back. Called about once a second. */
@@ -251,7 +251,7 @@ export class Gossip {
     const aheadMs = this.#local.aheadMs(now.wallMs);
     const effects: GossipEffect[] = [];
     if (aheadMs > 0) {
-      effects.push({ type: "begun-anew", aheadMs }, ...this.#broadcastOwnEntry(this.#local.restart(now.wallMs)));
+      effects.push({ type: "begun-anew", aheadMs }, ...this.#setAndSpreadOwnEntry(this.#local.restart(now.wallMs)));
     }
     for (const id of this.#linkedLives.keys()) if (!this.#init.isNeighbour(id)) this.#linkedLives.delete(id);
     for (const id of neighbours) {
@@ -262,7 +262,7 @@ export class Gossip {
     return effects;
   }
 
-  #broadcastOwnEntry(signed: SignedEntry): GossipEffect[] {
+  #setAndSpreadOwnEntry(signed: SignedEntry): GossipEffect[] {
     const before = this.#catalog.self;
     this.#catalog.setSelf(signed);
     const isAnnouncement = before !== undefined && differOnlyInUpdate(before, signed);

@@ -76,7 +76,7 @@ export class DialBackServer {
       for (const [i, address] of addresses.entries()) {
         if (i >= ADDRESSES_IN_TURN && this.#waiting.length > 0) break;
         turn.left += 1;
-        scope.spawn(() => this.#dialIfAllowed(turn, address));
+        scope.spawn(() => this.#dialUnlessBusy(turn, address));
         await scope.sleep(EACH_MS);
       }
       this.#replyIfAllDialled(turn);
@@ -85,7 +85,7 @@ export class DialBackServer {
     this.#isServing = false;
   }
 
-  async #dialIfAllowed(turn: DialBackRequest, address: string): Promise<void> {
+  async #dialUnlessBusy(turn: DialBackRequest, address: string): Promise<void> {
     const { link, result } = turn;
     if (this.#inFlight < IN_FLIGHT_MAX) {
       this.#inFlight += 1;

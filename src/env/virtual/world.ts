@@ -135,7 +135,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     try {
       await new Promise<void>((resolve) => {
         this.#onEnd = resolve;
-        this.#nextBatch();
+        this.#scheduleBatch();
       });
     } finally {
       this.#onEnd = undefined;
@@ -172,7 +172,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
   }
 
   /** All turns of a batch run in one phase of the event loop, so only their own microtasks run between them. */
-  #nextBatch(): void {
+  #scheduleBatch(): void {
     this.#isBatchOver = false;
     setImmediate(() => {
       enterWindow(this);
@@ -199,7 +199,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     this.#events++;
     this.#nowUs = event.timeUs;
     setSimulatedEnv(event.node.env);
-    if (this.#isTooLong()) return;
+    if (this.#failIfOverLimit()) return;
     try {
       this.#options.onEvent?.(event.timeUs, event.node.name, event.label);
       event.run?.();
@@ -208,7 +208,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     }
   }
 
-  #isTooLong(): boolean {
+  #failIfOverLimit(): boolean {
     const { eventsMax = 20 * MILLION, virtualMsMax = 3_600_000 } = this.#options;
     if (this.#events <= eventsMax && this.#nowUs <= virtualMsMax * 1000) return false;
     this.fail(new SimulationError("stalled", `still running after ${this.#events} events, ${this.#nowUs / 1000} ms`));
@@ -243,7 +243,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     setSimulatedEnv(undefined);
     if (this.#end !== undefined) this.#onEnd?.();
     else if (this.#jobs.length > 0) this.#runJobs();
-    else this.#nextBatch();
+    else this.#scheduleBatch();
   }
 
   /**
@@ -262,7 +262,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
           else reject(result.reason);
         });
       });
-      this.#nextBatch();
+      this.#scheduleBatch();
     });
   }
 }

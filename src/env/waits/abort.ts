@@ -15,13 +15,13 @@ class AbortListener {
     const node = this.#callbacks.push(callback);
     return () => {
       this.#callbacks.remove(node);
-      if (this.#callbacks.size === 0) this.#end();
+      if (this.#callbacks.size === 0) this.#detachFromSignal();
     };
   }
 
   /** Called by the signal, which takes this object as its event listener. */
   handleEvent(): void {
-    this.#end();
+    this.#detachFromSignal();
     for (let callback = this.#callbacks.shift(); callback !== undefined; callback = this.#callbacks.shift()) {
       try {
         callback(this.#signal.reason);
@@ -34,7 +34,7 @@ class AbortListener {
     }
   }
 
-  #end(): void {
+  #detachFromSignal(): void {
     // A signal with a listener cannot be garbage-collected.
     this.#signal.removeEventListener("abort", this);
     if (LISTENERS.get(this.#signal) === this) LISTENERS.delete(this.#signal);

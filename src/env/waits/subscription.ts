@@ -70,7 +70,7 @@ export class BufferedSubscription<T> implements Subscription<T> {
     this.#ended = true;
     this.#failure = failure;
     this.#endListening();
-    for (const waiter of this.#waiters.splice(0)) this.#settle(waiter);
+    for (const waiter of this.#waiters.splice(0)) this.#reportEndToWaiter(waiter);
     this.#onEnd?.(this);
   }
 
@@ -99,7 +99,7 @@ export class BufferedSubscription<T> implements Subscription<T> {
     const next = this.#take();
     if (next !== undefined) return Promise.resolve({ done: false, value: next.event });
     return new Promise((resolve, reject) => {
-      if (this.#ended) this.#settle({ resolve, reject });
+      if (this.#ended) this.#reportEndToWaiter({ resolve, reject });
       else this.#waiters.push({ resolve, reject });
     });
   }
@@ -115,7 +115,7 @@ export class BufferedSubscription<T> implements Subscription<T> {
     }
   }
 
-  #settle(waiter: Waiter<T>): void {
+  #reportEndToWaiter(waiter: Waiter<T>): void {
     const failure = this.#failure;
     // The failure is thrown once. A reader that continues gets a normal end.
     this.#failure = undefined;

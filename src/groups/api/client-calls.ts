@@ -129,7 +129,7 @@ export class ClientCalls {
       this.#assertAlive();
       this.#runtime.checkQuery?.(query);
       if (consistency === "strong") return this.#readLinearizable(query, endUs, signal);
-      const isThere = consistency === "weak" ? undefined : this.#readAtPosition(consistency.atLeast, options);
+      const isThere = consistency === "weak" ? undefined : this.#untilPosition(consistency.atLeast, options);
       return allowUnhandled(
         this.#answerQuery(query, consistency === "weak", endUs, signal, isThere),
         signal,
@@ -291,7 +291,7 @@ export class ClientCalls {
     return read.promise;
   }
 
-  async #readAtPosition(position: number, options: Deadline): Promise<void> {
+  async #untilPosition(position: number, options: Deadline): Promise<void> {
     if (!Number.isSafeInteger(position) || position < 0)
       throw badOption("consistency", `requires a position that is a non-negative integer, got ${position}`);
     if (this.#member.position >= position) return;

@@ -225,7 +225,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   transferLeadership(to?: PeerId, options: Wait = {}): Promise<void> {
     return this.#runWithCheckedOptions("transferLeadership", options, WAIT, () => {
       checkPeer("to", to);
-      return this.#runUntilClosed(options, (signal) =>
+      return this.#runWithCloseSignal(options, (signal) =>
         this.#member.leaveProtocol.transfer(to, this.#timeoutMs, signal),
       );
     });
@@ -236,7 +236,9 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       if (voter === undefined)
         throw badOption("voter", "is missing: call `removeVoter(peer)` with the ID of the lost peer");
       checkPeer("voter", voter);
-      return this.#runUntilClosed(options, (signal) => this.#member.voterRemoval.run(voter, this.#timeoutMs, signal));
+      return this.#runWithCloseSignal(options, (signal) =>
+        this.#member.voterRemoval.run(voter, this.#timeoutMs, signal),
+      );
     });
   }
 
@@ -267,7 +269,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
         );
       const { recovery } = this.#member.formation;
       const force = options.force === true ? "all" : "none";
-      return this.#runUntilClosed(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
+      return this.#runWithCloseSignal(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
     });
   }
 
@@ -345,7 +347,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     }
   }
 
-  #runUntilClosed<T>({ signal }: Wait, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  #runWithCloseSignal<T>({ signal }: Wait, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     this.#assertOpen();
     signal?.throwIfAborted();
     return withAnySignal([signal, this.#ended.signal], task);

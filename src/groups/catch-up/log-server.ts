@@ -69,7 +69,7 @@ export class LogServer {
   onFetch(bond: Bond, question: BondFrame & { type: "fetch" }): void {
     const { incarnation } = this.#o;
     if (question.incarnation !== incarnation || bond.status.incarnation !== incarnation) return;
-    if (bond.status.role !== "voter" && !this.#hasSlot(bond)) {
+    if (bond.status.role !== "voter" && !this.#tryTakeSlot(bond)) {
       this.#waiting.delete(bond);
       bond.send({ type: "fetch-refused", incarnation });
       return;
@@ -95,7 +95,7 @@ export class LogServer {
   }
 
   /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
-  #hasSlot(bond: Bond): boolean {
+  #tryTakeSlot(bond: Bond): boolean {
     const nowUs = this.#o.nowUs();
     const max = this.#o.fetchersMax();
     this.#fetchers.delete(bond);

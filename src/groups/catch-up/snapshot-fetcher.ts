@@ -116,7 +116,7 @@ export class SnapshotFetcher {
     }
     if (this.#timer === undefined || !this.#asked.has(bond)) return;
     this.#offers.set(bond, snapshot);
-    if (this.#takesFirst || this.#offers.size === this.#asked.size) this.#chooseOffer();
+    if (this.#takesFirst || this.#offers.size === this.#asked.size) this.#downloadBestOffer();
   }
 
   onChunk(bond: Bond, frame: SnapshotFrame & { type: "snapshot-chunk" }): void {
@@ -172,7 +172,7 @@ export class SnapshotFetcher {
     }
     this.#timer?.cancel();
     this.#timer = this.#o.scope.after(OFFERS_WITHIN_MS, () => {
-      if (this.#offers.size > 0) return this.#chooseOffer();
+      if (this.#offers.size > 0) return this.#downloadBestOffer();
       this.#takesFirst = true;
       this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#retryOffers());
     });
@@ -242,7 +242,7 @@ export class SnapshotFetcher {
     return Math.floor(Math.min(maxMs, minMs + offer.bytes / bytesPerMs) - waitedMs);
   }
 
-  #chooseOffer(): void {
+  #downloadBestOffer(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     const best = this.#bestOffer();
@@ -255,7 +255,7 @@ export class SnapshotFetcher {
     const waitMs = isNew ? this.#providerWaitMs(offer, bonds) : 0;
     if (waitMs > 0) {
       this.#takesFirst = true;
-      this.#timer = this.#o.scope.after(waitMs, () => this.#chooseOffer());
+      this.#timer = this.#o.scope.after(waitMs, () => this.#downloadBestOffer());
       return;
     }
     if (isNew) {

@@ -88,7 +88,7 @@ export class SyncChannel {
     const frame: SyncFrame =
       data === undefined ? { type: "sync-head", session } : { type: "sync-request", session, data };
     return new Promise((resolve) => {
-      if (!this.#countFrame(frame)) return;
+      if (!this.#countBytesOrEndSession(frame)) return;
       this.#queue.push({ frame, resolve });
       this.#sendQueuedRequests();
       if (this.#inFlight.length === 1) this.#restartTimeout();
@@ -99,7 +99,7 @@ export class SyncChannel {
     if (bond !== this.bond || frame.session !== this.#o.session) return;
     if (frame.type === "sync-refused")
       return this.end(new SyncEnd(frame.reason === "unsupported" ? "unsupported" : "provider", REFUSALS[frame.reason]));
-    if (!this.#countFrame(frame)) return;
+    if (!this.#countBytesOrEndSession(frame)) return;
     const call = this.#inFlight.shift();
     if (call === undefined) return this.end(new SyncEnd("provider", "the provider sent a reply without a request"));
     call.resolve(frame.data);
@@ -119,7 +119,7 @@ export class SyncChannel {
   }
 
   /** @returns false if the session has ended, possibly because of this frame */
-  #countFrame(frame: SyncFrame): boolean {
+  #countBytesOrEndSession(frame: SyncFrame): boolean {
     if (this.signal.aborted) return false;
     this.bytes += bytesOf(frame);
     const max = sessionBytesMax(this.#o.offer.bytes);

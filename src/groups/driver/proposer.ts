@@ -258,7 +258,7 @@ export class Proposer {
     this.#failWithoutResult(last, (operation) =>
       outcomeForgotten(this.#makeReceipt(operation), operation.call.values, 0),
     );
-    this.#beginNextSession();
+    this.#requeueForNewSession();
   }
 
   /**
@@ -284,7 +284,7 @@ export class Proposer {
         ? rejectedWithoutReason(fate.position, call.batch.count)
         : resultUnavailable(fate.position);
     });
-    if (!table.open.has(session)) this.#beginNextSession();
+    if (!table.open.has(session)) this.#requeueForNewSession();
     else this.pump();
   }
 
@@ -295,7 +295,7 @@ export class Proposer {
       this.#bytes -= operation.bytes;
     }
     this.#sent.clear();
-    this.#beginNextSession();
+    this.#requeueForNewSession();
   }
 
   /** True if a caller on this node waits for the results of this batch. */
@@ -432,7 +432,7 @@ export class Proposer {
    * Starts a new session after the previous one ended. The remaining batches were not applied, and are resent if their
    * callers are still waiting. A caller with a receipt can use it to learn that its command was not applied.
    */
-  #beginNextSession(): void {
+  #requeueForNewSession(): void {
     const later = this.#waitingBatches();
     this.#waiting.clear();
     for (const operation of this.#sentBatches()) {

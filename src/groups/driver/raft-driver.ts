@@ -402,14 +402,14 @@ export class RaftDriver {
     this.#probe?.onWrite(this.#source, persist);
     const { hardState, all } = this.#writer.write(persist, fetched?.writer);
     if (persist.hardState !== undefined) {
-      this.#lastHardState = this.#mergeWrites(this.#lastHardState, hardState, persist, (write) => {
+      this.#lastHardState = this.#trackWrite(this.#lastHardState, hardState, persist, (write) => {
         if (this.#lastHardState === write) this.#lastHardState = undefined;
         const { writeId, hardState } = write.persist;
         if (hardState !== undefined) this.#probe?.onHardStateDurable(this.#source, writeId, hardState);
         this.enqueue({ type: "hard-state-persisted", writeId });
       });
     }
-    this.#lastWrite = this.#mergeWrites(this.#lastWrite, all, persist, (write) => {
+    this.#lastWrite = this.#trackWrite(this.#lastWrite, all, persist, (write) => {
       if (this.#lastWrite === write) this.#lastWrite = undefined;
       const { writeId } = write.persist;
       this.#probe?.onDurable(this.#source, writeId);
@@ -418,7 +418,7 @@ export class RaftDriver {
   }
 
   /** Merges a write that completes together with the previous one. @param onDone - called unless the driver has stopped */
-  #mergeWrites(
+  #trackWrite(
     last: Write | undefined,
     writing: Promise<void>,
     persist: Persist,

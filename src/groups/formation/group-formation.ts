@@ -172,7 +172,7 @@ export class GroupFormation {
     // No other member may know of the restored state yet, and they would form an empty group while it loads.
     this.#isBindingRestored = isImported(storage);
     if (this.#isBindingRestored) context.onChange();
-    if (this.#isBindingRestored && (await this.#hasFormedWithoutBackup(storage)))
+    if (this.#isBindingRestored && (await this.#discoverPreferredGroup(storage)))
       return this.#startWithEmptyStore(storage);
     // The store counts only once its log is read. Before that it would look free, and its vote would be forgotten.
     const stored = await loadStore(storage, this.#o.context);
@@ -202,7 +202,7 @@ export class GroupFormation {
    * A restored state that never ran has acknowledged nothing, and others may have formed the group while its node was down. Once the backup
    * is deleted, the state does not yield to a group that started empty, unless both would otherwise serve.
    */
-  async #hasFormedWithoutBackup({ incarnation }: Storage): Promise<boolean> {
+  async #discoverPreferredGroup({ incarnation }: Storage): Promise<boolean> {
     const endUs = this.#nowUs() + GUIDES_WAIT_MS * 1_000;
     const yieldsToAny = this.restore.isWaiting || (this.#o.expect ?? 1) === 1;
     const isBetter = ({ status }: Seen): boolean =>
@@ -228,7 +228,7 @@ export class GroupFormation {
   evaluate(): void {
     if (this.#storage === undefined || this.#isBusy || this.#o.context.scope.isClosed) return;
     this.merging.update();
-    if (this.#imported !== undefined && this.#rejectImportIfNonVoter()) return;
+    if (this.#imported !== undefined && this.#stopIfVoteDenied()) return;
     const offered = this.#held;
     this.#held = undefined;
     if (offered !== undefined) this.#considerGenesis(offered, true);
@@ -238,7 +238,7 @@ export class GroupFormation {
   }
 
   /** Stops a member that should form the group from an export but may not vote. @returns true if it stopped */
-  #rejectImportIfNonVoter(): boolean {
+  #stopIfVoteDenied(): boolean {
     const { roles, selfId, onStop } = this.#o.context;
     const verdict = roles.verdictOf("vote", selfId);
     if (verdict.type === "refused") onStop(notAllowed("form this group from an export", verdict.reason));

@@ -215,7 +215,7 @@ export class Merging {
     // The members at the bootstrap addresses show which cluster is the right one. Another one may have been reached by mistake.
     const guided = this.#o.context.bonds.all.filter(({ peer }) => guides.includes(peer)).map(idOf);
     const isOurs = (bond: Bond): boolean => guided.length === 0 || guided.includes(idOf(bond));
-    const pool = this.#foreignMembers.filter((bond) => isOurs(bond) && this.#mayAbsorb(raftNode, bond));
+    const pool = this.#foreignMembers.filter((bond) => isOurs(bond) && this.#mayMergeInto(raftNode, bond));
     const open = openOnes(pool, [], guides);
     if (open.length > 1) return undefined;
     const leaders = pool.filter(({ peer, status }) => status.leader === peer);
@@ -223,7 +223,7 @@ export class Merging {
     return leaders.sort((a, b) => (idOf(a) < idOf(b) ? -1 : 1))[0];
   }
 
-  #mayAbsorb(raftNode: RaftNode, bond: Bond): boolean {
+  #mayMergeInto(raftNode: RaftNode, bond: Bond): boolean {
     const { incarnation, isOpen, position } = bond.status;
     if (incarnation === undefined || incarnation === this.#o.discard) return false;
     if (bond.machine === undefined || isReleased(bond)) return false;

@@ -125,7 +125,7 @@ export class Recovery {
   }
 
   async #recover(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const raftNode = await this.#discoverMembers(force, timeoutMs, signal);
+    const raftNode = await this.#untilRecoverable(force, timeoutMs, signal);
     const beginning = await this.#prepareStore(raftNode, signal);
     try {
       signal?.throwIfAborted();
@@ -156,7 +156,7 @@ export class Recovery {
    *
    * @throws `recover-refused`; the reason of `signal`, or of the member's end
    */
-  async #discoverMembers(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<RaftNode> {
+  async #untilRecoverable(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<RaftNode> {
     const { context, isLoaded } = this.#o;
     const deadlineUs = context.env.clock.monotonicUs() + timeoutMs * 1_000;
     let knownSinceUs: number | undefined;

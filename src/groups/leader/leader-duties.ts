@@ -152,7 +152,7 @@ export class LeaderDuties {
   tick(count: number): void {
     if (this.#o.driver.isLeader) this.#transferIfDiskFull();
     if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
-    this.#endSessions(count, this.#appender);
+    this.#expireSessions(count, this.#appender);
     this.#agreeOnVersion(this.#appender);
     const { raft } = this.#o.driver;
     const { configurationIndex, commit } = raft.status();
@@ -161,7 +161,7 @@ export class LeaderDuties {
     this.#announceVacancies(raft.term, this.#voterManager);
     if (isSettled) this.#releaseLeavingMembers(raft.voters);
     if (change !== undefined && isSettled && this.#mayAppend)
-      this.#changeVoters(count, change, this.#appender, this.#voterManager);
+      this.#changeVotersIfResponsive(count, change, this.#appender, this.#voterManager);
     this.#graceTicks -= count;
     if (this.#graceTicks < 0) this.#transferIfReluctant();
   }
@@ -347,7 +347,12 @@ export class LeaderDuties {
     return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.canApplyLog(bond);
   }
 
-  #changeVoters(count: number, change: MembershipChange, appender: LeaderAppender, voterManager: VoterManager): void {
+  #changeVotersIfResponsive(
+    count: number,
+    change: MembershipChange,
+    appender: LeaderAppender,
+    voterManager: VoterManager,
+  ): void {
     const answer = this.#rollCall.ask(count, change);
     if (answer === "silent" && change.newcomer !== undefined) voterManager.onSilent(change.newcomer);
     if (answer !== "there") return;
@@ -416,7 +421,7 @@ export class LeaderDuties {
     });
   }
 
-  #endSessions(count: number, appender: LeaderAppender): void {
+  #expireSessions(count: number, appender: LeaderAppender): void {
     const ended = this.#sessionExpiry.tick(count, this.#sessionView());
     if (ended.length === 0) return;
     appender.endSessions(ended);

@@ -108,7 +108,7 @@ export class VoterManager {
     const readers = this.#caughtUpLearners(view);
     this.#countReachableTicks(count, readers);
     const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
-    this.#findVacancies(view, readers, unfit.size > 0);
+    this.#updateVacancies(view, readers, unfit.size > 0);
     if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
     const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
     const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
@@ -123,7 +123,7 @@ export class VoterManager {
       dead,
       leaving: this.#leaving,
       writtenOff: new Set(
-        this.#writtenOff.tick(count).filter((voter) => this.#removalOf(voter, view).answer === "due"),
+        this.#writtenOff.tick(count).filter((voter) => this.#removalAnswerFor(voter, view).answer === "due"),
       ),
       heard: new Set(living),
       maxVoters: view.maxVoters,
@@ -154,7 +154,7 @@ export class VoterManager {
    */
   writeOff(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } | undefined {
     if (!view.voters.includes(voter)) return undefined;
-    const removal = this.#removalOf(voter, view);
+    const removal = this.#removalAnswerFor(voter, view);
     if (removal.answer === "due") this.#writtenOff.note(voter);
     else this.#writtenOff.forget(voter);
     return removal;
@@ -195,7 +195,7 @@ export class VoterManager {
    * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this learner would allow more voters. A slot
    * that needs yet another learner does not count, because one node's startup must not depend on another's.
    */
-  #findVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
+  #updateVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
     const { voters, maxVoters, roles } = view;
     const isMissing = isAnyUnfit || this.#isAnyVoterMissing(view);
     const spares = readers.filter((member) => this.#isReadyForPromotion(member));
@@ -259,7 +259,7 @@ export class VoterManager {
    * A voter whose connection just broke must keep its vote. So an unresponsive voter counts as lost only if a learner would replace it anyway, or if discovery
    * no longer lists its node.
    */
-  #removalOf(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } {
+  #removalAnswerFor(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } {
     const { heartbeatTicks, removeDeadAfterTicks } = this.#timing;
     if (this.#deadVoters(view).includes(voter)) return { answer: "due", waitMs: 0 };
     // To a new leader, all voters look alive until each has had time to answer.

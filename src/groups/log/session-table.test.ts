@@ -18,8 +18,8 @@ import {
   encodeSession,
   encodeSessionEnd,
 } from "./entry-codec.ts";
-import { encodeSessions } from "./session-codec.ts";
 import { SessionTable } from "./session-table.ts";
+import { encodeSessions } from "./session-table-codec.ts";
 
 const key = (name: string): string => Buffer.from(name.padEnd(16)).toString("hex");
 

@@ -29,12 +29,13 @@ export class LeaderRoute {
 
   /** Points the route at the current leader. */
   onView({ raftNode, isServing, term, leader }: MemberView): void {
-    if (raftNode !== undefined && isServing) return this.#setLeader(raftNode, term, () => this.#routeToSelf(raftNode));
+    if (raftNode !== undefined && isServing)
+      return this.#switchRouteIfChanged(raftNode, term, () => this.#routeToSelf(raftNode));
     const bond = leader === undefined || leader === this.#selfId ? undefined : this.#bonds.get(leader);
     if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
-      return this.#setLeader(undefined, 0, () => this.#clearRoute());
+      return this.#switchRouteIfChanged(undefined, 0, () => this.#clearRoute());
     }
-    this.#setLeader(bond, bond.status.term, () => this.#routeToPeer(bond));
+    this.#switchRouteIfChanged(bond, bond.status.term, () => this.#routeToPeer(bond));
   }
 
   /** Accepts a reply if it comes from the member that was asked. */
@@ -50,7 +51,7 @@ export class LeaderRoute {
     else if (frame.type === "read-reply") this.#reads.onReply(frame.request, frame.index);
   }
 
-  #setLeader(to: RaftNode | Bond | undefined, term: Term, follow: () => void): void {
+  #switchRouteIfChanged(to: RaftNode | Bond | undefined, term: Term, follow: () => void): void {
     if (to === this.#to && term === this.#term) return;
     this.#to = to;
     this.#term = term;

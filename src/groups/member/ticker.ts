@@ -90,7 +90,7 @@ export class Ticker implements Activity {
     if (!this.#isAsleep) return;
     this.#isAsleep = false;
     // Raft must count the sleep before the event, or it would shorten the random delay of an election, and followers would split the vote.
-    const count = this.#countElapsedTicks();
+    const count = this.#takeElapsedTicks();
     if (count > 0) this.#tickRaft(count);
     const soonMs = this.#nowMs + this.#activeIntervalMs;
     if (soonMs < this.#dueMs) this.#setTimer(soonMs);
@@ -101,7 +101,7 @@ export class Ticker implements Activity {
     // After a `markActive`, the duties are still behind until the next tick.
     const behindTicks = this.#dutyTicks + (this.#isAsleep ? this.#uncountedTicks : 0);
     if (behindTicks > this.#heartbeatTicks)
-      this.#runTicksAndDuties(this.#isAsleep ? this.#countElapsedTicks() : 0, true);
+      this.#runTicksAndDuties(this.#isAsleep ? this.#takeElapsedTicks() : 0, true);
     this.markActive();
   }
 
@@ -113,7 +113,7 @@ export class Ticker implements Activity {
   /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets an input. */
   catchUp(): void {
     if (!this.#isAsleep) return;
-    const count = this.#countElapsedTicks();
+    const count = this.#takeElapsedTicks();
     if (count > 0) this.#runTicksAndDuties(count, this.#countedMs >= this.#nextDutiesMs);
   }
 
@@ -135,7 +135,7 @@ export class Ticker implements Activity {
 
   /** The member started or stopped hibernating. Raft does not get the ticks in between, because it learns how long its peers were silent instead. */
   onHibernation(): void {
-    const count = this.#countElapsedTicks();
+    const count = this.#takeElapsedTicks();
     this.#dutyTicks += count;
     this.#quietTicks += count;
     this.#countedMs = Math.max(this.#countedMs, this.#nowMs - TICK_MS);
@@ -227,7 +227,7 @@ export class Ticker implements Activity {
   }
 
   /** Counts the whole ticks that have elapsed between two turns. */
-  #countElapsedTicks(): number {
+  #takeElapsedTicks(): number {
     const count = Math.max(0, this.#uncountedTicks);
     this.#countedMs += count * TICK_MS;
     return count;

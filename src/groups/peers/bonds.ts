@@ -132,7 +132,7 @@ export class Bonds {
     this.#blockers = new FormationBlockers(options.env.clock);
     this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);
     options.sharedLinks.enter(options.group, this.#observers);
-    this.#unsubscribe = options.sharedLinks.onDialled((by) => this.#awaitPeerDial(by));
+    this.#unsubscribe = options.sharedLinks.onDialled((by) => this.#yieldToPeerDial(by));
     if (!options.isObserver) return;
     const trying = (): ReadonlySet<PeerId> => new Set(this.#attempts.keys());
     const isAdmitted = (peer: PeerId): boolean => this.#isAdmitted(peer);
@@ -165,9 +165,9 @@ export class Bonds {
   /** Members that may be serving the group, but that a `require` rule or a signature separates from this node. The most certain reasons come first. */
   get keptApart(): readonly RejectedMember[] {
     // No member dials an observer, so an observer would wait forever for a rejected member's hello.
-    const refused = this.#o.isObserver ? [] : this.#advertisedPeers("refused");
+    const refused = this.#o.isObserver ? [] : this.#peersWithVerdict("refused");
     const evaluating = [...this.#attempts].filter(([, { isEvaluating }]) => isEvaluating).map(([peer]) => peer);
-    const undecided = [...evaluating, ...this.#advertisedPeers("undecided")];
+    const undecided = [...evaluating, ...this.#peersWithVerdict("undecided")];
     const isAdvertised = (peer: PeerId): boolean =>
       this.#o.directory.get(peer)?.groups.includes(this.#o.group) === true;
     return [
@@ -317,7 +317,7 @@ export class Bonds {
     return [...members, ...later, ...observers.filter((id) => id < selfId)].slice(0, members.length + WITNESSES);
   }
 
-  #advertisedPeers(verdict: "undecided" | "refused"): readonly PeerId[] {
+  #peersWithVerdict(verdict: "undecided" | "refused"): readonly PeerId[] {
     const { roles, directory, group } = this.#o;
     if (!roles.has("member")) return [];
     return directory
@@ -368,7 +368,7 @@ export class Bonds {
   }
 
   /** Stops dialling a peer that just opened a link for another group, because it will open one for this group too. */
-  #awaitPeerDial(peer: PeerId): void {
+  #yieldToPeerDial(peer: PeerId): void {
     const attempt = this.#attempts.get(peer);
     if (attempt === undefined || !this.#isPeerDiallingUs(peer)) return;
     attempt.controller?.abort();

@@ -63,7 +63,7 @@ export class PairHeartbeat {
     const { random } = options.env;
     this.#rest = new HibernationHeartbeat({
       drawId: () => 1 + random.uint32() + 2 ** 32 * random.below(2 ** 16),
-      onOffer: (offer, seat) => options.onOffer(offer, (sleeper) => this.#followedSeat(seat, sleeper)),
+      onOffer: (offer, seat) => options.onOffer(offer, (sleeper) => this.#openFollowerSeat(seat, sleeper)),
       onEnd: (sleeper) => sleeper.wake(),
     });
   }
@@ -118,7 +118,7 @@ export class PairHeartbeat {
     return Math.max(this.#graceMs, this.#rest.session.echoed.ms + SILENT_BEATS * this.#intervalMs);
   }
 
-  #followedSeat(seat: number, sleeper: Sleeper): Seat {
+  #openFollowerSeat(seat: number, sleeper: Sleeper): Seat {
     const offeredMs = this.#nowMs;
     this.#trackBeatInterval(sleeper, 1);
     return {

@@ -159,7 +159,7 @@ export class SharedHeartbeatLinks {
     const { unansweredShared, wasHeardShared } = bond;
     const isAnswer = messages.every(({ type }) => type === "append-reply");
     if (isAnswer ? !wasHeardShared : unansweredShared >= UNANSWERED_MAX) return false;
-    const shared = this.#hibernatingWith(bond.peer);
+    const shared = this.#findShareableBond(bond.peer);
     if (shared === undefined || shared.group === group) return false;
     if (!isAnswer) bond.unansweredShared++;
     shared.bond.send({ type: "shared-raft", group, binding, messages });
@@ -188,7 +188,7 @@ export class SharedHeartbeatLinks {
     return (able.find(mayShare) ?? able[0])?.bond;
   }
 
-  #hibernatingWith(peer: PeerId): SharedBond | undefined {
+  #findShareableBond(peer: PeerId): SharedBond | undefined {
     for (const shared of this.#byPeer.get(peer)?.values() ?? []) if (mayShare(shared)) return shared;
     return undefined;
   }

@@ -45,10 +45,10 @@ export class CommandsInDoubt {
 
   /** @param commands - from this log, or from the one that a recovery replaced */
   report(commands: readonly CommandInDoubt[]): void {
-    for (const command of commands) this.#storeCommand(command);
+    for (const command of commands) this.#keepAndReportCommand(command);
   }
 
-  #storeCommand(command: CommandInDoubt): void {
+  #keepAndReportCommand(command: CommandInDoubt): void {
     if (this.kept.some(({ index, ordinal }) => index === command.index && ordinal === command.ordinal)) return;
     Object.defineProperty(command, "input", { enumerable: false });
     if (this.kept.push(command) > KEPT_MAX) this.kept.shift();

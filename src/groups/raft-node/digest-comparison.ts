@@ -108,7 +108,7 @@ export class DigestComparison {
     if (finding === undefined || this.#tick - finding.sinceTick < WAIT_TICKS) return;
     if (this.#awaitsSlowVoter(finding)) return;
     this.#finding = undefined;
-    this.#findDivergedMembers(finding.digests);
+    this.#reportDivergedMembers(finding.digests);
   }
 
   /** True while no majority agrees on a state, and a voter may still be computing its digest. */
@@ -148,7 +148,7 @@ export class DigestComparison {
     if (digests.length < POSITIONS_MAX && !digests.includes(own)) digests.push(own);
   }
 
-  #findDivergedMembers(digests: readonly OwnDigest[]): void {
+  #reportDivergedMembers(digests: readonly OwnDigest[]): void {
     const voters = new Set(this.#voters());
     const votesOf = (side: readonly PeerId[]): number => side.filter((peer) => voters.has(peer)).length;
     // A member that has just started lacks the earlier results. Its later ones may complete the majority.

@@ -114,7 +114,7 @@ export class FailureAgreement {
     this.#outcomeAnswers = new OutcomeAnswers({ ...options, hadEffect: (place) => this.#hadEffect(place) });
     this.#questions = new OutcomeQuestions({
       ask: (bond, request, failures) => this.#askForOutcomes(bond, request, failures),
-      onAgreed: (failures) => this.#confirmFailures(failures),
+      onAgreed: (failures) => this.#proposeFailuresIfLeader(failures),
       onApplied: (failure) => options.onOverruled(failure),
     });
   }
@@ -140,7 +140,7 @@ export class FailureAgreement {
 
   /** Called before the replica receives committed entries, because it must know their failed commands first. */
   beforeApply(entries: readonly Entry[]): void {
-    for (const { bond, frame } of this.#unproven.splice(0)) this.#validateClaim(bond, frame);
+    for (const { bond, frame } of this.#unproven.splice(0)) this.#applyOrHoldClaim(bond, frame);
     for (const entry of entries) for (const place of failuresIn(entry)) this.#onRecorded(place);
     this.#onApplied(appliedIn(entries));
     this.#restartOnNewTerm(entries.at(-1)?.term);
@@ -229,7 +229,7 @@ export class FailureAgreement {
   tick(count: number): void {
     this.#tick += count;
     this.update();
-    if (!this.#isLeader && this.#o.isSound()) this.#askLeader();
+    if (!this.#isLeader && this.#o.isSound()) this.#askLeaderOrVoters();
     this.#questions.tick(count);
     const { position, index } = this.#o.replica;
     if (position !== this.#applied.position) Object.assign(this.#applied, { position, index, tick: this.#tick });
@@ -269,7 +269,7 @@ export class FailureAgreement {
   onFrame(bond: Bond, frame: OutcomeFrame & { type: "failures" | "outcomes-ask" | "outcomes" }): void {
     if (frame.incarnation !== this.#o.incarnation) return;
     if (frame.type === "outcomes") return this.#questions.onAnswer(bond, frame.request, frame.applied);
-    this.#validateClaim(bond, frame);
+    this.#applyOrHoldClaim(bond, frame);
     if (frame.type !== "outcomes-ask") return;
     // Ignore questions from non-voters about uncommitted commands, because they would crowd out questions from voters.
     const { last } = this.#o.driver.raft;
@@ -278,7 +278,7 @@ export class FailureAgreement {
   }
 
   /** Validates a claim. A non-voter must not be able to make other members' commands fail. */
-  #validateClaim(bond: Bond, frame: Claim): void {
+  #applyOrHoldClaim(bond: Bond, frame: Claim): void {
     if (this.#isTrusted(bond)) return this.#applyClaim(frame);
     const { replica } = this.#o;
     const mayCount = frame.type === "failures" || frame.leadsIn > 0;
@@ -324,7 +324,8 @@ export class FailureAgreement {
       drafts.push({ kind: ENTRY_NOOP, data: encodeFailures(places) });
     }
     this.#agreed = [];
-    if (this.#isAppliedReportDue) drafts.push({ kind: ENTRY_NOOP, data: encodeApplied(this.#takeAppliedReport()) });
+    if (this.#isAppliedReportDue)
+      drafts.push({ kind: ENTRY_NOOP, data: encodeApplied(this.#markAppliedIndexReported()) });
     return drafts;
   }
 
@@ -350,7 +351,7 @@ export class FailureAgreement {
     );
   }
 
-  #takeAppliedReport(): Index {
+  #markAppliedIndexReported(): Index {
     const { replica } = this.#o;
     this.#applied.reportedTick = this.#tick;
     const index = Math.min(replica.index, this.#firstOpenFailureIndex - 1);
@@ -388,12 +389,12 @@ export class FailureAgreement {
     failures.onLeaderChange();
     this.askAgain();
     if (!isLeader) return;
-    this.#applyLoggedFailures();
+    this.#markLoggedFailuresCertain();
     for (const bond of this.#connectedMembers) this.#sendKnownFailures(bond, bond.status.index);
   }
 
   /** Commands that the uncommitted log already records need no further questions. They only wait for the commit. */
-  #applyLoggedFailures(): void {
+  #markLoggedFailuresCertain(): void {
     const { driver, failures, replica } = this.#o;
     const { raft } = driver;
     for (const entry of raft.entriesFrom(raft.commit + 1, raft.last.index, Number.MAX_SAFE_INTEGER)) {
@@ -466,7 +467,7 @@ export class FailureAgreement {
   }
 
   /** Reports failures that the leader may not know about. A non-voter that is not connected to the leader asks the voters that it knows. */
-  #askLeader(): void {
+  #askLeaderOrVoters(): void {
     const { context, driver, failures } = this.#o;
     const due = [...this.#open.values()].filter((failure) => {
       const isCertain = failures.of(failure)?.certainty === "certain";
@@ -491,15 +492,15 @@ export class FailureAgreement {
   }
 
   /** No connected member applied these commands. Only a leader may conclude that they failed. */
-  #confirmFailures(failures: readonly OpenFailure[]): void {
+  #proposeFailuresIfLeader(failures: readonly OpenFailure[]): void {
     if (!this.#isLeader) return;
     const open = failures.filter((failure) => this.#open.has(keyOf(failure)));
-    const isReady = (failure: OpenFailure): boolean => !this.#isCallerDisconnected(failure);
+    const isReady = (failure: OpenFailure): boolean => !this.#awaitsDisconnectedCaller(failure);
     for (const failure of open) if (!isReady(failure)) failure.askAtTick = this.#tick + ANSWER_TICKS;
     this.#proposeFailures(open.filter(isReady));
   }
 
-  #isCallerDisconnected(failure: OpenFailure): boolean {
+  #awaitsDisconnectedCaller(failure: OpenFailure): boolean {
     const owner = this.#callerOf(failure);
     const { bonds, selfId } = this.#o.context;
     if (owner === undefined || owner === selfId || bonds.get(owner) !== undefined) return false;

@@ -138,7 +138,7 @@ export class RaftNode {
     this.hibernation = new Hibernation(context, this);
     this.#lastResortLead = new LastResortCampaign(context.timing);
     this.#leadOffer = new LeaderTakeover({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
-    if (!this.replica.isOpen) this.#findOpenEntry();
+    if (!this.replica.isOpen) this.#updateHasOpenEntry();
     this.#wasOpen = this.isOpen;
     this.#setClockFromLog();
   }
@@ -360,7 +360,7 @@ export class RaftNode {
         this.duties.closeSession(frame.key, bond.peer);
         break;
       case "commands":
-        if (this.#mayWrite(bond, frame.batches))
+        if (this.#authorizeWrite(bond, frame.batches))
           this.#sendAnswerIfAny(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
         break;
       case "read":
@@ -450,7 +450,7 @@ export class RaftNode {
   /** Advances Raft's time. */
   tickRaft(count: number): void {
     if (this.hibernation.isAsleep) return;
-    this.#checkLeaderStillSending(count);
+    this.#countPartialFrameAsHeartbeat(count);
     this.driver.tick(count);
   }
 
@@ -481,7 +481,7 @@ export class RaftNode {
   }
 
   /** Checks once per heartbeat interval whether a long message from the leader is still arriving, which counts as a sign of life. */
-  #checkLeaderStillSending(count: number): void {
+  #countPartialFrameAsHeartbeat(count: number): void {
     this.#ticksUnheard += count;
     if (this.#ticksUnheard < ticks(this.#c.timing.heartbeatIntervalMs)) return;
     this.#ticksUnheard = 0;
@@ -658,7 +658,7 @@ export class RaftNode {
 
   /** A member has one session at a time. It may open another once the last one has ended. */
   #onOpenSession(bond: Bond, key: string): void {
-    if (!this.isServing || !this.#mayWrite(bond)) return;
+    if (!this.isServing || !this.#authorizeWrite(bond)) return;
     const { sessionKey } = bond;
     const isSecond = sessionKey !== undefined && sessionKey !== key && this.duties.hasSession(sessionKey);
     if (isSecond) throw new DecodeError("a connection can have only one open session");
@@ -667,7 +667,7 @@ export class RaftNode {
   }
 
   /** True if this leader accepts the member's request. Notifies the member of a rejection. */
-  #mayWrite(bond: Bond, batches?: readonly NumberedBatch[]): boolean {
+  #authorizeWrite(bond: Bond, batches?: readonly NumberedBatch[]): boolean {
     const verdict = this.authors.authorize(bond.peer, batches);
     if (typeof verdict === "object") bond.send(verdict);
     return verdict === "allowed";
@@ -691,7 +691,7 @@ export class RaftNode {
 
   #onRaftStep(hasTicked: boolean): void {
     const { raft } = this.driver;
-    if (!this.replica.isOpen) this.#findOpenEntry();
+    if (!this.replica.isOpen) this.#updateHasOpenEntry();
     this.duties.update();
     const hasCommitted = raft.commit > this.#reportedCommit;
     if (hasCommitted) {
@@ -717,7 +717,7 @@ export class RaftNode {
   }
 
   /** Looks for the entry that opens the incarnation. It may be truncated until it is applied, and the log is short until then. */
-  #findOpenEntry(): void {
+  #updateHasOpenEntry(): void {
     const { raft } = this.driver;
     const entries = raft.entriesFrom(1, raft.last.index, Number.MAX_SAFE_INTEGER);
     this.#hasOpenEntry = entries.some(({ kind }) => kind === ENTRY_OPEN);

@@ -97,13 +97,13 @@ export class ReplicaComparison {
   onBatch({ position, lastName, outcomes }: AppliedBatch): void {
     const outcome = outcomes[outcomes.length - 1];
     // Failed commands have a separate agreement protocol.
-    if (outcome === undefined || outcome.type === "failed" || !this.#needsResultDigest()) return;
+    if (outcome === undefined || outcome.type === "failed" || !this.#tryTakeDigestQuota()) return;
     const digest = digestOf(outcome);
     if (digest !== undefined) this.#addDigest({ position, isState: false, digest, name: lastName });
   }
 
   onRepeats({ position, name, results }: AppliedRepeats): void {
-    for (let at = 0; at < results.length && this.#needsResultDigest(); at++) {
+    for (let at = 0; at < results.length && this.#tryTakeDigestQuota(); at++) {
       const digest = digestOf({ type: "applied", result: results[at] });
       if (digest !== undefined) this.#addDigest({ position: position + at, isState: false, digest, name });
     }
@@ -143,7 +143,7 @@ export class ReplicaComparison {
     if (!isPeriodOver(this.#tick, count, REPORT_TICKS)) return;
     if (!isLeader) return this.#sendDigestsToLeader();
     this.#differences.compare();
-    this.#compareStateIfDue();
+    this.#requestComparisonIfDue();
   }
 
   get hasDrafts(): boolean {
@@ -158,7 +158,7 @@ export class ReplicaComparison {
   }
 
   /** True if the next result needs a digest. A group of one has nothing to compare with. */
-  #needsResultDigest(): boolean {
+  #tryTakeDigestQuota(): boolean {
     const { context, replica } = this.#o;
     if (context.bonds.all.length === 0) return false;
     const window = Math.floor(replica.timeMs / WINDOW_MS);
@@ -178,14 +178,14 @@ export class ReplicaComparison {
     if (digests.length > 0) bond?.send({ type: "digests", incarnation, repairs: this.#repairs, digests });
   }
 
-  #compareStateIfDue(): void {
+  #requestComparisonIfDue(): void {
     const { context, replica } = this.#o;
     const everyTicks = (context.compareEveryMs ?? STATE_EVERY_MS) / TICK_MS;
     if (this.#tick - this.#stateTick < everyTicks || replica.position === this.#statePosition) return;
-    this.#compareStates();
+    this.#requestStateComparison();
   }
 
-  #compareStates(): void {
+  #requestStateComparison(): void {
     const { context, driver, replica } = this.#o;
     this.#stateTick = this.#tick;
     this.#statePosition = replica.position;
@@ -258,7 +258,7 @@ export class ReplicaComparison {
     const lastsMs = 2 * (context.compareEveryMs ?? STATE_EVERY_MS);
     const fix = "see `differences` in `network.inspect()`, and make sure that commands are deterministic";
     context.problems.begin("replicas-differ", "", `${text}; ${fix}`, { isLogged: true, lastsMs });
-    if (difference.isOpen && !difference.isState) this.#compareStates();
+    if (difference.isOpen && !difference.isState) this.#requestStateComparison();
     const frame: ComparisonFrame = { type: "state-differs", incarnation, majority: majority.slice(0, MAJORITY_MAX) };
     for (const peer of minority) {
       if (peer === context.selfId) this.#repairFromMajority(majority);

@@ -85,7 +85,7 @@ export class ReplicaRunner {
       networkId,
       format: compatibility.own.format,
       failures: this.failures,
-      events: this.#eventsFor(heldResults),
+      events: this.#makeReplicaEvents(heldResults),
     });
     // The log may record failures in uncommitted entries. That is all this member knows until there is a leader.
     for (const place of recordedIn(stored.entries)) this.failures.add(place, "doubtful");
@@ -170,12 +170,12 @@ export class ReplicaRunner {
         this.onRestored(place, state);
         this.#storedFrom = storedFrom;
       },
-      onUnrepairable: () => this.#continueWithoutRepair(),
+      onUnrepairable: () => this.#onUnrepairable(),
     });
   }
 
   /** Results wait behind failed commands that the log does not record yet. */
-  #eventsFor(heldResults: HeldResults): ReplicaEvents {
+  #makeReplicaEvents(heldResults: HeldResults): ReplicaEvents {
     const { proposer, replicaEvents: events } = this.#o.context;
     return {
       ...events,
@@ -372,7 +372,7 @@ export class ReplicaRunner {
   }
 
   /** Continues with the current state, because no member can provide another. It answers nothing while that state is in doubt. */
-  #continueWithoutRepair(): void {
+  #onUnrepairable(): void {
     this.#isUnrepairable = true;
     if (this.#lost !== undefined) return this.#haltReplica(this.#lost);
     this.#o.context.logger.warn(

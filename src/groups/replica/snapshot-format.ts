@@ -9,8 +9,8 @@ import {
   encodeMessagePack,
   type ValueForm,
 } from "../../wire/index.ts";
-import { encodeSessions, readSessions } from "../log/session-codec.ts";
 import type { SessionTable } from "../log/session-table.ts";
+import { encodeSessions, readSessions } from "../log/session-table-codec.ts";
 import { readSupport, type Support, valueFormOf, writeSupport } from "../log/version-agreement.ts";
 import { type ChunkCollector, PlainPieces } from "../machine/plain/plain-chunks.ts";
 
@@ -195,7 +195,7 @@ export class SnapshotDecoder {
 
   /** Decodes one part, or a few sessions. @returns false if no complete part is left @throws DecodeError */
   decodeNext(): boolean {
-    if (this.#reading !== undefined) return this.#continueReading(this.#reading);
+    if (this.#reading !== undefined) return this.#continueReadingSessions(this.#reading);
     const rest = this.#buffer.subarray(this.#from, this.#to);
     const length = partLength(rest);
     if (length === undefined || rest.length < length.total) {
@@ -226,7 +226,7 @@ export class SnapshotDecoder {
     return { ...this.#facts, sessions, chunks: this.#chunks };
   }
 
-  #continueReading(reading: Iterator<void, SessionTable, void>): true {
+  #continueReadingSessions(reading: Iterator<void, SessionTable, void>): true {
     const step = reading.next();
     if (step.done !== true) return true;
     this.#table = step.value;

@@ -293,7 +293,7 @@ export class Snapshotter {
       this.#onUnencodableState(cause);
       return false;
     } finally {
-      this.#pauseFor(REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs));
+      this.#suspendSnapshotsFor(REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs));
       if (!build.isCancelled) resume?.();
     }
     out.end();
@@ -337,18 +337,18 @@ export class Snapshotter {
   /** Called when the disk rejected a snapshot that another member still needs. */
   #retryLater(index: Index): void {
     this.#wanted ??= index;
-    this.#pauseFor(RETRY_WRITE_AFTER_US);
+    this.#suspendSnapshotsFor(RETRY_WRITE_AFTER_US);
   }
 
   #onUnencodableState(cause: unknown): void {
-    this.#pauseFor(RETRY_AFTER_US);
+    this.#suspendSnapshotsFor(RETRY_AFTER_US);
     if (this.#isRefused) return;
     this.#isRefused = true;
     const message = "the state cannot be encoded, so no snapshots are taken and the log keeps growing";
     this.#o.logger.warn({ cause }, message);
   }
 
-  #pauseFor(us: number): void {
+  #suspendSnapshotsFor(us: number): void {
     this.#restUntilUs = Math.max(this.#restUntilUs, this.#nowUs() + us);
   }
 

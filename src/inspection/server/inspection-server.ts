@@ -79,7 +79,7 @@ export class InspectionServer {
     const inspector = new InspectorSession(link, this.#o, {
       gate: this.#gate,
       isHeld,
-      onActive: () => this.#markActive(link),
+      onActive: () => this.#markActiveAndEvictIdlest(link),
     });
     link.start({
       onFrame: (kind, payload) => inspector.onFrame(kind, payload),
@@ -90,11 +90,11 @@ export class InspectionServer {
         this.#inspectors.delete(link);
       },
     });
-    if (!isHeld) this.#markActive(link);
+    if (!isHeld) this.#markActiveAndEvictIdlest(link);
   }
 
   /** Makes a visitor the latest one that was active. */
-  #markActive(link: Link): void {
+  #markActiveAndEvictIdlest(link: Link): void {
     this.#inspectors.delete(link);
     this.#inspectors.add(link);
     const [silent] = this.#inspectors;
@@ -166,12 +166,12 @@ class InspectorSession {
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#isSlow = !this.#link.send(
       INSPECTION_FRAME.grant,
-      INSPECTION_FRAMES.grant.encode({ target, ...this.#circuitTo(target) }),
+      INSPECTION_FRAMES.grant.encode({ target, ...this.#tryOpenCircuit(target) }),
     );
     if (this.#isSlow) this.#link.pause();
   }
 
-  #circuitTo(target: PeerId): { readonly token: Uint8Array; readonly reason: string } {
+  #tryOpenCircuit(target: PeerId): { readonly token: Uint8Array; readonly reason: string } {
     const { relay } = this.#o;
     if (relay === undefined) return { token: NOTHING, reason: "this node is not a relay" };
     try {

@@ -61,7 +61,7 @@ export class RecentStreamCounts {
           values,
           missed,
           queued,
-          share: this.#recentCountsOf(keyOf(stream, id), { items: values, missed }),
+          share: this.#recentDeliveryRatio(keyOf(stream, id), { items: values, missed }),
         };
       });
       const { itemsSent, itemsDropped, itemsReceived } = stats.get(name) ?? NO_STATS;
@@ -78,7 +78,7 @@ export class RecentStreamCounts {
     return { streams: listed, streamCount: all.length };
   }
 
-  #recentCountsOf(key: string, { items, missed }: Counts): number | undefined {
+  #recentDeliveryRatio(key: string, { items, missed }: Counts): number | undefined {
     const recorded = this.#notes[0]?.get(key) ?? NONE;
     // A peer that came back has a new link, which counts from 0 on.
     const before = recorded.items > items || recorded.missed > missed ? NONE : recorded;

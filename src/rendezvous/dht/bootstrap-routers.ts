@@ -1,6 +1,6 @@
 import { type Address, type HostAndPort, parseAddress } from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
-import { type AddressRange, addressOf, type Contact, isClientId, rangeOf } from "./contacts.ts";
+import { type AddressRange, addressOf, type Contact, isClientId, rangeOf } from "./addresses-and-ids.ts";
 import type { Reply } from "./messages.ts";
 import type { Queries } from "./queries.ts";
 

@@ -8,9 +8,9 @@
 import type { SearchOptions } from "../types.ts";
 import { DhtSearch } from "./search.ts";
 
+export { distanceOf } from "./addresses-and-ids.ts";
 // The simulated DHT of the tests speaks the same wire format.
 export { type Bencoded, bdecode, bencode, type Encodable } from "./bencode.ts";
-export { distanceOf } from "./contacts.ts";
 export { type Item, signedBytesOf, targetOf } from "./messages.ts";
 export type { DhtSearch, ListedRecord } from "./search.ts";
 

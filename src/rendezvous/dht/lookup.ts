@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/index.ts";
+import { addressOf, type Contact, distanceOf } from "./addresses-and-ids.ts";
 import { countsOnce, type DhtEntrance, usableContacts } from "./bootstrap-routers.ts";
-import { addressOf, type Contact, distanceOf } from "./contacts.ts";
 import type { Item } from "./messages.ts";
 import type { Queries, QueryOutcome } from "./queries.ts";
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { DecodeError } from "../../wire/index.ts";
+import { type Contact, NODE_ID_BYTES } from "./addresses-and-ids.ts";
 import { type Bencoded, bdecode, bencode } from "./bencode.ts";
-import { type Contact, NODE_ID_BYTES } from "./contacts.ts";
 
 /** BEP 44 allows 1,000 bytes, including the bencoded length. */
 export const VALUE_BYTES_MAX = 996;

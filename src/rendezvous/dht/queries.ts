@@ -1,7 +1,7 @@
 import type { Env, Timer } from "../../env/index.ts";
 import type { DatagramSocket, Datagrams, HostAndPort } from "../../transport/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { addressOf, newClientId } from "./contacts.ts";
+import { addressOf, newClientId } from "./addresses-and-ids.ts";
 import { type DhtQuery, decodeResponse, encodeQuery, type Reply } from "./messages.ts";
 
 /** A query is sent again after this time, and fails after twice this time. */

@@ -132,7 +132,7 @@ export class DhtSearch implements Rendezvous {
     const read = await this.#client.read(signal, () => this.#reportFoundNodes());
     signal.throwIfAborted();
     const self = this.#options.announcement();
-    const held = this.#checkOwnSlot(read);
+    const held = this.#updateOwnSlotClaim(read);
     const isTrusted = read.problem === undefined && this.#readMs >= this.#doubtEndsMs;
     this.#isConfirmed = isTrusted && (self === undefined || (held !== undefined && this.#isAlone()));
     this.#hasRead ||= read.problem === undefined;
@@ -151,7 +151,7 @@ export class DhtSearch implements Rendezvous {
   }
 
   /** Returns the read of this node's slot, if the node still holds it. */
-  #checkOwnSlot(read: Read): SlotRead | undefined {
+  #updateOwnSlotClaim(read: Read): SlotRead | undefined {
     const claim = this.#claim;
     const own = read.slots.find(({ slot, isComplete }) => isComplete && slot === claim?.entry.slot);
     if (claim === undefined || own === undefined) return undefined;

@@ -81,7 +81,7 @@ export class MdnsSearch implements Rendezvous {
       const own = announcement && address && { id: announcement.id, ...address };
       if (announcement !== undefined && own === undefined) continue;
       if (wanted.size >= LIMITS.mdnsInterfacesMax) {
-        this.#warnOfLimit(via);
+        this.#warnTooManyInterfaces(via);
         break;
       }
       const key = `${via.address}/${via.prefixBits}:${own?.port}`;
@@ -94,7 +94,7 @@ export class MdnsSearch implements Rendezvous {
     return before.length !== wanted.size || before.some((key) => !wanted.has(key));
   }
 
-  #warnOfLimit({ address }: HostInterface): void {
+  #warnTooManyInterfaces({ address }: HostInterface): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     this.#options.logger.warn(

@@ -232,7 +232,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     this.#timer = this.#env.after(CHECK_EVERY_MS, () => {
       this.#measureSizes();
       // A failure needs no report: the next check retries, and the stores hit the same failure.
-      void this.#checkDirectory()
+      void this.#restoreLockIfLost()
         .catch(() => undefined)
         .then(() => {
           if (this.#closing === undefined) this.#scheduleCheck();
@@ -240,7 +240,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     });
   }
 
-  async #checkDirectory(): Promise<void> {
+  async #restoreLockIfLost(): Promise<void> {
     if (this.#isReleased) {
       // The stores try again each second. If none is left, the next check claims the directory.
       this.#isReleased = false;

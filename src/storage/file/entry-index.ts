@@ -47,7 +47,7 @@ export class EntryIndex {
   append(index: Index, term: Term, dataBytes: number): void {
     assert(index === this.end + 1, "entries must be appended without a gap");
     const slot = this.#dead + this.#count;
-    if (slot === this.#positions.length) this.#growArrays();
+    if (slot === this.#positions.length) this.#compactOrGrowArrays();
     const at = this.#dead + this.#count++;
     this.#positions[at] = 0;
     this.#dataBytes[at] = dataBytes;
@@ -85,7 +85,7 @@ export class EntryIndex {
     } else this.#count = from - 1 - this.#base;
     while ((this.#terms.at(-1)?.first ?? 0) >= from) this.#terms.pop();
     while ((this.#segments.at(-1)?.first ?? 0) >= from) this.#segments.pop();
-    if (this.#count === 0) this.#clear();
+    if (this.#count === 0) this.#clearRuns();
   }
 
   prune(upTo: Index): void {
@@ -96,11 +96,11 @@ export class EntryIndex {
     this.#base = upTo;
     dropBefore(this.#terms, upTo + 1);
     dropBefore(this.#segments, upTo + 1);
-    if (this.#count === 0) this.#clear();
+    if (this.#count === 0) this.#clearRuns();
   }
 
   /** The remaining runs belong to entries that were removed. */
-  #clear(): void {
+  #clearRuns(): void {
     this.#terms = [];
     this.#segments = [];
     this.#dead = 0;
@@ -111,7 +111,7 @@ export class EntryIndex {
   }
 
   /** Makes room for more slots: drops those of pruned entries if they are many, and doubles the arrays otherwise. */
-  #growArrays(): void {
+  #compactOrGrowArrays(): void {
     const isRoomy = this.#dead * 2 > this.#positions.length;
     const capacity = isRoomy ? this.#positions.length : this.#positions.length * 2;
     this.#positions = moved(this.#positions, this.#dead, capacity);

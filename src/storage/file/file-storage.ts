@@ -173,7 +173,7 @@ export class FileStorage implements Storage {
     this.#incoming.add(id);
     try {
       const create = () => SnapshotFileWriter.create(this.#parts, id, { index, term, configuration });
-      return this.#snapshotWriter(await this.#translateErrors(create));
+      return this.#makeSnapshotWriter(await this.#translateErrors(create));
     } catch (cause) {
       this.#incoming.delete(id);
       throw cause;
@@ -189,7 +189,7 @@ export class FileStorage implements Storage {
         const ref = this.#view.marks.snapshot;
         if (ref === undefined) return undefined;
         try {
-          return await SnapshotFile.open(await this.#snapshotFile(ref), ref, (cause) => this.#onCorruption(cause));
+          return await SnapshotFile.open(await this.#openSnapshotFile(ref), ref, (cause) => this.#onCorruption(cause));
         } catch (cause) {
           // A newer snapshot may have replaced this one meanwhile.
           if (this.#view.marks.snapshot === ref) throw cause;
@@ -202,7 +202,7 @@ export class FileStorage implements Storage {
    * Opens the snapshot's file. While the store is in use, a missing file is not corruption: it was deleted or moved
    * externally, and the next write repairs that.
    */
-  async #snapshotFile({ id }: SnapshotRef): Promise<SharedFile> {
+  async #openSnapshotFile({ id }: SnapshotRef): Promise<SharedFile> {
     const { files, folder, kept } = this.#parts;
     const path = `${folder}/${snapshotName(id)}`;
     return kept.snapshot?.file.path === path ? kept.snapshot.share() : new SharedFile(await files.open(path, "read"));
@@ -271,7 +271,7 @@ export class FileStorage implements Storage {
     try {
       await this.#writes.request(plan);
     } catch (cause) {
-      this.#reopenIfBroken();
+      this.#reopenAfterDiskFull();
       throw cause;
     }
   }
@@ -299,7 +299,7 @@ export class FileStorage implements Storage {
     this.#assertUsable();
     const { failure } = this.#writes;
     if (failure === undefined) return;
-    this.#reopenIfBroken();
+    this.#reopenAfterDiskFull();
     throw failure;
   }
 
@@ -314,7 +314,7 @@ export class FileStorage implements Storage {
    * Reopens the store after a rejected write, because its in-memory state is ahead of its files. Calls fail
    * meanwhile, because a caller that has not seen the rejection yet would write on top of lost data.
    */
-  #reopenIfBroken(): void {
+  #reopenAfterDiskFull(): void {
     if (this.#closing !== undefined || this.#writes.failure?.code !== "storage-full") return;
     this.#reopening ??= this.#reopen().finally(() => {
       this.#reopening = undefined;
@@ -342,7 +342,7 @@ export class FileStorage implements Storage {
     return [...this.#incoming].some((id) => name === snapshotName(id) || name === snapshotName(id, true));
   }
 
-  #snapshotWriter(file: SnapshotFileWriter): SnapshotWriter {
+  #makeSnapshotWriter(file: SnapshotFileWriter): SnapshotWriter {
     let isOver = false;
     let namedBy: WriteQueue | undefined;
     /** A failed write may have left the snapshot's name in the log. Reopening the store removes it. */
@@ -390,7 +390,7 @@ export class FileStorage implements Storage {
         setOver(false);
         throw cause;
       }
-      this.#keepSnapshotOpen(file.take(), planned?.obsolete !== ref);
+      this.#keepOrCloseSnapshotFile(file.take(), planned?.obsolete !== ref);
     };
     return {
       write: (chunk) => attempt(() => file.write(chunk)),
@@ -406,7 +406,7 @@ export class FileStorage implements Storage {
    *
    * @param isPresent - false if the store has a newer snapshot
    */
-  #keepSnapshotOpen(file: SharedFile, isPresent: boolean): void {
+  #keepOrCloseSnapshotFile(file: SharedFile, isPresent: boolean): void {
     const { kept, remover } = this.#parts;
     const former = isPresent ? kept.snapshot : file;
     if (isPresent) kept.snapshot = file;

@@ -112,11 +112,11 @@ class RealFile implements OpenFile {
     const beginUs = this.#syncs?.begin() ?? 0;
     const found = await this.#runSystemCall<FileStats | null>({ calls, bytes: rest });
     this.#syncs?.end(beginUs);
-    return checks ? this.#compareWithPath(found) : undefined;
+    return checks ? this.#locateFile(found) : undefined;
   }
 
   async look(): Promise<FileLocation> {
-    return this.#compareWithPath(await this.#runSystemCall<FileStats | null>({ calls: [["stat", this.path]] }));
+    return this.#locateFile(await this.#runSystemCall<FileStats | null>({ calls: [["stat", this.path]] }));
   }
 
   close(): Promise<void> {
@@ -125,7 +125,7 @@ class RealFile implements OpenFile {
   }
 
   /** @param found - the file that the path leads to */
-  async #compareWithPath(found: FileStats | null): Promise<FileLocation> {
+  async #locateFile(found: FileStats | null): Promise<FileLocation> {
     this.#identity ??= await this.#stat();
     if (found?.ino === this.#identity.ino && found.dev === this.#identity.dev) return "here";
     return (await this.#stat()).nlink === 0 ? "deleted" : "elsewhere";

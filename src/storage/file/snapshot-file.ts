@@ -54,7 +54,7 @@ export class SnapshotFileWriter {
   readonly place: SnapshotPlace;
   readonly #o: SnapshotFolder;
   #file: OpenFile;
-  #readChunk = Buffer.alloc(SUM_BYTES + LIMITS.snapshotChunkBytes);
+  #chunk = Buffer.alloc(SUM_BYTES + LIMITS.snapshotChunkBytes);
   #filled = 0;
   #ended: SnapshotRef | undefined;
   #chunks = 0;
@@ -85,7 +85,7 @@ export class SnapshotFileWriter {
   async write(data: Uint8Array): Promise<void> {
     for (let at = 0; at < data.length; ) {
       const length = Math.min(data.length - at, LIMITS.snapshotChunkBytes - this.#filled);
-      this.#readChunk.set(data.subarray(at, at + length), SUM_BYTES + this.#filled);
+      this.#chunk.set(data.subarray(at, at + length), SUM_BYTES + this.#filled);
       this.#filled += length;
       at += length;
       if (this.#filled === LIMITS.snapshotChunkBytes) await this.#writeChunk();
@@ -135,8 +135,8 @@ export class SnapshotFileWriter {
 
   async #writeChunk(): Promise<void> {
     const end = SUM_BYTES + this.#filled;
-    this.#readChunk.writeUInt32LE(crc32c(this.#readChunk, SUM_BYTES, end, this.#chunks), 0);
-    await this.#file.write(this.#readChunk.subarray(0, end), this.#position);
+    this.#chunk.writeUInt32LE(crc32c(this.#chunk, SUM_BYTES, end, this.#chunks), 0);
+    await this.#file.write(this.#chunk.subarray(0, end), this.#position);
     this.#position += end;
     this.#chunks++;
     this.#filled = 0;

@@ -80,7 +80,7 @@ export class StreamDecoder {
     this.#expected = accept.next;
     if (before?.lane !== accept.lane) return;
     if (before.last >= accept.next) throw new DecodeError("the lane's sequence went backwards");
-    this.#skipToSequence(accept, before.last + 1);
+    this.#countMissedBetweenLinks(accept, before.last + 1);
     // An earlier link counted these values as missed, but ended before they were reported to the application.
     this.#gap += before.unreported;
   }
@@ -130,7 +130,7 @@ export class StreamDecoder {
   }
 
   /** Values sent between two links are lost. */
-  #skipToSequence({ next }: Accept, expected: number): void {
+  #countMissedBetweenLinks({ next }: Accept, expected: number): void {
     this.missed += next - expected;
     this.#gap += next - expected;
   }

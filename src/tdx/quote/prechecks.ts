@@ -59,7 +59,7 @@ export class QuoteScreen {
   /** Returns the processor that signed the quote. @throws TicketObjection */
   check(quote: ParsedQuote, atMs: number): CertifiedProcessor {
     checkAttributes(quote);
-    const processor = this.#processorOf(quote.chain);
+    const processor = this.#verifyCertificateChain(quote.chain);
     if (atMs >= processor.untilMs) throw new TicketObjection("a certificate in the quote has expired");
     if (atMs < processor.fromMs) throw new TicketObjection("a certificate in the quote is not valid yet");
     const binding = createHash("sha256").update(quote.attestationKey).update(quote.enclaveData).digest();
@@ -72,7 +72,7 @@ export class QuoteScreen {
     return processor;
   }
 
-  #processorOf(chain: Uint8Array): CertifiedProcessor {
+  #verifyCertificateChain(chain: Uint8Array): CertifiedProcessor {
     const blocks = Buffer.from(chain).toString("latin1").split("-----END CERTIFICATE-----", 5);
     const [leaf, authority, root] = blocks.slice(0, -1).map(derOf);
     if (leaf === undefined || authority === undefined || root === undefined || blocks.length !== 4)

@@ -56,7 +56,7 @@ export class QvlThread {
   run(lane: string, job: QvlJob): Promise<QvlAnswer> {
     return new Promise((resolve, reject) => {
       const jobs = this.#lanes.get(lane) ?? [];
-      if (jobs.length >= LIMITS.tdxQueuePerProcessorMax || !this.#evictFromLongestLane(jobs)) throw busy();
+      if (jobs.length >= LIMITS.tdxQueuePerProcessorMax || !this.#tryFreeQueueSlot(jobs)) throw busy();
       jobs.push({ job, resolve, reject });
       this.#lanes.set(lane, jobs);
       if (this.#current === undefined) this.#runNextJob();
@@ -64,7 +64,7 @@ export class QvlThread {
   }
 
   /** In a full queue, the longest lane gives up a place to a shorter one. */
-  #evictFromLongestLane(own: readonly QueuedJob[]): boolean {
+  #tryFreeQueueSlot(own: readonly QueuedJob[]): boolean {
     const lanes = [...this.#lanes.values()];
     if (lanes.reduce((sum, { length }) => sum + length, 0) < LIMITS.tdxQueueMax) return true;
     const longest = lanes.reduce((one, other) => (other.length > one.length ? other : one));

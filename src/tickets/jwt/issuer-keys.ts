@@ -42,7 +42,7 @@ export class IssuerKeys {
 
   /** Resolves once there are keys. @throws TicketObjection, undecided */
   async prepare(env: RunningEnv): Promise<void> {
-    if (this.#keys.usable.length === 0) await this.#fetchKeysOnce(env);
+    if (this.#keys.usable.length === 0) await this.#joinOrStartFetch(env);
     else this.#refreshIfStale(env);
   }
 
@@ -61,7 +61,7 @@ export class IssuerKeys {
     this.#demandedMs = env.clock.monotonicMs();
     this.#keysUrl = undefined;
     // A failure leaves the old keys, and a later token tries again.
-    this.#fetchKeysOnce(env).catch(() => {});
+    this.#joinOrStartFetch(env).catch(() => {});
   }
 
   /**
@@ -88,7 +88,7 @@ export class IssuerKeys {
     const begin = (): Promise<void> => {
       this.#waiting = undefined;
       this.#demandedMs = env.clock.monotonicMs();
-      return this.#fetchKeysOnce(env);
+      return this.#joinOrStartFetch(env);
     };
     const pauseMs = this.#msUntilFetchAllowed(env);
     if (pauseMs <= 0) return begin();
@@ -96,14 +96,14 @@ export class IssuerKeys {
     return this.#waiting;
   }
 
-  #fetchKeysOnce(env: RunningEnv): Promise<void> {
-    this.#running ??= this.#replaceKeys(env).finally(() => {
+  #joinOrStartFetch(env: RunningEnv): Promise<void> {
+    this.#running ??= this.#fetchAndStoreKeys(env).finally(() => {
       this.#running = undefined;
     });
     return this.#running;
   }
 
-  async #replaceKeys(env: RunningEnv): Promise<void> {
+  async #fetchAndStoreKeys(env: RunningEnv): Promise<void> {
     const timedOut = `${this.#issuer} did not respond in time`;
     const late = new TicketObjection(timedOut);
     const get: GetJson = (url, signal) =>

@@ -21,7 +21,7 @@ export class MemoryProbe implements HostProbe {
   constructor(env: Env, send: () => ProbeAnswer) {
     this.#env = env;
     this.#send = send;
-    this.#probeOnce();
+    this.#probeAndReschedule();
   }
 
   close(): void {
@@ -29,7 +29,7 @@ export class MemoryProbe implements HostProbe {
     this.state = this.#listener === undefined ? "failed" : "closed";
   }
 
-  #probeOnce(): void {
+  #probeAndReschedule(): void {
     const answer = this.#send();
     this.#misses = answer === "none" ? this.#misses + 1 : 0;
     if (answer === "refused" || this.#misses > MISSES_MAX) return this.close();
@@ -37,7 +37,7 @@ export class MemoryProbe implements HostProbe {
       if (this.#listener === undefined) this.#connect(answer);
       else if (answer !== this.#listener || this.#isDropped) return this.close();
     }
-    this.#timer = this.#env.after(INTERVAL_MS, () => this.#probeOnce());
+    this.#timer = this.#env.after(INTERVAL_MS, () => this.#probeAndReschedule());
   }
 
   /** A paused process accepts the connection only when it resumes, and drops it when no handshake follows. */

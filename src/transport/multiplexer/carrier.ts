@@ -61,7 +61,7 @@ export class Carrier implements CarriedStreamHost {
       },
       onClose: ({ reason }) => this.#onClose(reason),
     });
-    this.#closeWhenIdle();
+    this.#startIdleTimer();
   }
 
   /** True if another stream may be opened. */
@@ -148,7 +148,7 @@ export class Carrier implements CarriedStreamHost {
     this.#ready.delete(stream);
     if (!this.#streams.delete(stream.id)) return;
     if (this.#isOpenedByPeer(stream.id)) this.#remoteStreams--;
-    this.#closeWhenIdle();
+    this.#startIdleTimer();
   }
 
   // ── Internals ──
@@ -204,7 +204,7 @@ export class Carrier implements CarriedStreamHost {
    * Closes the link once it has had no streams for `LIMITS.carrierIdleMs`. Only the initiator does so. If both sides
    * did, a close would cross a new stream of the other side twice as often.
    */
-  #closeWhenIdle(): void {
+  #startIdleTimer(): void {
     if (this.#streams.size > 0 || !this.link.isInitiator || !this.link.isOpen) return;
     this.#idle?.cancel();
     this.#idle = this.#options.env.after(LIMITS.carrierIdleMs, () => {

@@ -70,7 +70,7 @@ export class HostResolver {
     if (known !== undefined && this.#env.clock.monotonicUs() < known.untilUs) return Promise.resolve(known.addresses);
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const question = this.#open.get(host) ?? this.#newLookup(host);
+      const question = this.#open.get(host) ?? this.#enqueueLookup(host);
       const waiter: Waiter = {
         resolve: (addresses) => {
           endListening();
@@ -91,7 +91,7 @@ export class HostResolver {
     });
   }
 
-  #newLookup(host: string): Question {
+  #enqueueLookup(host: string): Question {
     const question: Question = { host, waiters: new Set(), grace: undefined, cancel: () => {} };
     this.#open.set(host, question);
     this.#queue.add(question);
@@ -110,7 +110,7 @@ export class HostResolver {
     this.#questions
       .lookUp(host)
       .then(
-        (addresses) => this.#cacheAnswer(host, addresses),
+        (addresses) => this.#cacheAndDeliverAnswer(host, addresses),
         (cause: unknown) => {
           if (isSilence(cause)) remember(this.#silent, host);
           this.#settleLookup(host, (waiter) => waiter.reject(cause));
@@ -127,14 +127,14 @@ export class HostResolver {
     question.cancel = cancel;
     answer.then(
       (addresses) => {
-        if (addresses.length > 0) this.#cacheAnswer(question.host, addresses);
+        if (addresses.length > 0) this.#cacheAndDeliverAnswer(question.host, addresses);
       },
       // Not an error: the system's lookup may still find the name in the hosts file or through a search list.
       () => {},
     );
   }
 
-  #cacheAnswer(host: string, addresses: readonly string[]): void {
+  #cacheAndDeliverAnswer(host: string, addresses: readonly string[]): void {
     this.#silent.delete(host);
     this.#answers.delete(host);
     if (this.#answers.size >= REMEMBERED_MAX) this.#answers.delete([...this.#answers.keys()][0] as string);

@@ -99,7 +99,7 @@ class TlsTransport implements Transport {
   }
 
   async listen(protocols: readonly Protocol[], onConnection: (connection: Connection) => void): Promise<void> {
-    this.#refuseIfClosed();
+    this.#throwIfClosed();
     assert(!this.#isListening, "listen must be called only once");
     this.#isListening = true;
     const context = this.#secureContext();
@@ -146,7 +146,7 @@ class TlsTransport implements Transport {
       if (this.#hosts.has(localHost)) continue;
       // A connection breaks only if its address was missing at two checks. An interface that loses its network for a
       // moment has no address meanwhile, and its connections survive.
-      if (last.has(localHost)) this.#recheckAddresses();
+      if (last.has(localHost)) this.#scheduleAddressRecheck();
       else if (former.has(localHost))
         connection.breakDown(new Error(`this host no longer has the address ${localHost}`));
     }
@@ -161,7 +161,9 @@ class TlsTransport implements Transport {
     }
     const parsed = parseAddress(address);
     if (parsed === undefined) throw new DialError("unreachable", `${address} is not a valid \`host:port\` address`);
-    const hosts = await this.#dials.run(signal, (either) => resolveHost(parsed.host, this.#bindHost(), either));
+    const hosts = await this.#dials.run(signal, (either) =>
+      resolveHost(parsed.host, this.#localHostForDials(), either),
+    );
     return hosts.map((host) => formatAddress(host, parsed.port));
   }
 
@@ -238,7 +240,7 @@ class TlsTransport implements Transport {
       selfId: this.#identity.peerId,
       context: this.#secureContext(),
       timeoutMs: this.#limits.handshakeTimeoutMs,
-      bindHost: this.#bindHost(),
+      bindHost: this.#localHostForDials(),
       sockets: this.#sockets,
     };
   }
@@ -261,19 +263,19 @@ class TlsTransport implements Transport {
     return this.#context;
   }
 
-  #bindHost(): string | undefined {
+  #localHostForDials(): string | undefined {
     const { host } = this.#listen;
     return isIP(host) === 0 || host === "0.0.0.0" || host === "::" ? undefined : host;
   }
 
-  #recheckAddresses(): void {
+  #scheduleAddressRecheck(): void {
     this.#secondCheck ??= this.#env.after(SECOND_CHECK_MS, () => {
       this.#secondCheck = undefined;
       this.refresh();
     });
   }
 
-  #refuseIfClosed(): void {
+  #throwIfClosed(): void {
     if (this.#closing !== undefined) throw mosaikError("closed", "the transport is closed");
   }
 

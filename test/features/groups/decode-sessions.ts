@@ -1,5 +1,5 @@
-import { readSessions } from "../../../src/groups/log/session-codec.ts";
 import type { SessionTable } from "../../../src/groups/log/session-table.ts";
+import { readSessions } from "../../../src/groups/log/session-table-codec.ts";
 
 /** Runs `readSessions` to its end. */
 export function decodeSessions(bytes: Uint8Array): SessionTable {

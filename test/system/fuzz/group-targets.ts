@@ -14,8 +14,8 @@ import {
   encodeVersion,
 } from "../../../src/groups/log/entry-codec.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
-import { encodeSessions } from "../../../src/groups/log/session-codec.ts";
 import { SessionTable } from "../../../src/groups/log/session-table.ts";
+import { encodeSessions } from "../../../src/groups/log/session-table-codec.ts";
 import type { Support } from "../../../src/groups/log/version-agreement.ts";
 import { PlainStateBuilder, plainChunks } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { runtimeOf } from "../../../src/groups/machine/runtime.ts";

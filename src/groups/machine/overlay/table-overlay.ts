@@ -45,7 +45,7 @@ export class TableOverlay implements ProxyHandler<Table> {
 
   get(_target: Table, key: PropertyKey, receiver: unknown): unknown {
     if (key === "size") return this.#base.size - (this.#delta?.removed.size ?? 0) + (this.#delta?.added.size ?? 0);
-    const method = this.#commonMethod(key) ?? (this.#isMap ? this.#mapMethod(key) : this.#setMethod(key));
+    const method = this.#commonMethod(key) ?? (this.#isMap ? this.#methodOfMap(key) : this.#methodOfSet(key));
     if (method !== undefined) return method;
     // Code that checks the class may then read internal slots, which a proxy does not have.
     if (key === Symbol.toStringTag) this.#views.markInexact();
@@ -103,7 +103,7 @@ export class TableOverlay implements ProxyHandler<Table> {
     }
   }
 
-  #mapMethod(key: PropertyKey): Method | undefined {
+  #methodOfMap(key: PropertyKey): Method | undefined {
     switch (key) {
       case "get":
         return (item) => {
@@ -121,7 +121,7 @@ export class TableOverlay implements ProxyHandler<Table> {
     }
   }
 
-  #setMethod(key: PropertyKey): Method | undefined {
+  #methodOfSet(key: PropertyKey): Method | undefined {
     switch (key) {
       case "add":
         return (item) => {

@@ -40,7 +40,7 @@ class Copier {
   #copyOf(source: object): object {
     const known = this.#indexOfSource(source);
     if (known !== undefined) return this.#copies[known] as object;
-    const copy = this.#createEmptyCopy(source);
+    const copy = this.#createShallowCopy(source);
     this.#places?.set(source, this.#sources.length);
     this.#sources.push(source);
     this.#copies.push(copy);
@@ -62,7 +62,7 @@ class Copier {
     return this.#places.get(source);
   }
 
-  #createEmptyCopy(source: object): object {
+  #createShallowCopy(source: object): object {
     switch (kindOf(source)) {
       case "record": {
         const copy: Record<string, unknown> = { ...source };

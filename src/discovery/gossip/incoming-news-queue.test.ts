@@ -4,8 +4,8 @@ import { departureOf, idOf } from "../../../test/features/discovery/fixtures.ts"
 import { LIMITS, Scope, VirtualWorld } from "../../env/index.ts";
 import { DecodeError, type Link } from "../../wire/index.ts";
 import type { NewsVerdict } from "./gossip.ts";
+import { NewsQueue } from "./incoming-news-queue.ts";
 import type { UnverifiedNews } from "./messages.ts";
-import { NewsQueue } from "./news-queue.ts";
 
 const TURN = LIMITS.verificationsPerTurnMax;
 
