@@ -6,10 +6,10 @@ import { tryValidate } from "../wire/index.ts";
 import { errorOf, noReply, noServer } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
+import { StallDetector } from "./event-loop-block-detector.ts";
 import { MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
-import { StallDetector } from "./stall-detector.ts";
 
 /** How often an idempotent call is sent again after its link broke or its server became unresponsive. */
 const REPEATS_MAX = 2;

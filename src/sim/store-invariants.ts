@@ -95,7 +95,7 @@ export class StoreInvariants {
     if (store === undefined) return;
     for (const entry of entries) {
       store.voters = votersOf(entry) ?? store.voters;
-      if (entry.kind === ENTRY_GENESIS) this.#beginningOf(store).holders.add(member);
+      if (entry.kind === ENTRY_GENESIS) this.#incarnationStartOf(store).holders.add(member);
       else if (entry.kind === ENTRY_OPEN) this.#checkOpenEntry(name, member, store, entry);
       else if (entry.kind === ENTRY_COMMANDS || entry.kind === ENTRY_SESSION)
         this.#checkCommandEntry(name, store, entry);
@@ -121,7 +121,7 @@ export class StoreInvariants {
   }
 
   #checkOpenEntry(name: string, member: MemberId, store: StoreFacts, { index }: Entry): void {
-    const beginning = this.#beginningOf(store);
+    const beginning = this.#incarnationStartOf(store);
     const isFirst = store.opens.length === 0;
     store.opens.push(index);
     // The member that makes this *open* entry holds the required entry itself.
@@ -146,7 +146,7 @@ export class StoreInvariants {
     );
   }
 
-  #beginningOf({ incarnation }: StoreFacts): IncarnationStart {
+  #incarnationStartOf({ incarnation }: StoreFacts): IncarnationStart {
     let beginning = this.#beginnings.get(incarnation);
     if (beginning === undefined) {
       beginning = { holders: new Set(), openHolders: new Set(), isEstablished: false };

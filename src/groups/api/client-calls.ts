@@ -155,7 +155,7 @@ export class ClientCalls {
       const raftNode = this.#raftNodeToAsk();
       const answer = answerOf(raftNode, query);
       if (raftNode.isFinal(answer.position, isWeak)) return answer;
-      if (await this.#untilFinal(raftNode, isWeak, this.#remainingDeadline(endUs, signal))) return answer;
+      if (await this.#untilEarlierAreFinal(raftNode, isWeak, this.#remainingDeadline(endUs, signal))) return answer;
     }
   }
 
@@ -311,7 +311,7 @@ export class ClientCalls {
    *
    * @returns false if the state was replaced, which invalidates the answer
    */
-  async #untilFinal(raftNode: RaftNode, isWeak: boolean, options: Deadline): Promise<boolean> {
+  async #untilEarlierAreFinal(raftNode: RaftNode, isWeak: boolean, options: Deadline): Promise<boolean> {
     const { replica } = raftNode;
     const { position, restoredIndex } = replica;
     const isSame = (): boolean => this.#member.raftNode === raftNode && replica.restoredIndex === restoredIndex;

@@ -241,11 +241,11 @@ export class LeaderDuties {
   read(reply: (index: Index | undefined) => void, asker?: Bond): void {
     const id = this.isServing ? this.#reads.register(reply) : undefined;
     if (id === undefined) reply(undefined);
-    else this.#o.driver.enqueue({ type: "read", id, from: asker && this.#followerOf(asker) });
+    else this.#o.driver.enqueue({ type: "read", id, from: asker && this.#memberIfFollowing(asker) });
   }
 
   /** The member, if it followed this leader when it sent its last frame. A member reports a new term in the step that starts it, ahead of later frames. */
-  #followerOf({ member, status }: Bond): MemberId | undefined {
+  #memberIfFollowing({ member, status }: Bond): MemberId | undefined {
     const { context, driver, incarnation } = this.#o;
     const isInTerm = status.incarnation === incarnation && status.term === driver.raft.term;
     return isInTerm && status.role === "voter" && status.leader === context.selfId ? member : undefined;

@@ -3,9 +3,9 @@ import type { Identity } from "../../identity/index.ts";
 import type { TransportLimits } from "../connection-limits.ts";
 import type { Address, Protocol, Transport } from "../types.ts";
 import { MemoryConnection, type MemoryEndOwner } from "./connection.ts";
+import type { ProbeAnswer } from "./host-liveness-probe.ts";
 import type { NetworkConditions } from "./network-conditions.ts";
 import { Pipe, type PipeSignal } from "./pipe.ts";
-import type { ProbeAnswer } from "./probe.ts";
 import { MemoryTransport } from "./transport.ts";
 
 export interface MemoryTransportOptions {

@@ -19,9 +19,9 @@ import {
   type Transport,
 } from "../types.ts";
 import type { MemoryConnection, MemoryEndOwner } from "./connection.ts";
+import { MemoryProbe } from "./host-liveness-probe.ts";
 import type { MemoryNetwork, MemoryTransportOptions } from "./network.ts";
 import type { HandshakeVerdict, MemorySession, PipeSignal } from "./pipe.ts";
-import { MemoryProbe } from "./probe.ts";
 import { joinLegs, MemoryLeg } from "./relay-leg.ts";
 
 /** Time after which a resolver without an answer asks again, as in glibc. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { DialGate } from "./dial-gate.ts";
+import { DialGate } from "./in-process-dial-limit.ts";
 
 const HERE = "127.0.0.1:7000";
 

@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import { StallDetector } from "./stall-detector.ts";
+import { StallDetector } from "./event-loop-block-detector.ts";
 
 test("a caller that blocks in every tick holds its calls for only one more task", () => {
   const alarm = { nowMs: 0 };
