@@ -190,6 +190,7 @@ export class Node {
       probe,
       code: world.groupCode,
       events: this.#events,
+      hasWork: () => this.#collections.hasQueueTasks || this.#services.hasServers,
       onJoined: (joined) => this.#metrics.addGroup(joined),
     });
     this.#collections = this.#makeCollections(env, identity.peerId, logger);

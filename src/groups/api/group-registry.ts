@@ -99,6 +99,8 @@ export type GroupsContext = Pick<
   readonly hasLastingIdentity?: boolean | undefined;
   /** Voters that are remembered from earlier runs. Default: none. */
   readonly knownVoters?: KnownVoters;
+  /** This node has workers or servers, so voters that close stay a moment in case it closes too. */
+  readonly hasWork?: () => boolean;
   /** Called with each new member. The returned function is called when the member closes. */
   readonly onJoined?: (joined: JoinedMember) => () => void;
   /** Makes this node behave as an older or newer build, for tests of upgrades. */
@@ -212,7 +214,9 @@ export class GroupRegistry implements Groups {
   /** Announces that all handles of a group will close shortly, after some last commands. A `join` no longer shares their member. */
   retire(group: UniqueId): void {
     const joined = this.#joined.get(group);
-    if (joined !== undefined) joined.isRetired = true;
+    if (joined === undefined) return;
+    joined.isRetired = true;
+    joined.member.closeProtocol.announce();
   }
 
   /** All members on this node, sorted by name. */
@@ -241,9 +245,15 @@ export class GroupRegistry implements Groups {
     }));
   }
 
-  /** Announces that this node is shutting down, so that other nodes stop spreading leaders to it. */
+  /** Announces that this node is shutting down and still has work to record. Its members get no more votes and no more groups to lead. */
   drain(): void {
     this.#spreader.drain();
+    for (const { member } of this.#joined.values()) member.closeProtocol.announce();
+  }
+
+  /** Makes `close` stop waiting for other members. */
+  giveUp(): void {
+    for (const { member } of this.#joined.values()) member.shutdown.giveUp();
   }
 
   /** Transfers leadership and closes all members. Further calls return the same promise. */

@@ -6,6 +6,7 @@ import type { Support } from "../log/version-agreement.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import type { CheckedRule } from "../peers/access-rule-options.ts";
 import type { Bonds, BondsOptions } from "../peers/bonds.ts";
+import type { BondFrame } from "../peers/frames.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import type { SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
 import type { ReplicaEvents } from "../replica/replica.ts";
@@ -74,6 +75,12 @@ export interface MemberContext {
   readonly isObserver: boolean;
   /** This member is about to leave the group. */
   isLeaving(): boolean;
+  /** The store outlives the process. */
+  readonly isDurable: boolean;
+  /** `draining`: this member is closing, and its node may still have work to record. */
+  closeStage(): "open" | "draining" | "recorded";
+  /** The leader, which may be this member, has decided whether this closing member is still needed. */
+  onCloseVerdict(verdict: BondFrame & { type: "close-verdict" }): void;
   readonly conditions: ConditionWaits;
   readonly proposer: Pick<Proposer, "onBatch" | "onRepeats" | "onSession" | "onSessionEnd" | "isAwaited">;
   /** The replica's events that do not go to the proposer. */

@@ -1,4 +1,3 @@
-import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import type { Index, MemberId, Term } from "../../raft/index.ts";
@@ -17,17 +16,17 @@ import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { LivenessCheck } from "./liveness-check.ts";
+import { MemberHistory } from "./member-history.ts";
 import { RestoreGate } from "./restore-gate.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
-import type { MembershipChange } from "./voter-change-rule.ts";
-import type { GroupView } from "./voter-manager.ts";
-import { VoterManager } from "./voter-manager.ts";
+import { floorOf, type MembershipChange } from "./voter-change-rule.ts";
+import { type GroupView, isHeir, VoterManager } from "./voter-manager.ts";
 
 /** A leader checks this often which sessions have lost their owners. */
 const SESSIONS_CHECK_MS = 500;
 
 /** Lower is better: leadership is transferred to the least reluctant member. */
-const Reluctance = { none: 0, reluctant: 1, unfit: 2, full: 3 } as const;
+const Reluctance = { none: 0, reluctant: 1, closing: 2, unfit: 3, full: 4 } as const;
 
 export interface LeaderDutiesOptions {
   readonly context: MemberContext;
@@ -49,11 +48,10 @@ export interface LeaderDutiesOptions {
 export class LeaderDuties {
   readonly restoreGate: RestoreGate;
   readonly chosen: ChosenLeader;
+  readonly history: MemberHistory;
   readonly #o: LeaderDutiesOptions;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
-  /** Members without a disk, newest last. Includes those that connected before this member became the leader. */
-  readonly #volatile = new Set<MemberId>();
   /** The vacancy status last sent to each member in this term, and the store that it had then. A new store forgets it. */
   #reportedVacant = new WeakMap<Bond, { readonly member: MemberId; readonly isVacant: boolean }>();
   #appender: LeaderAppender | undefined;
@@ -75,6 +73,11 @@ export class LeaderDuties {
       replica: options.replica,
     });
     this.chosen = new ChosenLeader(() => options.context.env.clock.monotonicUs());
+    this.history = new MemberHistory(
+      () => options.context.env.clock.monotonicUs() / 1_000,
+      () => options.driver.raft.voters,
+    );
+    this.recordOwnStatus();
     this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member));
     this.#sessionExpiry = this.#newSessionExpiry();
   }
@@ -105,6 +108,18 @@ export class LeaderDuties {
     let full = 0;
     for (const voter of voters) if (this.#bondOf(voter)?.status.isFull === true) full++;
     return full * 2 < voters.length;
+  }
+
+  /** The number of voters below which the group shrinks only on request. */
+  get floor(): number {
+    const { driver, context } = this.#o;
+    const reported = driver.raft.voters.map((voter) => this.#bondOf(voter)?.status.votersExpect ?? 0);
+    return floorOf(Math.max(this.history.votersExpect, ...reported), context.maxVoters);
+  }
+
+  /** This leader expects no change of the voters. */
+  get areVotersComplete(): boolean {
+    return this.#voterManager?.isComplete === true;
   }
 
   /** This process may have confirmed a strong read as the leader. */
@@ -160,8 +175,10 @@ export class LeaderDuties {
     const change = this.#voterManager.tick(count, this.#groupView());
     this.#announceVacancies(raft.term, this.#voterManager);
     if (isSettled) this.#releaseLeavingMembers(raft.voters);
+    this.#answerClosingMembers(isSettled, this.#voterManager);
     if (change !== undefined && isSettled && this.#mayAppend)
       this.#changeVotersIfResponsive(count, change, this.#appender, this.#voterManager);
+    this.#transferIfClosing();
     this.#graceTicks -= count;
     if (this.#graceTicks < 0) this.#transferIfReluctant();
   }
@@ -171,11 +188,11 @@ export class LeaderDuties {
     return this.#voterManager?.writeOff(voter, this.#groupView());
   }
 
-  /** Remembers a member without a disk, because the leader needs to know that after its process is gone. */
-  recordStatus({ member, status }: Bond): void {
-    if (!status.isVolatile || this.#volatile.has(member)) return;
-    this.#volatile.add(member);
-    if (this.#volatile.size > LIMITS.bondsMax) this.#volatile.delete(this.#volatile.keys().next().value as MemberId);
+  /** Called when this member starts to close. */
+  recordOwnStatus(): void {
+    const { self, context } = this.#o;
+    const { expect = 0, isDurable } = context;
+    this.history.record(self, { expect, isVolatile: !isDurable, isClosing: context.closeStage() !== "open" });
   }
 
   /** A member answered a liveness request. */
@@ -332,7 +349,9 @@ export class LeaderDuties {
       votersNeeded: this.restoreGate.votersNeeded,
       canVote: (peer) => this.#canVote(peer),
       roles: context.roles.bits === 0 ? undefined : context.roles,
-      isVolatile: (member) => this.#volatile.has(member),
+      history: this.history,
+      floor: this.floor,
+      neverLeads: context.timing.neverLeads === true,
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
     };
   }
@@ -363,7 +382,7 @@ export class LeaderDuties {
       voters: change.voters.length,
     };
     logger.info(fields, change.type === "add" ? "adding a voter" : "removing a voter");
-    if (change.type === "remove") voterManager.onRemoved(change.member);
+    if (change.type === "remove") voterManager.onRemoved(change, this.history);
     appender.changeVoters(change.voters);
     this.#o.driver.wake();
   }
@@ -454,6 +473,38 @@ export class LeaderDuties {
     }
   }
 
+  /** Tells each closing member, this one included, whether it should stay a little longer. Repeated each tick until it is gone. */
+  #answerClosingMembers(isSettled: boolean, voterManager: VoterManager): void {
+    const { incarnation, context, driver, self } = this.#o;
+    const { term, voters } = driver.raft;
+    const verdictFor = (member: MemberId): BondFrame & { type: "close-verdict" } => {
+      const isVoter = voters.includes(member);
+      return { type: "close-verdict", term, isVoter, isNeeded: !isSettled || (isVoter && voterManager.isMovingVotes) };
+    };
+    for (const bond of context.bonds.all) {
+      const { isClosing, isEligible, incarnation: theirs } = bond.status;
+      if (isClosing === true && isEligible && theirs === incarnation) bond.send(verdictFor(bond.member));
+    }
+    if (!this.history.isClosing(self)) return;
+    const own = verdictFor(self);
+    context.onCloseVerdict({ ...own, isNeeded: own.isNeeded || this.#heir !== undefined });
+  }
+
+  /** A closing leader transfers leadership once its work is recorded or its vote may move, because only another leader can remove it. */
+  #transferIfClosing(): void {
+    const { context, driver, self } = this.#o;
+    if (context.closeStage() !== "recorded" && !this.history.isCloseDue(self)) return;
+    const heir = driver.raft.isHandingOver || context.isLeaving() ? undefined : this.#heir;
+    if (heir !== undefined) driver.enqueue({ type: "transfer", to: heir });
+  }
+
+  /** The best voter that stays, and can move the vote of this leader. */
+  get #heir(): MemberId | undefined {
+    return this.#successors().find((member) => {
+      return isHeir((this.#bondOf(member) as Bond).status) && this.#reluctanceToLead(member) < Reluctance.unfit;
+    });
+  }
+
   /** Transfers leadership if this disk is full or behind, to a member with free disk space. Repeated each tick. */
   #transferIfDiskFull(): void {
     const { driver } = this.#o;
@@ -479,7 +530,8 @@ export class LeaderDuties {
     const { context, driver, isSound } = this.#o;
     const { electionFactor, neverLeads } = context.timing;
     if (electionFactor > 1 || neverLeads === true || context.roles.refuses("vote", context.selfId)) return false;
-    return driver.refusal === undefined && !driver.isDiskBehind && !context.isLeaving() && isSound();
+    if (context.isLeaving() || context.closeStage() !== "open") return false;
+    return driver.refusal === undefined && !driver.isDiskBehind && isSound();
   }
 
   #transferIfReluctant(): void {
@@ -496,17 +548,24 @@ export class LeaderDuties {
   }
 
   #chooseSuccessor(to?: PeerId): MemberId | undefined {
+    return this.#successors(to)[0];
+  }
+
+  /** The voters that could take over, best first. A member that is closing and has no work left is about to exit. */
+  #successors(to?: PeerId): readonly MemberId[] {
+    const isExiting = ({ isLeaving, isClosing, work }: Bond["status"]): boolean =>
+      isLeaving || (isClosing === true && work !== "draining");
     const heartbeatTicks = ticks(this.#o.context.timing.heartbeatIntervalMs);
     const candidates = this.#o.driver.raft
       .progress()
       .filter(({ member, silentTicks }) => silentTicks <= 2 * heartbeatTicks && this.#bondOf(member) !== undefined)
       .filter(({ member }) => this.#bondOf(member)?.status.neverLeads === false)
       .filter(({ member }) =>
-        to === undefined ? this.#bondOf(member)?.status.isLeaving === false : peerOf(member) === to,
+        to === undefined ? !isExiting((this.#bondOf(member) as Bond).status) : peerOf(member) === to,
       )
       .filter(({ member }) => to === undefined || !this.#o.context.roles.refuses("vote", peerOf(member)))
       .sort((a, b) => this.#reluctanceToLead(a.member) - this.#reluctanceToLead(b.member) || b.match - a.match);
-    return candidates[0]?.member;
+    return candidates.map(({ member }) => member);
   }
 
   /** True if no transfer is in flight, and the voter has the committed log and the connections to win an election. */
@@ -522,6 +581,7 @@ export class LeaderDuties {
     const status = this.#bondOf(member)?.status;
     if (status?.isFull === true) return Reluctance.full;
     if (status?.isUnfit === true || !this.#o.context.roles.admits("vote", peerOf(member))) return Reluctance.unfit;
+    if (status?.isClosing === true) return Reluctance.closing;
     return status?.isReluctant === true ? Reluctance.reluctant : Reluctance.none;
   }
 

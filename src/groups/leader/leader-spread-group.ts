@@ -89,10 +89,6 @@ export class LeaderSpreadGroup implements Spreadable {
     if (this.#isNeededHere) this.#spreader.wake();
   }
 
-  announce(): void {
-    this.#c.onChange();
-  }
-
   close(): void {
     this.#spreader.delete(this);
   }

@@ -11,7 +11,7 @@ function setUp(succeeds: boolean) {
   const world = new VirtualWorld({ seed: 1 });
   const env = world.env("node");
   const spreader = new LeaderSpreader(env, SELF);
-  const seen = { checks: 0, announcements: 0, movesAtMs: [] as number[] };
+  const seen = { checks: 0, movesAtMs: [] as number[] };
   for (const name of ["a", "b"]) {
     const member = {
       settledLeader: SELF,
@@ -25,7 +25,6 @@ function setUp(succeeds: boolean) {
         if (succeeds) member.settledLeader = to;
         return true;
       },
-      announce: () => void seen.announcements++,
     };
     spreader.add(member);
   }
@@ -54,11 +53,11 @@ describe("the leader spreader", () => {
     );
   });
 
-  it("moves nothing once the node is shutting down, and announces that in each group", async () => {
+  it("moves nothing once the node is shutting down", async () => {
     const { spreader, seen, pass } = setUp(true);
     spreader.drain();
     spreader.wake();
     await pass(10_000);
-    deepEqual(seen, { checks: 0, announcements: 2, movesAtMs: [] });
+    deepEqual(seen, { checks: 0, movesAtMs: [] });
   });
 });

@@ -18,8 +18,6 @@ export interface Spreadable {
   moveTo(to: PeerId, surplus: number): boolean;
   /** The current leader. Undefined during a transfer or an election. */
   readonly settledLeader: PeerId | undefined;
-  /** Sends the member's status if it has changed. */
-  announce(): void;
 }
 
 interface Transfer {
@@ -47,11 +45,6 @@ export class LeaderSpreader {
     this.#selfId = selfId;
   }
 
-  /** This node is shutting down, so it should not be given groups to lead. */
-  get isDraining(): boolean {
-    return this.#isDraining;
-  }
-
   add(member: Spreadable): void {
     this.#members.add(member);
   }
@@ -68,12 +61,10 @@ export class LeaderSpreader {
     if (this.#timer === undefined) this.#scheduleCheck(CHECK_MS);
   }
 
-  /** Stops spreading, and asks the other nodes to send no more groups. They send none to a node with a single group anyway. */
+  /** Stops spreading, because this node is shutting down. */
   drain(): void {
-    if (this.#members.size < 2) return;
     this.#isDraining = true;
     this.#cancelTimer();
-    for (const member of this.#members) member.announce();
   }
 
   get #nowMs(): number {

@@ -70,9 +70,9 @@ export class LivenessCheck {
 /**
  * The number of voters that must answer. A fourth voter needs all four: only one of four may be dead, so a dead one has to go first.
  */
-function neededOf({ type, voters }: MembershipChange): number {
+function neededOf({ type, voters, isUrgent }: MembershipChange): number {
   const majority = Math.floor(voters.length / 2) + 1;
-  return type === "add" && voters.length % 2 === 0 ? voters.length : majority;
+  return type === "add" && isUrgent !== true && voters.length % 2 === 0 ? voters.length : majority;
 }
 
 function isSame(one: MembershipChange, other: MembershipChange): boolean {

@@ -7,6 +7,11 @@ import { decideMembership, type MembershipView, votersTarget } from "./voter-cha
 
 const ids = (...names: string[]): MemberId[] => names as MemberId[];
 const set = (...names: string[]): Set<MemberId> => new Set(ids(...names));
+const FIVE = ids("a", "b", "c", "d", "e");
+
+function closes(closing: string[], successors: string[] = []) {
+  return { closing: set(...closing), due: set(...closing), successors: ids(...successors), heirs: set(...successors) };
+}
 
 function view(change: Partial<MembershipView>): MembershipView {
   return {
@@ -18,6 +23,8 @@ function view(change: Partial<MembershipView>): MembershipView {
     writtenOff: new Set(),
     heard: set("a", "b", "c", "d", "e", "f"),
     maxVoters: 5,
+    floor: 3,
+    volatile: new Set(),
     ...change,
   };
 }
@@ -41,6 +48,27 @@ const rows: readonly (readonly [title: string, view: Partial<MembershipView>, ex
   ],
   ["a dead voter stays while nobody can follow it", { dead: set("c") }, "none"],
   ["a dead voter goes when a spare is there", { dead: set("c"), spares: ids("d") }, "remove c -> a b"],
+  ["above the floor, a dead voter goes without a spare", { voters: FIVE, dead: set("e") }, "remove e -> a b c d"],
+  ["a floor of five keeps it", { voters: FIVE, dead: set("e"), floor: 5 }, "none"],
+  [
+    "below the floor, a spare is added before the next dead voter goes",
+    { voters: ids("a", "b", "c", "d"), dead: set("d"), spares: ids("f"), floor: 5 },
+    "add f -> a b c d f",
+  ],
+  ["a floor of four is reached again", { spares: ids("d"), floor: 4 }, "add d -> a b c d"],
+  ["a closing voter goes above the floor", { voters: FIVE, closes: closes(["e"]) }, "remove e -> a b c d"],
+  ["but not in the first second", { voters: FIVE, closes: { ...closes(["e"]), due: set() } }, "none"],
+  ["and not if all close", { voters: FIVE, closes: closes(["a", "b", "c", "d", "e"]) }, "none"],
+  ["at the floor, its successor comes first", { closes: closes(["c"], ["d"]) }, "add d -> a b c d"],
+  ["even while a voter is missing", { closes: closes(["c"], ["d"]), heard: set("a", "c", "d") }, "add d -> a b c d"],
+  ["without a successor, it keeps its vote", { closes: closes(["c"]) }, "none"],
+  ["members without a disk do not enlarge a group on disk", { spares: ids("d", "e"), volatile: set("d", "e") }, "none"],
+  ["or replace a voter on disk", { dead: set("c"), spares: ids("d"), volatile: set("d") }, "none"],
+  ["or succeed one", { closes: closes(["c"], ["d"]), volatile: set("d") }, "none"],
+  ["but they replace each other", { dead: set("c"), spares: ids("d"), volatile: set("c", "d") }, "remove c -> a b"],
+  ["and fill the floor", { voters: ids("a", "b"), spares: ids("d"), volatile: set("d") }, "add d -> a b d"],
+  ["if most voters stay on disk", { voters: ids("a"), spares: ids("d", "e"), volatile: set("d", "e") }, "none"],
+  ["a group does not shrink into memory", { voters: FIVE, dead: set("c"), volatile: set("d", "e") }, "none"],
   ["and the spare follows", { voters: ids("a", "b"), spares: ids("d") }, "add d -> a b d"],
   ["who asks to go, goes without a spare", { leaving: set("b") }, "remove b -> a c"],
   ["who leaves goes before the dead", { leaving: set("b"), dead: set("c"), spares: ids("d") }, "remove b -> a c"],
@@ -87,7 +115,7 @@ describe("the voters of a group", () => {
     );
   });
 
-  it("changes one voter at a time, to voters of whom a majority was heard, and never shrinks for failures alone", () => {
+  it("changes one voter at a time, to voters of whom a majority was heard, and never shrinks below the floor for failures alone", () => {
     const names = ["a", "b", "c", "d", "e", "f"];
     const some = fc.subarray(names);
     fc.assert(
@@ -107,7 +135,7 @@ describe("the voters of a group", () => {
         equal(change.voters.filter((voter) => given.heard.has(voter)).length * 2 > change.voters.length, true);
         equal(change.voters.includes("a" as MemberId), true);
         const isAsked = given.leaving.has(change.member) || given.writtenOff.has(change.member);
-        const isSurplus = voters.length > LIMITS.votersMax;
+        const isSurplus = voters.length > LIMITS.votersMax || (given.dead.has(change.member) && voters.length > 3);
         if (change.type === "remove") equal(isAsked || isSurplus || given.spares.length > 0, true);
       }),
       { numRuns: 5_000 },

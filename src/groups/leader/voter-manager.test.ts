@@ -10,6 +10,7 @@ import { type GroupView, VoterManager } from "./voter-manager.ts";
 
 const INCARNATION = store("incarnation") as unknown as IncarnationId;
 const TIMING = { heartbeatTicks: 6, promoteAfterTicks: 4, removeDeadAfterTicks: 20 };
+const HISTORY = { isVolatile: () => false, isClosing: () => false, isCloseDue: () => false };
 
 const member = (name: string, at = name): MemberId => memberId(peer(name), store(at));
 const [ada, bob, cyd] = [member("ada"), member("bob"), member("cyd")];
@@ -33,7 +34,9 @@ function view(change: Partial<GroupView>): GroupView {
     commit: 100,
     isLeaving: false,
     canVote: () => true,
-    isVolatile: () => false,
+    history: HISTORY,
+    neverLeads: false,
+    floor: 3,
     isDiscovered: () => true,
     maxVoters: 5,
     ...change,
@@ -55,6 +58,7 @@ function firstChange(
 }
 
 const short = (id: MemberId): string => id.slice(0, 6);
+const removalOf = (voter: MemberId) => ({ type: "remove", member: voter, newcomer: ada, voters: [] }) as const;
 const dan = member("dan");
 const eve = member("eve");
 
@@ -78,7 +82,7 @@ describe("a leader looks after its voters", () => {
       const staying = [seen("bob", { role: "voter" }), seen("dan")];
       voterManager.tick(1, view({ others: [...staying, seen("cyd", { role: "voter", isLeaving: true })] }));
       if (isSilent) voterManager.onSilent(dan);
-      voterManager.onRemoved(cyd);
+      voterManager.onRemoved(removalOf(cyd), HISTORY);
       const after = view({ voters: [ada, bob].sort(), progress: [follower(bob)], others: staying });
       deepEqual(firstChange(voterManager, after), [ticks, `add ${short(dan)}`]);
     }
@@ -135,8 +139,8 @@ describe("a leader looks after its voters", () => {
     equal(firstChange(voterManager, with2)?.[0], 4);
 
     const removals = new Map();
-    new VoterManager(TIMING, removals).onRemoved(dan);
-    new VoterManager(TIMING, removals).onRemoved(eve);
+    new VoterManager(TIMING, removals).onRemoved(removalOf(dan), HISTORY);
+    new VoterManager(TIMING, removals).onRemoved(removalOf(eve), HISTORY);
     equal(firstChange(new VoterManager(TIMING, removals), with2)?.[0], 8);
   });
 
@@ -192,7 +196,7 @@ describe("a leader looks after its voters", () => {
   it("a voter without a disk is dead one second after its link, one with a disk may come back", () => {
     const others = [seen("bob", { role: "voter" }), seen("dan")];
     const progress = [follower(bob), follower(cyd, 10)];
-    const given = view({ progress, others, isVolatile: (one) => one === cyd });
+    const given = view({ progress, others, history: { ...HISTORY, isVolatile: (one) => one === cyd } });
     deepEqual(firstChange(new VoterManager(TIMING, new Map()), given), [1_000 / TICK_MS, `remove ${short(cyd)}`]);
     equal(firstChange(new VoterManager(TIMING, new Map()), view({ progress, others })), undefined);
   });

@@ -4,9 +4,19 @@ import type { Index, MemberId, ProgressStatus } from "../../raft/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import type { RemovalAnswer } from "../peers/frame-codecs.ts";
-import { type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
+import { isStaying, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
-import { decideMembership, type MembershipChange, votersTarget } from "./voter-change-rule.ts";
+import type { MemberHistory } from "./member-history.ts";
+import {
+  addable,
+  type Closes,
+  type DiskView,
+  decideMembership,
+  type MembershipChange,
+  type MembershipView,
+  mayReplace,
+  votersTarget,
+} from "./voter-change-rule.ts";
 
 /** A learner that lacks at most this many entries counts as caught up. */
 const CAUGHT_UP_ENTRIES = 1_000;
@@ -40,11 +50,14 @@ export interface GroupView {
   readonly others: readonly { readonly peer: PeerId; readonly status: MemberStatus }[];
   readonly incarnation: string;
   readonly commit: Index;
-  /** True if the member keeps nothing on disk. */
-  isVolatile(member: MemberId): boolean;
+  /** What the members last reported, the leader included. */
+  readonly history: Pick<MemberHistory, "isVolatile" | "isClosing" | "isCloseDue">;
+  /** The leader joined with `leadership: "never"`. */
+  readonly neverLeads: boolean;
   /** The leader itself wants to leave. */
   readonly isLeaving: boolean;
   readonly maxVoters: number;
+  readonly floor: number;
   /** This leader's `expect` option, which is probably the number of initial members. */
   readonly expect?: number | undefined;
   /** The number of voters that a restored group needs before it serves. */
@@ -84,9 +97,11 @@ export class VoterManager {
   /** Members that may not vote, so no voter slot is open for them. */
   #barred: ReadonlySet<PeerId> = new Set();
   #isGrowing = false;
+  #isComplete = false;
+  #isMovingVotes = false;
   /** The last odd number of voters in this term. */
   #oddCount: number | undefined;
-  /** Members that asked to leave. Their removal does not delay their peer's next promotion. */
+  /** Members that asked to leave. */
   #leaving: ReadonlySet<MemberId> = new Set();
   /** Learners that had caught up when a voter left. They skip the waiting time, because a group of three survives no failure until one is promoted. */
   #successors = new Set<MemberId>();
@@ -99,6 +114,16 @@ export class VoterManager {
     this.#removals = removals;
   }
 
+  /** All voters are connected, and no learner will get a vote unless something changes. */
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** The voters will change if those that are closing stay a little longer. */
+  get isMovingVotes(): boolean {
+    return this.#isMovingVotes;
+  }
+
   /** Counts ticks. @returns the change of the voters that is due */
   tick(count: number, view: GroupView): MembershipChange | undefined {
     this.#ticks += count;
@@ -108,16 +133,18 @@ export class VoterManager {
     const readers = this.#caughtUpLearners(view);
     this.#countReachableTicks(count, readers);
     const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
-    this.#updateVacancies(view, readers, unfit.size > 0);
+    const disks = diskViewOf(view);
+    this.#updateVacancies(view, disks, readers, unfit.size > 0);
     if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
     const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
     const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
     const dead = new Set(this.#deadVoters(view));
     // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
     const living = [view.self, ...heard, ...readers].filter((member) => !dead.has(member));
-    return decideMembership({
+    const membership: MembershipView = {
+      ...disks,
       self: view.self,
-      voters: view.voters,
+      closes: this.#closesOf(view, readers, living),
       spares: this.#promotableLearners(view, readers),
       votersNeeded: view.votersNeeded,
       dead,
@@ -133,7 +160,9 @@ export class VoterManager {
         votersBefore: this.#oddCount ?? (view.voters.length === view.expect ? view.expect : view.voters.length - 1),
         isOwn: this.#oddCount !== undefined,
       },
-    });
+    };
+    this.#isMovingVotes = mayMoveVotes(view, membership);
+    return decideMembership(membership);
   }
 
   /**
@@ -167,14 +196,30 @@ export class VoterManager {
     this.#silent.add(member);
   }
 
-  onRemoved(member: MemberId): void {
-    if (this.#leaving.has(member)) {
+  /** Only a voter that was replaced or written off waits longer for its next promotion. */
+  onRemoved({ member, newcomer }: MembershipChange, history: GroupView["history"]): void {
+    if (this.#leaving.has(member) || history.isClosing(member)) {
       this.#successors = new Set([...this.#reachableTicks.keys()].filter((one) => !this.#silent.has(one)));
       return;
     }
+    if (newcomer === undefined && !this.#writtenOff.has(member)) return;
     const peer = peerOf(member);
     this.#removals.set(peer, (this.#removals.get(peer) ?? 0) + 1);
     if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
+  }
+
+  /** A member without a disk leaves once it has recorded its work, which takes precedence. */
+  #closesOf(view: GroupView, readers: readonly MemberId[], living: readonly MemberId[]): Closes | undefined {
+    const { voters, history, others } = view;
+    const closing = voters.filter((voter) => history.isClosing(voter) && !this.#leaving.has(voter));
+    if (closing.length === 0) return undefined;
+    const heirs = others.filter(({ status }) => isHeir(status)).map(memberOf);
+    return {
+      closing: new Set(closing),
+      due: new Set(closing.filter((voter) => history.isCloseDue(voter))),
+      successors: readers.filter((member) => !this.#silent.has(member) || this.#isReadyForPromotion(member)),
+      heirs: new Set(heirs.filter((member) => living.includes(member) || !voters.includes(member))),
+    };
   }
 
   /**
@@ -195,22 +240,28 @@ export class VoterManager {
    * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this learner would allow more voters. A slot
    * that needs yet another learner does not count, because one node's startup must not depend on another's.
    */
-  #updateVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
-    const { voters, maxVoters, roles } = view;
-    const isMissing = isAnyUnfit || this.#isAnyVoterMissing(view);
+  #updateVacancies(view: GroupView, disks: DiskView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
+    const { self, voters, maxVoters, floor, roles } = view;
+    const missing = this.#missingVoters(view);
     const spares = readers.filter((member) => this.#isReadyForPromotion(member));
-    const hasRoomFor = (more: number): boolean => voters.length < votersTarget(voters.length + more, maxVoters);
+    const hasRoomFor = (learners: readonly MemberId[]): boolean =>
+      voters.length < votersTarget(voters.length + addable(disks, [...new Set(learners)]).length, maxVoters, floor);
     // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
     // later, hence one heartbeat less.
-    const isAnyUnheard = (member: MemberId): boolean => {
+    const unheardBy = (member: MemberId): MemberId[] => {
       const heardWithin = (this.#reachableTicks.get(member) ?? 0) - this.#timing.heartbeatTicks;
-      return view.progress.some(({ silentTicks }) => silentTicks >= heardWithin);
+      return view.progress.filter(({ silentTicks }) => silentTicks >= heardWithin).map((voter) => voter.member);
     };
     const isVacant = (member: MemberId): boolean =>
-      isMissing || isAnyUnheard(member) || hasRoomFor(new Set([...spares, member]).size);
+      (isAnyUnfit && mayReplace(disks, self, member)) ||
+      [...missing, ...unheardBy(member)].some((voter) => mayReplace(disks, voter, member)) ||
+      hasRoomFor([...spares, member]);
     // A member that lost its vote while it was away may not know that yet.
     const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));
-    this.#isGrowing = hasRoomFor(spares.length);
+    this.#isGrowing = hasRoomFor(spares);
+    const isThere = (voter: MemberId): boolean =>
+      voter === self || view.others.some((seen) => memberOf(seen) === voter);
+    this.#isComplete = voters.every(isThere) && !hasRoomFor(candidates.map(memberOf));
     if (roles !== undefined || this.#barred.size > 0)
       this.#barred = new Set(view.others.map(({ peer }) => peer).filter((peer) => roles?.refuses("vote", peer)));
     this.#unknown = new Set(view.others.map(({ peer }) => peer).filter((peer) => view.canVote(peer) === undefined));
@@ -218,21 +269,23 @@ export class VoterManager {
   }
 
   /**
-   * True if a voter is missing. Right after an election, all count as missing until each has had time to answer. Raft counts the current ticks later, so that
-   * time is one heartbeat longer.
+   * The voters that are missing or about to be. Right after an election, all count as missing until each has had time to answer. Raft counts the current
+   * ticks later, so that time is one heartbeat longer.
    */
-  #isAnyVoterMissing({ progress, others, isLeaving }: GroupView): boolean {
+  #missingVoters({ self, voters, progress, others, history }: GroupView): readonly MemberId[] {
     const { heartbeatTicks } = this.#timing;
     const ticksMax = MISSED_HEARTBEATS * heartbeatTicks;
+    if (this.#ticks <= ticksMax + heartbeatTicks) return voters;
     const isThere = ({ member, silentTicks }: ProgressStatus): boolean =>
-      silentTicks <= ticksMax && others.some((seen) => memberOf(seen) === member && !seen.status.isLeaving);
-    return isLeaving || this.#ticks <= ticksMax + heartbeatTicks || !progress.every(isThere);
+      silentTicks <= ticksMax && others.some((seen) => memberOf(seen) === member);
+    const there = [self, ...progress.filter(isThere).map(({ member }) => member)];
+    return voters.filter((voter) => !there.includes(voter) || this.#leaving.has(voter) || history.isClosing(voter));
   }
 
-  #countDisconnectedTicks(count: number, { progress, others, isVolatile }: GroupView): void {
+  #countDisconnectedTicks(count: number, { progress, others, history }: GroupView): void {
     const gone = progress
       .map(({ member }) => member)
-      .filter((member) => isVolatile(member) && !others.some(({ peer }) => peer === peerOf(member)));
+      .filter((member) => history.isVolatile(member) && !others.some(({ peer }) => peer === peerOf(member)));
     for (const member of [...this.#goneTicks.keys()]) if (!gone.includes(member)) this.#goneTicks.delete(member);
     for (const member of gone) this.#goneTicks.set(member, (this.#goneTicks.get(member) ?? 0) + count);
   }
@@ -330,8 +383,36 @@ export class VoterManager {
 /** Members that may be promoted. */
 function candidatesOf({ others, incarnation, canVote }: Pick<GroupView, "others" | "incarnation" | "canVote">) {
   return others.filter(({ peer, status }) => {
-    return status.incarnation === incarnation && status.isEligible && !status.isLeaving && canVote(peer) === true;
+    return status.incarnation === incarnation && status.isEligible && isStaying(status) && canVote(peer) === true;
   });
+}
+
+/** True if the member can take over from a leader that closes, and then move that leader's vote. */
+export function isHeir(status: MemberStatus): boolean {
+  return status.isClosing === false && !status.isLeaving && !status.neverLeads && !status.isFull && !status.isUnfit;
+}
+
+function diskViewOf({ voters, floor, others, history, votersNeeded, neverLeads }: GroupView): DiskView {
+  const mayLead = (seen: GroupView["others"][number]): boolean =>
+    !seen.status.neverLeads && voters.includes(memberOf(seen));
+  return {
+    voters,
+    floor,
+    volatile: new Set([...voters, ...others.map(memberOf)].filter((member) => history.isVolatile(member))),
+    takesAnyVoter: votersNeeded !== undefined || (neverLeads && !others.some(mayLead)),
+  };
+}
+
+/** True if a change is due once all closes are, all learners have caught up, and all connected members have answered. */
+function mayMoveVotes(view: GroupView, membership: MembershipView): boolean {
+  const { closes, dead, voters } = membership;
+  if (closes === undefined) return false;
+  const learners = candidatesOf(view)
+    .map(memberOf)
+    .filter((member) => !voters.includes(member));
+  const heard = new Set([view.self, ...view.others.map(memberOf)].filter((member) => !dead.has(member)));
+  const later = { ...closes, due: closes.closing, successors: learners };
+  return decideMembership({ ...membership, spares: learners, heard, closes: later }) !== undefined;
 }
 
 /** Members that could lead come first. */
@@ -354,6 +435,10 @@ class RemovalRequests {
   /** The caller has checked that this is a voter, so the map never outgrows the set of voters. */
   note(voter: MemberId): void {
     this.#ticksLeft.set(voter, REQUEST_TICKS);
+  }
+
+  has(voter: MemberId): boolean {
+    return this.#ticksLeft.has(voter);
   }
 
   forget(voter: MemberId): void {

@@ -42,6 +42,7 @@ import type { OwningMember } from "../raft-node/member-interface.ts";
 import { type MemberPart, type MemberView, viewOf } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { type MachineFailure, machineFailed } from "../replica/replica.ts";
+import { CloseProtocol } from "./close-protocol.ts";
 import { DeployReadiness } from "./deploy-readiness.ts";
 import { Health } from "./health.ts";
 import { LeaderRoute } from "./leader-route.ts";
@@ -57,6 +58,8 @@ export type JoinOptions = MemberOptions & {
   readonly hiddenProblems: GroupProblems;
   readonly spreader: LeaderSpreader;
   readonly hooks: MemberHooks;
+  /** This node has workers or servers. */
+  readonly hasWork?: (() => boolean) | undefined;
   /** The application supplied the storage factory. */
   readonly isCustomStorage: boolean;
   /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
@@ -81,6 +84,7 @@ export class GroupMember implements OwningMember {
   /** Every operation either reports a change here or waits here, so none has to wake the ticker itself. */
   readonly conditions: ConditionWaits = new ConditionWaits("the group", () => this.#ticker.wakeIfBusy());
   readonly leaveProtocol: LeaveProtocol;
+  readonly closeProtocol: CloseProtocol;
   readonly voterRemoval: VoterRemoval;
   readonly shutdown: Shutdown;
   readonly events: MemberEvents;
@@ -164,12 +168,13 @@ export class GroupMember implements OwningMember {
     const rivals = (): readonly IncarnationId[] => this.events.rivals;
     this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
     this.leaveProtocol = new LeaveProtocol(parts);
+    this.closeProtocol = new CloseProtocol({ ...parts, hasWork: given.hasWork ?? (() => false) });
     this.voterRemoval = new VoterRemoval(context, this);
     this.shutdown = new Shutdown({
       ...context,
       aroundLeave: given.hooks.aroundLeave,
-      isDurable: options.storage.isDurable,
       leaveProtocol: this.leaveProtocol,
+      closeProtocol: this.closeProtocol,
       storage: () => this.#storage,
       onEnd: (cause) => this.#onEnd(cause),
     });
@@ -258,7 +263,8 @@ export class GroupMember implements OwningMember {
     const { electionFactor, neverLeads = false } = this.#o.timing;
     const vote = this.roles.ownVerdict("vote").type;
     const isDiskBehind = this.#raftNode?.driver.isDiskBehind === true;
-    const prefersToFollow = electionFactor > 1 || neverLeads || this.#o.spreader.isDraining;
+    const isClosing = this.closeProtocol.stage !== "open";
+    const prefersToFollow = electionFactor > 1 || neverLeads || isClosing;
     return {
       storeId: this.#storage?.storeId ?? NO_STORE,
       isEligible: !this.#o.isObserver,
@@ -271,6 +277,9 @@ export class GroupMember implements OwningMember {
       isRestoring: this.formation.isRestoring,
       isUnfit: vote !== "admitted",
       rules: this.roles.bits,
+      isClosing,
+      work: this.closeProtocol.work,
+      expect: this.#o.expect ?? 0,
       ...statusOfRaftNode(this.#raftNode),
       ...(this.formation.isBindingRestored ? { isOpen: true } : {}),
       ...(this.formation.isFormingAlone ? { leader: this.#o.selfId } : {}),
@@ -421,6 +430,9 @@ export class GroupMember implements OwningMember {
       onStorageFailure: (cause) => this.shutdown.onStorageFailure(cause),
       onStop: (cause) => this.shutdown.stop(cause),
       isLeaving: () => this.leaveProtocol.isLeaving,
+      isDurable: options.storage.isDurable,
+      closeStage: () => this.closeProtocol.stage,
+      onCloseVerdict: (verdict) => this.closeProtocol.onVerdict(verdict),
     };
   }
 
@@ -435,6 +447,7 @@ export class GroupMember implements OwningMember {
       this.spreading,
       this.formation,
       this.readiness,
+      this.closeProtocol,
       // Last, because the application's conditions read all other parts.
       { onView: () => this.conditions.notify() },
     ];
@@ -588,6 +601,8 @@ export class GroupMember implements OwningMember {
         return this.#update(() => this.#lost.record(frame.members));
       case "vacancy":
         return this.#update(() => this.readiness.onVacancy(bond, frame));
+      case "close-verdict":
+        return this.closeProtocol.onVerdict(frame);
       case "remove-voter-reply":
         return this.#update(() => this.voterRemoval.onReply(bond, frame));
       case "commands-unsupported":
@@ -636,6 +651,7 @@ export class GroupMember implements OwningMember {
   /** Work that needs ticks is in flight. */
   get isBusy(): boolean {
     if (this.proposer.isBusy || this.reads.pending > 0 || this.leaveProtocol.isLeaving) return true;
+    if (this.closeProtocol.stage !== "open") return true;
     return this.#raftNode?.isUnsettled === true;
   }
 
@@ -740,6 +756,7 @@ function statusOfRaftNode(
     distance: raftNode?.distance ?? DISTANCE_MAX,
     reachesVoters: raftNode?.reachesVoters ?? false,
     isWritingSnapshot: raftNode?.isWritingSnapshot ?? false,
+    votersExpect: raftNode?.duties.history.votersExpect ?? 0,
   };
 }
 

@@ -31,6 +31,7 @@ describe("a reader that leaves", () => {
         conditions,
         selfId: peer("cyd"),
         isObserver: false,
+        isDurable: true,
         member: { raftNode, state: "online" },
         formation: { isSucceeding: false },
         onChange: () => {},

@@ -1,13 +1,13 @@
 import { type MosaikError, mosaikError, type Outcome, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberId, Term } from "../../raft/index.ts";
+import type { Index, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import { supportsSpreading } from "../leader/chosen-leader.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
-import type { MemberStatus } from "../peers/member-status-codec.ts";
+import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import { notAllowed, type RolePermissions } from "../peers/role-permissions.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
@@ -19,7 +19,7 @@ const TRANSFER_RETRY_MS = 250;
 const CONFIRM_MS = 1_000;
 
 export interface LeaveProtocolOptions
-  extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
+  extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "isDurable" | "onChange"> {
   readonly roles: Pick<RolePermissions, "assertOwn" | "mayVote" | "verdictOf">;
   readonly member: Pick<OwningMember, "raftNode" | "state">;
   /** While the store is being replaced, it is unknown whether this member is a voter. */
@@ -30,6 +30,7 @@ export interface LeaveProtocolOptions
 export class LeaveProtocol {
   readonly #o: LeaveProtocolOptions;
   #isLeaving = false;
+  #hasGivenUp = false;
   /** The leader of this incarnation has released this member. */
   #releasedFrom: IncarnationId | undefined;
   /** The leader that has confirmed that it stays, since it was last asked to. */
@@ -66,17 +67,32 @@ export class LeaveProtocol {
     this.#staying = by.peer;
   }
 
+  /** Makes a leader log what its next start needs to know. The wait is short, because a blocked disk must not keep the others from getting a leader. */
+  async recordProgress(timeoutMs: number): Promise<void> {
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode?.isLeader !== true) return;
+    let written: Index | undefined;
+    void raftNode.recordApplied().then(() => {
+      written = raftNode.driver.raft.last.index;
+      this.#o.conditions.notify();
+    });
+    const isOver = (): true | undefined =>
+      (written !== undefined && (raftNode.commit >= written || !raftNode.isLeader || !raftNode.seesQuorum)) ||
+      undefined;
+    await waitWithin(this.#o, timeoutMs, undefined, isOver).catch(() => undefined);
+  }
+
+  /** Ends the wait of `leaveQuietly`. */
+  giveUp(): void {
+    this.#hasGivenUp = true;
+    this.#o.conditions.notify();
+  }
+
   /** Transfers leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
   async handOver(timeoutMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
     if (raftNode?.isLeader !== true) return;
-    let isRecorded: true | undefined;
-    void raftNode.recordApplied().then(() => {
-      isRecorded = true;
-      this.#o.conditions.notify();
-    });
-    // A blocked disk must not keep the others from getting a leader.
-    await waitWithin(this.#o, timeoutMs / 2, undefined, () => isRecorded).catch(() => undefined);
+    await this.recordProgress(timeoutMs / 2);
     if (!raftNode.duties.handOver()) return;
     await waitWithin(this.#o, timeoutMs / 2, undefined, () => (raftNode.isLeader ? undefined : true)).catch(
       () => undefined,
@@ -203,7 +219,7 @@ export class LeaveProtocol {
     const seen = new Map<MemberId, MemberStatus>();
     const isDone = (): true | undefined => {
       for (const { member, status } of this.#o.bonds.all) seen.set(member, status);
-      return this.#isLastVoter() ? true : this.#hasLeft();
+      return this.#hasGivenUp || this.#isLastVoter() ? true : this.#hasLeft();
     };
     const isOver = (): true | undefined => isDone() ?? (this.#isNeededForQuorum(seen) ? undefined : true);
     await waitWithin(this.#o, timeoutMs, undefined, isDone)
@@ -272,7 +288,8 @@ export class LeaveProtocol {
   }
 
   #couldTakeOver(peer: PeerId, status: MemberStatus): boolean {
-    return this.#o.roles.mayVote({ peer, status }) && !status.isLeaving && !status.neverLeads;
+    if (this.#o.isDurable && status.isVolatile) return false;
+    return this.#o.roles.mayVote({ peer, status }) && isStaying(status) && !status.neverLeads;
   }
 
   #offlineError(message: string, outcome?: Outcome): MosaikError {

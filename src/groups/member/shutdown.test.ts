@@ -19,7 +19,13 @@ it("a listener for the end finds the member closed, however it ends", async () =
         leaveProtocol: {
           leave: async () => {},
           handOver: async () => {},
+          recordProgress: async () => {},
         } as unknown as ShutdownOptions["leaveProtocol"],
+        closeProtocol: {
+          announce: () => {},
+          onRecorded: () => {},
+          stayWhileNeeded: async () => {},
+        } as unknown as ShutdownOptions["closeProtocol"],
         storage: () => undefined,
         onEnd: () => seen.push(shutdown.isInFlight),
       });

@@ -1,6 +1,7 @@
 import { type Env, endsWithin, LIMITS, type Logger, MosaikError, mosaikError, type Scope } from "../../env/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { Bonds } from "../peers/bonds.ts";
+import type { CloseProtocol } from "./close-protocol.ts";
 import type { LeaveProtocol } from "./leave-protocol.ts";
 
 const HANDOVER_TIMEOUT_MS = 1_000;
@@ -18,6 +19,7 @@ export interface ShutdownOptions {
   readonly scope: Scope;
   readonly bonds: Bonds;
   readonly leaveProtocol: LeaveProtocol;
+  readonly closeProtocol: CloseProtocol;
   readonly storage: () => Storage | undefined;
   /** Wraps `leave`. Collections use it to stop their workers while the member leaves. */
   readonly aroundLeave?: ((leave: () => Promise<void>, signal: AbortSignal | undefined) => Promise<void>) | undefined;
@@ -89,10 +91,16 @@ export class Shutdown {
     await this.#closing;
   }
 
-  /** Transfers leadership and closes. Further calls return the same promise. */
+  /** Transfers leadership, stays while the others need this member, and closes. Further calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.#closeGracefully();
     return this.#closing;
+  }
+
+  /** Makes a `close` stop waiting for other members. */
+  giveUp(): void {
+    this.#o.closeProtocol.giveUp();
+    this.#o.leaveProtocol.giveUp();
   }
 
   onStorageFailure(cause: unknown): void {
@@ -109,9 +117,19 @@ export class Shutdown {
   }
 
   async #closeGracefully(): Promise<void> {
-    // The group expects a durable member to return. An in-memory member never votes again, so it leaves.
-    if (this.#o.isDurable) await this.handOver();
-    else await this.#o.leaveProtocol.leaveQuietly(CLOSE_LEAVE_TIMEOUT_MS, CLOSE_NEEDED_TIMEOUT_MS);
+    const { isDurable, closeProtocol, leaveProtocol } = this.#o;
+    closeProtocol.announce();
+    if (isDurable) {
+      await leaveProtocol.recordProgress(HANDOVER_TIMEOUT_MS / 2);
+      closeProtocol.onRecorded();
+      await closeProtocol.stayWhileNeeded();
+      await this.handOver();
+    } else {
+      // An in-memory member never votes again, so it leaves even at the floor.
+      closeProtocol.onRecorded();
+      await leaveProtocol.leaveQuietly(CLOSE_LEAVE_TIMEOUT_MS, CLOSE_NEEDED_TIMEOUT_MS);
+      await closeProtocol.stayForWork();
+    }
     await this.#shutDown(undefined);
   }
 

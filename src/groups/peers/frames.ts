@@ -137,6 +137,8 @@ export const BOND_FRAMES = {
   released: exact(27, { incarnation }),
   /** Sent by the leader of `term`. `isVacant` is true if the receiver could get a vote, or if the number of voters is about to grow. */
   vacancy: extensible(55, { term: number, isVacant: bool }),
+  /** Sent by the leader of `term` to a member that is closing. `isNeeded` is true while votes can still move, and `isVoter` if it keeps its own. */
+  "close-verdict": extensible(71, { term: number, isNeeded: bool, isVoter: bool }),
   /** Lists members with in-memory stores whose processes have exited. */
   lost: extensible(56, { members: field.list(member, LOST_REPORTED_MAX) }),
 

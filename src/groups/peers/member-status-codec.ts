@@ -65,7 +65,18 @@ export interface MemberStatus {
   readonly reachesVoters: boolean;
   /** It is its turn to write a snapshot. Absent for versions before 0.4.0, which do not take turns. */
   readonly isWritingSnapshot?: boolean;
+  /** Its `close` has started. This field and those below are absent for versions before 0.4.0, which move no vote on `close`. */
+  readonly isClosing?: boolean;
+  /** The work that needs the group, on its node or on an observer that it is connected to. */
+  readonly work?: MemberWork;
+  /** Its `expect` option. 0 for an observer. */
+  readonly expect?: number;
+  /** The highest `expect` that a voter has reported to it. A leader that has just started learns that of missing voters this way. */
+  readonly votersExpect?: number;
 }
+
+/** `running`: the node has workers or servers. `draining`: it is closing, and has not recorded its work yet. */
+export type MemberWork = "none" | "running" | "draining";
 
 /** Entries are not fetched over this many hops, because they would be stale or travel in a cycle. */
 export const DISTANCE_MAX = 16;
@@ -91,6 +102,13 @@ const FLAG = {
 const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32, takesTurns: 64, writingSnapshot: 128 } as const;
 /** `rules` uses the flags 4, 8 and 16 of that byte. */
 const RULES = { shift: 2, mask: 7 } as const;
+/** The third byte of flags. */
+const CLOSE_FLAG = { closing: 1, running: 2, draining: 4 } as const;
+
+/** True unless the member is leaving or closing. */
+export function isStaying({ isLeaving, isClosing }: MemberStatus): boolean {
+  return !isLeaving && isClosing !== true;
+}
 
 /** True if the two are equal apart from their progress. */
 export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
@@ -114,6 +132,9 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.isUnfit === b.isUnfit &&
     a.rules === b.rules &&
     a.isWritingSnapshot === b.isWritingSnapshot &&
+    a.isClosing === b.isClosing &&
+    a.work === b.work &&
+    a.votersExpect === b.votersExpect &&
     a.reachesVoters === b.reachesVoters
   );
 }
@@ -155,6 +176,10 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
     (status.isWritingSnapshot === undefined ? 0 : MORE_FLAG.takesTurns) |
     (status.isWritingSnapshot === true ? MORE_FLAG.writingSnapshot : 0);
   writer.u8(moreFlags | (status.rules << RULES.shift) | (status.reachesVoters ? MORE_FLAG.reachesVoters : 0));
+  if (status.isClosing === undefined) return;
+  const { isClosing, work = "none", expect = 0, votersExpect = 0 } = status;
+  writer.u8((isClosing ? CLOSE_FLAG.closing : 0) | (work === "none" ? 0 : CLOSE_FLAG[work]));
+  writer.u8(expect).u8(votersExpect);
 }
 
 /** @throws DecodeError */
@@ -205,6 +230,18 @@ export function readStatus(reader: ByteReader): MemberStatus {
     ...((moreFlags & MORE_FLAG.takesTurns) !== 0 && {
       isWritingSnapshot: (moreFlags & MORE_FLAG.writingSnapshot) !== 0,
     }),
+    ...(reader.remaining > 0 && readCloseFields(reader)),
+  };
+}
+
+function readCloseFields(reader: ByteReader): Pick<MemberStatus, "isClosing" | "work" | "expect" | "votersExpect"> {
+  const flags = reader.u8();
+  const running = (flags & CLOSE_FLAG.running) !== 0 ? "running" : "none";
+  return {
+    isClosing: (flags & CLOSE_FLAG.closing) !== 0,
+    work: (flags & CLOSE_FLAG.draining) !== 0 ? "draining" : running,
+    expect: reader.u8(),
+    votersExpect: reader.u8(),
   };
 }
 

@@ -26,7 +26,6 @@ import { GroupClock } from "../leader/group-clock.ts";
 import { LastResortCampaign } from "../leader/last-resort-campaign.ts";
 import { LeaderDuties } from "../leader/leader-duties.ts";
 import { LeaderTakeover } from "../leader/leader-takeover.ts";
-import { votersTarget } from "../leader/voter-change-rule.ts";
 import { WritePermissionCheck } from "../leader/write-permission-check.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
 import { ENTRY_COMMANDS, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION, timeOf, votersOf } from "../log/entry-codec.ts";
@@ -34,6 +33,7 @@ import { memberId, peerOf } from "../log/member-id.ts";
 import { startOf } from "../log/start-positions.ts";
 import type { Bond } from "../peers/bond.ts";
 import { type BondFrame, isSyncFrame } from "../peers/frames.ts";
+import { isStaying } from "../peers/member-status-codec.ts";
 import type { FailedCommands } from "../replica/failed-commands.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Hibernation } from "./hibernation.ts";
@@ -298,15 +298,12 @@ export class RaftNode {
   /** This member is online and expects no change of voters or leader, so its duties need not run with every heartbeat. */
   get isSteady(): boolean {
     if (!this.isOnline || this.replica.index < this.commit) return false;
-    let eligible = 1;
     for (const { status } of this.#c.bonds.all) {
-      if (status.incarnation !== this.incarnation || status.isLeaving || status.leader === undefined) return false;
-      if (status.isEligible) eligible++;
+      if (status.incarnation !== this.incarnation || !isStaying(status) || status.leader === undefined) return false;
     }
     if (!this.isLeader) return true;
     // Two voters both keep their votes. While a third member still has a session, it may be about to return.
-    const isPair = eligible === 2 && this.voters.length === 2 && !this.hasAbsentOwner;
-    return this.duties.mayLead && (isPair || this.voters.length === votersTarget(eligible, this.#c.maxVoters));
+    return this.duties.mayLead && this.duties.areVotersComplete && !(this.voters.length === 2 && this.hasAbsentOwner);
   }
 
   /** A voter has missed this leader's heartbeats. No event reports that. */
@@ -409,7 +406,7 @@ export class RaftNode {
 
   /** A member connected, or reported a new status. */
   onBond(bond: Bond): void {
-    this.duties.recordStatus(bond);
+    if (bond.status.isEligible) this.duties.history.record(bond.member, bond.status);
     const known = this.#linked.get(bond.peer);
     const isOurs = bond.status.incarnation === this.incarnation;
     if (isOurs && (known?.bond !== bond || known.member !== bond.member)) {

@@ -45,6 +45,7 @@ async function leadFrom(
       conditions,
       selfId: peer("dan"),
       isObserver,
+      isDurable: true,
       member: { raftNode: raftNode as unknown as RaftNode, state: "online" },
       formation: { isSucceeding: false },
       onChange: () => {},

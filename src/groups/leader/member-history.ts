@@ -1,0 +1,62 @@
+import { LIMITS } from "../../env/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { Bond } from "../peers/bond.ts";
+
+/** Closes that start within this time count as together. */
+export const CLOSE_TOGETHER_MS = 1_000;
+/** The time that the announcement of the last of them may take to arrive. */
+const ANNOUNCE_MS = 100;
+
+interface Reported {
+  readonly isVolatile: boolean;
+  /** 0 for versions before 0.4.0. */
+  readonly expect: number;
+  /** When its close was first seen, on the monotonic clock. */
+  readonly closingSinceMs: number | undefined;
+}
+
+/** Remembers what members last reported, because a leader needs that after their processes are gone, and may have been a follower until then. */
+export class MemberHistory {
+  readonly #nowMs: () => number;
+  readonly #voters: () => readonly MemberId[];
+  /** Oldest first. */
+  readonly #members = new Map<MemberId, Reported>();
+
+  constructor(nowMs: () => number, voters: () => readonly MemberId[]) {
+    this.#nowMs = nowMs;
+    this.#voters = voters;
+  }
+
+  /** The highest `expect` of the voters that have reported one. */
+  get votersExpect(): number {
+    let most = 0;
+    for (const voter of this.#voters()) most = Math.max(most, this.#members.get(voter)?.expect ?? 0);
+    return most;
+  }
+
+  record(member: MemberId, status: Pick<Bond["status"], "isVolatile" | "expect" | "isClosing">): void {
+    const { isVolatile, expect = 0, isClosing = false } = status;
+    const closingSinceMs = isClosing ? (this.#members.get(member)?.closingSinceMs ?? this.#nowMs()) : undefined;
+    this.#members.delete(member);
+    this.#members.set(member, { isVolatile, expect, closingSinceMs });
+    if (this.#members.size <= LIMITS.bondsMax) return;
+    const oldest = [...this.#members.keys()].find((one) => !this.#voters().includes(one));
+    this.#members.delete(oldest as MemberId);
+  }
+
+  /** True if the member keeps nothing on disk. */
+  isVolatile(member: MemberId): boolean {
+    return this.#members.get(member)?.isVolatile === true;
+  }
+
+  /** True if the member is closing or has closed, and has not returned. */
+  isClosing(member: MemberId): boolean {
+    return this.#members.get(member)?.closingSinceMs !== undefined;
+  }
+
+  /** True if its close started so long ago that all members which close together with it are known. */
+  isCloseDue(member: MemberId): boolean {
+    const sinceMs = this.#members.get(member)?.closingSinceMs;
+    return sinceMs !== undefined && this.#nowMs() - sinceMs >= CLOSE_TOGETHER_MS + ANNOUNCE_MS;
+  }
+}

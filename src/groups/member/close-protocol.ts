@@ -1,0 +1,158 @@
+import { LIMITS } from "../../env/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { CLOSE_TOGETHER_MS } from "../leader/member-history.ts";
+import type { Bond } from "../peers/bond.ts";
+import type { BondFrame } from "../peers/frames.ts";
+import { isStaying, type MemberWork } from "../peers/member-status-codec.ts";
+import type { OwningMember } from "../raft-node/member-interface.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+
+/** A closing voter stays at most this long for votes to move. */
+const MOVE_VOTES_MS = 5_000;
+/** It stays at most this long for the work of other members: their grace period, and the time to hand back what remains. */
+const RECORD_WORK_MS = LIMITS.serviceDrainTimeoutMs + 2_000;
+/** If no vote can move, the leader's verdict only tells whether others are closing too. That is worth this many heartbeat intervals. */
+const VERDICT_HEARTBEATS = 2;
+
+type Verdict = BondFrame & { type: "close-verdict" };
+
+export interface CloseProtocolOptions
+  extends Pick<MemberContext, "env" | "scope" | "bonds" | "timing" | "isObserver" | "onChange"> {
+  readonly member: Pick<OwningMember, "raftNode">;
+  /** This node has workers or servers. */
+  readonly hasWork: () => boolean;
+}
+
+/** Announces that this member is closing, and keeps it in the group for as long as the others need it. All limits count from the announcement. */
+export class CloseProtocol {
+  readonly #o: CloseProtocolOptions;
+  #stage: ReturnType<MemberContext["closeStage"]> = "open";
+  #startMs = 0;
+  #verdict: Verdict | undefined;
+  #hasGivenUp = false;
+  /** Ends the wait in flight if its condition holds. */
+  #check: (() => void) | undefined;
+
+  constructor(options: CloseProtocolOptions) {
+    this.#o = options;
+  }
+
+  get stage(): ReturnType<MemberContext["closeStage"]> {
+    return this.#stage;
+  }
+
+  /** The work of this node and of its observers. Most voters are not connected to an observer, so they learn of its work this way. */
+  get work(): MemberWork {
+    if (this.#stage === "draining") return "draining";
+    let work: MemberWork = this.#stage === "open" && this.#o.hasWork() ? "running" : "none";
+    if (this.#o.isObserver) return work;
+    for (const { status } of this.#o.bonds.all) {
+      if (status.isEligible) continue;
+      if (status.work === "draining") return "draining";
+      if (status.work === "running") work = "running";
+    }
+    return work;
+  }
+
+  /** From now on, this member gets no vote, and its own may move. */
+  announce(): void {
+    if (this.#stage !== "open") return;
+    this.#stage = "draining";
+    this.#startMs = this.#nowMs;
+    this.#o.member.raftNode?.duties.recordOwnStatus();
+    this.#o.onChange();
+  }
+
+  /** This node has nothing more to write, so other voters need not stay for it. */
+  onRecorded(): void {
+    this.#stage = "recorded";
+    this.#o.onChange();
+  }
+
+  onVerdict(verdict: Verdict): void {
+    if (verdict.term < (this.#verdict?.term ?? 0)) return;
+    this.#verdict = verdict;
+    this.#check?.();
+  }
+
+  onView(): void {
+    this.#check?.();
+  }
+
+  /** Ends the current wait, and skips later ones. */
+  giveUp(): void {
+    this.#hasGivenUp = true;
+    this.#check?.();
+  }
+
+  /** Resolves when neither a change of the voters nor the work of another member needs this one. */
+  stayWhileNeeded(): Promise<void> {
+    return this.#stayWhile((raftNode) => this.#isNeededForVotes(raftNode) || this.#isNeededForWork(raftNode));
+  }
+
+  /** Like `stayWhileNeeded`, for a member that has already tried to leave. */
+  stayForWork(): Promise<void> {
+    return this.#stayWhile((raftNode) => this.#isNeededForWork(raftNode));
+  }
+
+  get #nowMs(): number {
+    return this.#o.env.clock.monotonicUs() / 1_000;
+  }
+
+  get #elapsedMs(): number {
+    return this.#nowMs - this.#startMs;
+  }
+
+  /** Does not use the member's conditions, because they fail with the state machine, and such a member still votes. */
+  #stayWhile(isNeeded: (raftNode: RaftNode) => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        this.#check = undefined;
+        limit.cancel();
+        resolve();
+      };
+      const limit = this.#o.scope.after(Math.max(0, RECORD_WORK_MS - this.#elapsedMs), end);
+      this.#check = (): void => {
+        const { raftNode } = this.#o.member;
+        const canServe = raftNode?.replica.isOpen === true && raftNode.seesQuorum;
+        if (this.#hasGivenUp || this.#o.isObserver || !canServe || !isNeeded(raftNode)) end();
+      };
+      this.#check();
+    });
+  }
+
+  /** The leader decides this. Until it has, this member estimates it. */
+  #isNeededForVotes(raftNode: RaftNode): boolean {
+    if (this.#elapsedMs >= MOVE_VOTES_MS) return false;
+    const { leader, term, role, isLeader } = raftNode;
+    const verdict = this.#verdict?.term === term ? this.#verdict : undefined;
+    // A voter that was removed stores that first, so that it knows whom to wait for when it returns.
+    if (verdict !== undefined) return verdict.isNeeded || (role === "voter" && !verdict.isVoter);
+    const status = leader === undefined || isLeader ? undefined : this.#o.bonds.get(leader)?.status;
+    if (status !== undefined && status.isClosing === undefined) return false;
+    if (role === "voter" && this.#couldMoveVote(raftNode)) return true;
+    const mayAnswer = role === "voter" || status !== undefined;
+    return mayAnswer && this.#elapsedMs < VERDICT_HEARTBEATS * this.#o.timing.heartbeatIntervalMs;
+  }
+
+  #couldMoveVote(raftNode: RaftNode): boolean {
+    const { voters, duties } = raftNode;
+    return this.#othersOf(raftNode).some(({ member, status }) => {
+      return status.isEligible && isStaying(status) && (voters.length > duties.floor || !voters.includes(member));
+    });
+  }
+
+  /** True if the voters that stay are no quorum, while another member is draining, or has work and may be about to close too. */
+  #isNeededForWork(raftNode: RaftNode): boolean {
+    const { voters, role } = raftNode;
+    const others = this.#othersOf(raftNode);
+    const staying = others.filter(({ member, status }) => voters.includes(member) && isStaying(status));
+    if (role !== "voter" || staying.length * 2 > voters.length) return false;
+    const isTogether = this.#elapsedMs < CLOSE_TOGETHER_MS;
+    return others.some(({ status }) => status.work === "draining" || (status.work === "running" && isTogether));
+  }
+
+  #othersOf({ incarnation }: RaftNode): readonly Bond[] {
+    return this.#o.bonds.all.filter(({ status }) => status.incarnation === incarnation);
+  }
+}

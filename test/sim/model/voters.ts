@@ -1,0 +1,249 @@
+// A model of how votes move when members close, die and return. The leader uses the production rule, or that of 0.3.0. Each change of the voters is
+// one step, because Raft makes it atomic.
+import {
+  decideMembership,
+  floorOf,
+  type MembershipChange,
+  type MembershipView,
+  votersTarget,
+} from "../../../src/groups/leader/voter-change-rule.ts";
+import type { MemberId } from "../../../src/raft/index.ts";
+import { type Exploration, explore, type ModelStep } from "./explore.ts";
+
+/** `due`: it has been closing for a second. `closed` and `killed` members become `dead` after `removeDeadAfterMs`. */
+type Phase = "up" | "closing" | "due" | "closed" | "killed" | "dead";
+
+export interface VoterBounds {
+  /** One letter for each member: `d` is on disk, `m` is in memory, and `o` is on disk and runs 0.3.0. The first ones vote. */
+  readonly members: string;
+  readonly voters: number;
+  readonly expect: number;
+  readonly kills: number;
+  readonly returns: number;
+  readonly problem?: VoterProblem;
+}
+
+export type VoterProblem =
+  | "closing voters exit at once"
+  | "dead voters are never removed"
+  | "there is no floor"
+  | "a closing leader counts on a 0.3.0 member"
+  | "disks are ignored";
+
+const VIOLATIONS = [
+  "the group shrinks below its floor",
+  "a closing member gets a vote",
+  "a vote moves in a full stop",
+  "a vote goes to memory",
+  "a close costs the quorum",
+  "a restart would cost the quorum",
+  "a 0.3.0 leader inherits an extra voter",
+] as const;
+export type VoterViolation = (typeof VIOLATIONS)[number];
+
+interface State {
+  readonly phases: readonly Phase[];
+  readonly voters: readonly MemberId[];
+  readonly leader: MemberId;
+  readonly kills: number;
+  readonly returns: number;
+}
+type Step = ModelStep<State, VoterViolation>;
+
+const MAX_VOTERS = 5;
+
+export function exploreVoters(bounds: VoterBounds): Exploration<VoterViolation> {
+  const world = new World(bounds);
+  const { all } = world;
+  const start: State = {
+    phases: all.map(() => "up"),
+    voters: all.slice(0, bounds.voters),
+    leader: all[0] as MemberId,
+    kills: 0,
+    returns: 0,
+  };
+  // Members of one kind are interchangeable.
+  const keyOf = ({ phases, voters, leader, kills, returns }: State): string => {
+    const members = all.map(
+      (one, at) => `${bounds.members[at]}${phases[at]}${+voters.includes(one)}${+(one === leader)}`,
+    );
+    return `${members.sort()} ${kills} ${returns}`;
+  };
+  const isGood = (state: State): boolean => state.voters.length !== start.voters.length;
+  return explore({ start, stepsFrom: (state) => world.stepsFrom(state), keyOf, isGood }, VIOLATIONS, 300_000);
+}
+
+class World {
+  readonly all: readonly MemberId[];
+  readonly #b: VoterBounds;
+  readonly #floor: number;
+
+  constructor(bounds: VoterBounds) {
+    this.#b = bounds;
+    this.all = [...bounds.members].map((_, index) => String(index) as MemberId);
+    this.#floor = floorOf(bounds.expect, MAX_VOTERS);
+  }
+
+  stepsFrom(state: State): Step[] {
+    const own = [...this.#leaderSteps(state), ...this.all.flatMap((member) => this.#timeSteps(state, member))];
+    const violation = own.length === 0 ? this.#checkSettled(state) : undefined;
+    if (violation !== undefined) return [{ action: "nothing more happens", state, violation }];
+    return [...own, ...this.all.flatMap((member) => this.#operatorSteps(state, member))];
+  }
+
+  #operatorSteps(state: State, member: MemberId): Step[] {
+    const steps: Step[] = [];
+    const kind = this.#kindOf(member);
+    // Version 0.3.0 announces nothing, and a member in memory leaves, which is an older mechanism.
+    if (is(state, member, "up") && kind === "d")
+      steps.push({ action: `${member} closes`, state: withPhase(state, member, "closing") });
+    if (isAlive(state, member) && state.kills < this.#b.kills)
+      steps.push({
+        action: `${member} is killed`,
+        state: { ...withPhase(state, member, "killed"), kills: state.kills + 1 },
+      });
+    if (!isAlive(state, member) && kind !== "m" && state.returns < this.#b.returns)
+      steps.push({
+        action: `${member} returns`,
+        state: { ...withPhase(state, member, "up"), returns: state.returns + 1 },
+      });
+    return steps;
+  }
+
+  #timeSteps(state: State, member: MemberId): Step[] {
+    const isVoter = state.voters.includes(member);
+    if (is(state, member, "closed", "killed"))
+      return [{ action: `${member} is dead`, state: withPhase(state, member, "dead") }];
+    if (!is(state, member, "closing", "due")) return [];
+    const steps: Step[] = [];
+    if (isVoter && is(state, member, "closing"))
+      steps.push({ action: `${member} has been closing for a second`, state: withPhase(state, member, "due") });
+    if (isVoter && this.#isNeeded(state, member)) return steps;
+    const after = withPhase(state, member, isVoter ? "closed" : "dead");
+    const isLost = hasQuorum(state) && !hasQuorum(after) && this.#isPromised(state) && state.returns === 0;
+    return [
+      ...steps,
+      { action: `${member} exits`, state: after, ...(isLost && { violation: "a close costs the quorum" }) },
+    ];
+  }
+
+  #isNeeded(state: State, member: MemberId): boolean {
+    if (!hasQuorum(state) || this.#b.problem === "closing voters exit at once") return false;
+    if (!isAlive(state, state.leader)) return true;
+    if (this.#kindOf(state.leader) === "o") return false;
+    const view = this.#viewOf(state);
+    if (member === state.leader && state.voters.some((voter) => view.closes?.heirs.has(voter))) return true;
+    const closes = view.closes && { ...view.closes, due: view.closes.closing };
+    return decideMembership({ ...view, closes }) !== undefined;
+  }
+
+  #leaderSteps(state: State): Step[] {
+    const { leader, voters } = state;
+    if (!hasQuorum(state)) return [];
+    const leads = (member: MemberId): Step => ({ action: `${member} leads`, state: { ...state, leader: member } });
+    if (!isAlive(state, leader)) return voters.filter((voter) => isAlive(state, voter)).map(leads);
+    const view = this.#viewOf(state);
+    const isOld = this.#kindOf(leader) === "o";
+    const heirs = is(state, leader, "up") ? [] : voters.filter((voter) => view.closes?.heirs.has(voter));
+    const change = isOld ? decideAsReleased(view) : decideMembership(view);
+    if (change === undefined) return heirs.map(leads);
+    const violation = isOld ? undefined : this.#checkChange(state, change);
+    const step = { action: `${change.type} ${change.member}`, state: { ...state, voters: change.voters } };
+    return [...heirs.map(leads), { ...step, ...(violation && { violation }) }];
+  }
+
+  #viewOf(state: State): MembershipView {
+    const { problem } = this.#b;
+    const { voters } = state;
+    const those = (...phases: Phase[]): MemberId[] => this.all.filter((member) => is(state, member, ...phases));
+    const voting = (...phases: Phase[]): Set<MemberId> =>
+      new Set(those(...phases).filter((one) => voters.includes(one)));
+    const spares = those("up").filter((member) => !voters.includes(member));
+    const closing = voting("closing", "due", "closed");
+    const mayInherit = (member: MemberId): boolean =>
+      this.#kindOf(member) !== "o" ||
+      (problem === "a closing leader counts on a 0.3.0 member" && !voters.includes(member));
+    const closes = {
+      closing,
+      due: voting("due", "closed"),
+      successors: spares,
+      heirs: new Set(those("up").filter(mayInherit)),
+    };
+    return {
+      self: state.leader,
+      voters,
+      spares,
+      dead: problem === "dead voters are never removed" ? new Set() : voting("dead"),
+      leaving: new Set(),
+      writtenOff: new Set(),
+      heard: new Set(those("up", "closing", "due")),
+      maxVoters: MAX_VOTERS,
+      floor: problem === "there is no floor" ? 1 : this.#floor,
+      volatile: new Set(this.all.filter((member) => this.#kindOf(member) === "m" && problem !== "disks are ignored")),
+      closes: closing.size === 0 ? undefined : closes,
+    };
+  }
+
+  #checkChange(state: State, { type, member, newcomer, voters }: MembershipChange): VoterViolation | undefined {
+    if (!this.all.some((one) => is(state, one, "up"))) return "a vote moves in a full stop";
+    const isInMemory = newcomer !== undefined && this.#kindOf(newcomer) === "m" && this.#isOnDisk(state.voters);
+    if (type === "remove") {
+      if (isInMemory && this.#kindOf(member) !== "m") return "a vote goes to memory";
+      const isReplaced = newcomer !== undefined && is(state, member, "dead");
+      return voters.length < this.#floor && !isReplaced ? "the group shrinks below its floor" : undefined;
+    }
+    if (!is(state, member, "up")) return "a closing member gets a vote";
+    return isInMemory && (voters.length > this.#floor || !this.#isOnDisk(voters)) ? "a vote goes to memory" : undefined;
+  }
+
+  #isOnDisk(voters: readonly MemberId[]): boolean {
+    return voters.filter((voter) => this.#kindOf(voter) !== "m").length * 2 > voters.length;
+  }
+
+  #checkSettled(state: State): VoterViolation | undefined {
+    if (!hasQuorum(state)) return undefined;
+    const isWhole = state.voters.every((voter) => isAlive(state, voter));
+    if (this.#kindOf(state.leader) !== "o")
+      return this.#isPromised(state) && !isWhole ? "a restart would cost the quorum" : undefined;
+    // With one learner, only a successor can have made the group larger.
+    const hasGrown = this.all.length === this.#floor + 1 && state.voters.length > this.#b.voters;
+    return hasGrown && !isWhole && state.kills === 0 ? "a 0.3.0 leader inherits an extra voter" : undefined;
+  }
+
+  /** The group was scaled down no further than to its floor, and no member runs 0.3.0. */
+  #isPromised(state: State): boolean {
+    const staying = this.all.filter((member) => is(state, member, "up") && this.#kindOf(member) === "d");
+    return staying.length >= this.#floor && !this.#b.members.includes("o");
+  }
+
+  #kindOf(member: MemberId): string {
+    return this.#b.members[Number(member)] as string;
+  }
+}
+
+/** The rule of 0.3.0: it replaces dead voters, and grows to an odd number. */
+function decideAsReleased({ voters, dead, spares, heard }: MembershipView): MembershipChange | undefined {
+  const [newcomer] = spares;
+  if (newcomer === undefined) return undefined;
+  const member = voters.find((voter) => dead.has(voter));
+  if (member !== undefined) return { type: "remove", member, newcomer, voters: voters.filter((one) => one !== member) };
+  if (voters.length >= votersTarget(voters.length + spares.length, MAX_VOTERS)) return undefined;
+  if (voters.length % 2 === 1 && !voters.every((voter) => heard.has(voter))) return undefined;
+  return { type: "add", member: newcomer, newcomer, voters: [...voters, newcomer].sort() };
+}
+
+function is(state: State, member: MemberId, ...phases: Phase[]): boolean {
+  return phases.includes(state.phases[Number(member)] as Phase);
+}
+
+function isAlive(state: State, member: MemberId): boolean {
+  return is(state, member, "up", "closing", "due");
+}
+
+function hasQuorum(state: State): boolean {
+  return state.voters.filter((voter) => isAlive(state, voter)).length * 2 > state.voters.length;
+}
+
+function withPhase(state: State, member: MemberId, phase: Phase): State {
+  return { ...state, phases: state.phases.with(Number(member), phase) };
+}
