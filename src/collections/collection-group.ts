@@ -55,12 +55,14 @@ export interface CollectionGroup
   readonly when: GroupWhen & { matches(condition: () => boolean, options?: Wait): Promise<void> };
 }
 
-/** @param release - called when the handle closes. Resolves once what it shares with other handles is closed, if it was the last one */
+/** Called when a handle closes. If it was the last one, resolves once what it shared with others is closed. `signal` aborts the wait for jobs. */
+type Release = (signal: AbortSignal) => Promise<void>;
+
 export function collectionGroup(
   group: Group<CollectionsMachine>,
   member: CollectionsMember,
   timeoutMs: number,
-  release: () => Promise<void>,
+  release: Release,
 ): CollectionGroup {
   return new Handle(group, member, timeoutMs, release);
 }
@@ -70,7 +72,7 @@ class Handle implements CollectionGroup {
   readonly #group: Group<CollectionsMachine>;
   readonly #member: CollectionsMember;
   readonly #access: Access;
-  readonly #release: () => Promise<void>;
+  readonly #release: Release;
   readonly #closer: Closer;
   readonly when: CollectionGroup["when"];
 
@@ -78,7 +80,7 @@ class Handle implements CollectionGroup {
     group: Group<CollectionsMachine>,
     member: CollectionsMember,
     timeoutMs: number,
-    release: () => Promise<void>,
+    release: Release,
   ) {
     this.#access = member.access(timeoutMs);
     this.#group = group;
@@ -177,7 +179,12 @@ class Handle implements CollectionGroup {
     return this.#group.recover(options);
   }
   close(options?: Wait): Promise<void> {
-    return this.#closer.close(options, () => this.#release().then(() => this.#group.close()));
+    return this.#closer.close(options, async () => {
+      const { signal } = this.#closer;
+      await this.#release(signal);
+      // With a signal, `close` may reject before the group has closed.
+      await this.#group.close({ signal }).catch(() => this.#group.close());
+    });
   }
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();

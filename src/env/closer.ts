@@ -1,7 +1,7 @@
 import type { MosaikError } from "./errors.ts";
-import { checkOptions, type LogUnknown } from "./options/call-options.ts";
+import { checkOptions, isSignal, type LogUnknown } from "./options/call-options.ts";
 import type { Handle, Wait } from "./public-types.ts";
-import { orAborted } from "./waits/abort.ts";
+import { onceAborted, orAborted } from "./waits/abort.ts";
 import { allowUnhandled } from "./waits/allow-unhandled.ts";
 
 /**
@@ -11,6 +11,7 @@ import { allowUnhandled } from "./waits/allow-unhandled.ts";
 export class Closer {
   readonly closed: Handle["closed"];
   readonly #policy: LogUnknown;
+  readonly #giveUp = new AbortController();
   #resolve: (cause: MosaikError | undefined) => void = () => {};
   #closing: Promise<void> | undefined;
 
@@ -27,6 +28,11 @@ export class Closer {
     return this.#closing !== undefined;
   }
 
+  /** Aborts when the signal of any `close` call does, until the shutdown is over. The shutdown must then abort the work that it waits for. */
+  get signal(): AbortSignal {
+    return this.#giveUp.signal;
+  }
+
   /** Starts the shutdown unless it has started, and waits for it. This is all that most `close` methods do. */
   close(options: Wait | undefined, shutDown: () => Promise<void>): Promise<void> {
     return this.wait(options, this.start(shutDown));
@@ -38,8 +44,12 @@ export class Closer {
     return this.#closing;
   }
 
-  /** Returns the result of a `close` call. Its signal ends only the wait, and `timeoutMs` has no effect. */
+  /** Returns the result of a `close` call. Its signal ends the wait and aborts `signal`, and `timeoutMs` has no effect. */
   wait(options: Wait | undefined, closing: Promise<void>): Promise<void> {
+    if (isSignal(options?.signal)) {
+      const stopListening = onceAborted(options.signal, (reason) => this.#giveUp.abort(reason));
+      closing.then(stopListening, stopListening);
+    }
     return allowUnhandled(this.#wait(options, closing), options?.signal);
   }
 

@@ -73,7 +73,7 @@ export { VERSION } from "./version.ts";
 export { EventQueue, type TimedEvent } from "./virtual/event-queue.ts";
 export { replaySeed, SeededRandom } from "./virtual/seeded-random.ts";
 export { SimulationError, VirtualWorld } from "./virtual/world.ts";
-export { orAborted, whenAborted, whenAnyAborted, withAnySignal } from "./waits/abort.ts";
+export { onceAborted, orAborted, whenAborted, whenAnyAborted, withAnySignal } from "./waits/abort.ts";
 export { allowUnhandled, isClosedOrAborted } from "./waits/allow-unhandled.ts";
 export { type Backoff, backoffMs, jitterMs } from "./waits/backoff.ts";
 export { ConditionWaits } from "./waits/condition-waits.ts";

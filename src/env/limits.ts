@@ -436,8 +436,12 @@ export const LIMITS = {
   serviceLinksMax: 4_096,
   /** A handler that still runs this long after its call was aborted is reported as stuck. */
   handlerStuckAfterMs: 10_000,
-  /** A closing network waits this long for running calls. */
+  /** A closing server waits this long for a client that has stopped reading its replies. */
   serviceDrainTimeoutMs: 5_000,
+  /** A closing network or group waits this long for running jobs and calls. */
+  closeGraceMs: 5_000,
+  /** It then waits this long for the handlers of aborted jobs to return, and for the group to record that. */
+  closeHandBackMs: 2_000,
   /** The running calls of a peer that no longer matches a service's `require` end after this time. */
   revokedCallsGraceMs: 1_000,
 

@@ -23,7 +23,8 @@ export type Conditions<Names extends string, Result = void> = {
 };
 /**
  * A resource that the application must close. `close` is graceful and idempotent. `closed` never rejects: it resolves
- * with the cause of a failure, or with `undefined` after `close`.
+ * with the cause of a failure, or with `undefined` after `close`. If the `signal` of any `close` call aborts, so does
+ * the work that `close` waits for: calls are aborted, jobs are handed back, and queued values are dropped.
  */
 export interface Handle extends AsyncDisposable {
   readonly closed: Promise<MosaikError | undefined>;

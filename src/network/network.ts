@@ -22,7 +22,10 @@ import {
   warnOfOptions,
 } from "./options.ts";
 
-/** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds, after up to 6 for running jobs and calls of services. */
+/**
+ * A node: this process as a peer in a network. `close` stops taking work, drains running jobs and calls, hands back the rest, releases this node's
+ * votes and disconnects. It finishes within 10 seconds, after up to 7 for jobs and calls.
+ */
 export interface Network extends Handle {
   /** The id of the network, derived from its name. */
   readonly id: UniqueId;

@@ -43,12 +43,13 @@ import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/i
 import { AdminServer, performTask } from "../operate/index.ts";
 import { CircuitProvider } from "../relay/index.ts";
 import { type LoadSearch, loadRealSearch, rendezvousOf, type Searcher } from "../rendezvous/index.ts";
-import { giveUpOnAbort, ServiceRegistry, type Services } from "../services/index.ts";
+import { ServiceRegistry, type Services } from "../services/index.ts";
 import type { DataDirectory, DiskStats, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
 import { INTERNALS, type NodeInternals } from "./adapter-internals.ts";
 import { checkSharedPort } from "./check-shared-port.ts";
+import { drainWork } from "./drain-work.ts";
 import { LiveOptionUpdates } from "./live-option-updates.ts";
 import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
@@ -424,11 +425,8 @@ export class Node {
     await this.#updates.update(change);
   }
 
-  /** Transfers leadership, announces the departure, and flushes all links. */
   close(wait: Wait = {}): Promise<void> {
-    const closing = this.#closer.start(() => this.#close(undefined));
-    giveUpOnAbort(wait, closing, () => this.#services.giveUp());
-    return this.#closer.wait(wait, closing);
+    return this.#closer.close(wait, () => this.#close(undefined));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -467,20 +465,24 @@ export class Node {
     return joined.length > 0 && !hasSuccessor;
   }
 
+  /** The order of a shutdown. docs/operating/shutdown.md describes it for users. */
   async #close(cause: MosaikError | undefined): Promise<void> {
     const { slot, dataDir } = this.#options;
+    const { signal } = this.#closer;
     this.#groups.drain();
     if (slot !== undefined && dataDir === undefined && cause === undefined)
-      await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isVoterWithoutSuccessor());
+      await waitForSuccessor(this.#world.env, slot.siblings, () => !signal.aborted && this.#isVoterWithoutSuccessor());
     this.#adminServer?.close();
-    // Servers and workers go first, because their running handlers may use everything else.
-    if (this.#collections.hasQueueTasks) await Promise.all([this.#collections.drain(), this.#services.drain()]);
-    else if (this.#services.hasServers) await this.#services.drain();
+    // Steps 1 to 3: stop taking work, drain it, and hand back the rest. Running handlers may use everything else.
+    if (this.#collections.hasQueueTasks || this.#services.hasServers)
+      await drainWork(this.#world.env, this.#collections, this.#services, signal);
+    // Step 4: release locks and then votes. Only now, because the groups had to record the work.
     await Promise.all([
       this.#services.close(),
-      this.#streams.close(),
+      this.#streams.close(signal),
       this.#collections.close().then(() => this.#groups.close()),
     ]);
+    // Step 5: disconnect.
     await Promise.all([this.#updates.close(), this.#discovery.close(), this.#relays.close()]);
     await this.#endpoint.close();
     await this.#scope.close(mosaikError("closed", "the network is closed"));

@@ -15,5 +15,5 @@
  * describes the messages and why a call runs at most once.
  */
 export { defineService } from "./define.ts";
-export { giveUpOnAbort, ServiceRegistry, type ServiceStats } from "./registry.ts";
+export { ServiceRegistry, type ServiceStats } from "./registry.ts";
 export type { Call, ServiceClient, ServiceDefinition, Services } from "./types.ts";

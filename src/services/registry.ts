@@ -6,7 +6,6 @@ import {
   checkTimeout,
   type Deadline,
   type Handle,
-  isSignal,
   kindOf,
   LIMITS,
   mosaikError,
@@ -42,16 +41,6 @@ export interface ServiceStats extends Readonly<ServiceCounters> {
 }
 
 const NOT_SERVED = { code: CLOSE.streamNotFound, reason: "this node does not serve this service" };
-
-/** Calls `giveUp` if the signal of a `close` aborts before `closing` resolves. */
-export function giveUpOnAbort(wait: Wait, closing: Promise<void>, giveUp: () => void): void {
-  const signal = isSignal(wait?.signal) ? wait.signal : undefined;
-  if (signal?.aborted === true) giveUp();
-  else {
-    const stop = whenAborted(signal, giveUp);
-    closing.then(stop, stop);
-  }
-}
 
 /** Opens the servers and clients of a network on this node, and passes incoming links to the servers. */
 export class ServiceRegistry implements Services {
@@ -154,17 +143,19 @@ export class ServiceRegistry implements Services {
     return this.#servers.size > 0;
   }
 
-  /** The first step of closing the network. Waits a limited time for the running calls, whose handlers can still use the node. */
-  async drain(): Promise<void> {
+  /**
+   * For a network that is closing. Stops taking calls from other nodes, and waits for the running calls, until `giveUp`.
+   *
+   * @param jobs - resolves when this node's jobs have ended. Like the running calls, they can use its services until then
+   */
+  async drain(jobs: Promise<void>): Promise<void> {
     this.#state = "draining";
     const servers = [...this.#servers.keys()];
-    const timer = this.#scope.after(LIMITS.serviceDrainTimeoutMs, () => this.giveUp());
     const draining = servers.map((server) => server.drain("remote"));
     for (const id of this.#serving.keys()) this.#o.directory.withdrawService(id);
-    await Promise.all(draining);
+    await Promise.all([...draining, jobs]);
     this.#serving.clear();
     await Promise.all(servers.map((server) => server.drain("all")));
-    timer.cancel();
     // Links within this node deliver their last replies in the next tick.
     await this.#scope.sleep(0);
   }
@@ -194,11 +185,9 @@ export class ServiceRegistry implements Services {
       this.#servers.delete(server);
       this.#closeContext(service.name);
     };
-    const close = (wait: Wait = {}): Promise<void> => {
-      const closing = closer.start(shutDown);
-      giveUpOnAbort(wait, closing, () => server.giveUp());
-      return closer.wait(wait, this.#applyCloseTimeout(closing, server, wait));
-    };
+    whenAborted(closer.signal, () => server.giveUp());
+    const close = (wait: Wait = {}): Promise<void> =>
+      closer.wait(wait, this.#applyCloseTimeout(closer.start(shutDown), server, wait));
     return { closed: closer.closed, close, [Symbol.asyncDispose]: () => close() };
   }
 

@@ -4,7 +4,6 @@ import {
   bindMethods,
   Closer,
   checkOptions,
-  isSignal,
   type Logger,
   type LogUnknown,
   type MosaikError,
@@ -84,7 +83,7 @@ abstract class HandleBase {
   close(options?: Wait): Promise<void> {
     return this.#closer.close(options, () => {
       this.waits.endAll(this.closedError());
-      return this.end(isSignal(options?.signal) ? options.signal : undefined);
+      return this.end(this.#closer.signal);
     });
   }
 

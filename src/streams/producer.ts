@@ -1,5 +1,5 @@
 import type { Peer } from "../discovery/index.ts";
-import { atEndOfTurn, LIMITS, type MosaikError, mosaikError, Scope, whenAborted } from "../env/index.ts";
+import { atEndOfTurn, LIMITS, type MosaikError, mosaikError, onceAborted, Scope, whenAborted } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { AcceptingSide, OnlineState, type PeerLink } from "../matching/index.ts";
 import { type AcceptDecision, CLOSE, DecodeError, decodeMessagePack } from "../wire/index.ts";
@@ -73,6 +73,7 @@ export class LocalProducer {
   readonly #wheres: Where[] = [];
   /** Set when the producer closes. No values are accepted after that. */
   #end: MosaikError | undefined;
+  readonly #giveUp = new AbortController();
   #closing: Promise<void> | undefined;
   /** Called when a consumer took values or left. `#untilDrained` uses it while the producer closes. */
   #onMoved: () => void = () => {};
@@ -215,13 +216,19 @@ export class LocalProducer {
     if (!this.#sends.isEmpty) this.#scheduleWaitingSends();
   }
 
-  /** Accepts no more values, sends the queued ones for a limited time, and closes the links. Idempotent. */
+  /**
+   * Accepts no more values, sends the queued ones for a limited time, and closes the links. Idempotent.
+   *
+   * @param signal - ends that time early, even if an earlier call started the close
+   */
   close(signal?: AbortSignal): Promise<void> {
-    this.#closing ??= this.#close(signal);
+    const stopListening = onceAborted(signal, () => this.#giveUp.abort());
+    this.#closing ??= this.#close(this.#giveUp.signal);
+    void this.#closing.then(stopListening);
     return this.#closing;
   }
 
-  async #close(signal: AbortSignal | undefined): Promise<void> {
+  async #close(signal: AbortSignal): Promise<void> {
     const { directory } = this.#context;
     this.#end = mosaikError("closed", "the producer is closed", { outcome: "not-applied" });
     this.#acceptor.stop();
@@ -232,17 +239,18 @@ export class LocalProducer {
     await this.#untilDrained(signal);
     this.onlineState.close();
     // The rest of the time goes to the links, so that consumers can read what the links still hold.
-    const leftMs = signal?.aborted === true ? 0 : drainedByMs - this.#nowMs;
+    const leftMs = signal.aborted ? 0 : drainedByMs - this.#nowMs;
     const timeoutMs = Math.max(LIMITS.closeTimeoutMs, leftMs);
     const closing = [...this.#clients].map(({ link }) =>
       link.close(CLOSE.gracefulShutdown, "the producer is closed", timeoutMs),
     );
-    await Promise.all([...closing, this.#scope.close(this.#end)]);
+    const givenUp = new Promise((resolve) => whenAborted(signal, resolve));
+    await Promise.all([Promise.race([Promise.all(closing), givenUp]), this.#scope.close(this.#end)]);
     this.#resolveClosed(undefined);
   }
 
   /** Resolves when all queues are empty, after `LIMITS.streamDrainTimeoutMs`, or when `signal` aborts. */
-  #untilDrained(signal: AbortSignal | undefined): Promise<void> {
+  #untilDrained(signal: AbortSignal): Promise<void> {
     const isEmpty = (): boolean => [...this.#clients].every(({ subscriber }) => subscriber?.queue.isEmpty ?? true);
     return new Promise((resolve) => {
       const done = (): void => {
@@ -253,7 +261,7 @@ export class LocalProducer {
       const timer = this.#context.env.after(LIMITS.streamDrainTimeoutMs, done);
       const endListening = whenAborted(signal, done);
       this.#onMoved = () => {
-        if (isEmpty() || signal?.aborted === true) done();
+        if (isEmpty() || signal.aborted) done();
       };
       this.#onMoved();
     });

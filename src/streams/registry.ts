@@ -202,10 +202,10 @@ export class StreamRegistry implements Streams {
     };
   }
 
-  /** Closes all producers and consumers. Queued values are sent for a limited time. Idempotent. */
-  async close(): Promise<void> {
+  /** Closes all producers and consumers. Queued values are sent for a limited time, or until `signal` aborts. Idempotent. */
+  async close(signal?: AbortSignal): Promise<void> {
     this.#isClosed = true;
-    const closing = [...this.#produced].map(([id, produced]) => this.#closeProducer(id, produced, undefined));
+    const closing = [...this.#produced].map(([id, produced]) => this.#closeProducer(id, produced, signal));
     await Promise.all([...closing, ...[...this.#consumers].map((node) => node.close())]);
     await this.#scope.close();
   }
@@ -227,7 +227,8 @@ export class StreamRegistry implements Streams {
   }
 
   #closeProducer(id: UniqueId, produced: OpenProducer, signal: AbortSignal | undefined): Promise<void> {
-    produced.closing ??= produced.node.close(signal).then(() => {
+    const closing = produced.node.close(signal);
+    produced.closing ??= closing.then(() => {
       this.#produced.delete(id);
       this.#stats.end(produced.runtime.name);
     });

@@ -16,10 +16,6 @@ import { type CollectionsState, type ItemChange, KIND, type Operation, type Writ
 import type { QueueRecord } from "../state/queue/index.ts";
 import { HandlerPacer, type Starter } from "./handler-pacer.ts";
 
-/** How long a close waits for running jobs. */
-const DRAIN_MS = 5_000;
-/** How long it then still waits for the group, which may have lost its quorum. */
-export const HAND_BACK_MS = 1_000;
 /** How long the next handler waits for the group to confirm the reports and renewals that a blocking one has held up. */
 const CATCH_UP_MS = 2_000;
 
@@ -100,6 +96,8 @@ export class QueueTaskHost {
   #isPlanned = false;
   #hasLoggedVersion = false;
   #draining: Promise<void> | undefined;
+  /** Aborts when `drain` no longer waits for running jobs to finish. */
+  readonly #graceOver = new AbortController();
   #isClosed = false;
 
   constructor(options: QueueTaskHostOptions) {
@@ -170,6 +168,7 @@ export class QueueTaskHost {
     this.#tasks.delete(task);
     this.#woken.delete(task);
     if (listeners?.delete(task) === true && listeners.size === 0) this.#listeners.delete(topic);
+    if (this.#passes.isAwaited) this.#scheduleTaskRun();
   }
 
   /** The tasks that listen to all changes of a queue. */
@@ -219,30 +218,36 @@ export class QueueTaskHost {
     for (const task of this.#hostedTaskList()) task.onHistoryEnded();
   }
 
-  /** Closes all handles. Jobs get five seconds to finish, and may still use the group. */
+  /** Closes all handles. Jobs get five seconds to finish, and may still use the group. The rest are handed back. */
   drain(): Promise<void> {
     this.#draining ??= this.#drainTasks();
     return this.#draining;
+  }
+
+  /** Ends the five seconds of `drain` now, or skips them if it has not started. */
+  giveUp(): void {
+    this.#graceOver.abort();
   }
 
   /** Runs `work` once the workers have finished their jobs, or have handed them back after five seconds. They take none until it has ended. */
   async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
     this.#adjustSuspensions(1);
     try {
-      if (this.hasTasks) await this.#drainThenHandBackJobs(signal);
+      if (this.hasTasks) {
+        await this.#waitUntilIdle(LIMITS.closeGraceMs, signal);
+        for (const task of this.#hostedTaskList()) task.handBack();
+        await this.#waitUntilIdle(LIMITS.closeHandBackMs, signal);
+      }
       await work();
     } finally {
       this.#adjustSuspensions(-1);
     }
   }
 
-  async #drainThenHandBackJobs(signal: AbortSignal | undefined): Promise<void> {
+  /** Waits until all handlers have returned, and the group has freed their slots. @throws the reason of `signal`; `closed` */
+  async #waitUntilIdle(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     const isIdle = (): true | undefined => this.#hostedTaskList().every((task) => task.isIdle) || undefined;
-    const wait = (timeoutMs: number): Promise<unknown> =>
-      tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
-    await wait(DRAIN_MS);
-    for (const task of this.#hostedTaskList()) task.handBack();
-    await wait(HAND_BACK_MS);
+    await tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
   }
 
   #adjustSuspensions(change: 1 | -1): void {
@@ -258,9 +263,13 @@ export class QueueTaskHost {
 
   async #drainTasks(): Promise<void> {
     if (this.o.failure() !== undefined) return;
-    await tryWithin(this.o.env, { timeoutMs: DRAIN_MS }, (signal) =>
-      Promise.all(this.#hostedTaskList().map((task) => task.drain(signal))),
-    );
+    const { signal } = this.#graceOver;
+    const timer = this.o.env.after(LIMITS.closeGraceMs, () => this.giveUp());
+    const draining = Promise.all(this.#hostedTaskList().map((task) => task.drain(signal)));
+    // A worker's `drain` does not wait for aborted handlers, but only an open member can free their keys and slots.
+    await this.#waitUntilIdle(LIMITS.closeGraceMs, signal).catch(() => undefined);
+    await Promise.all([draining, this.#waitUntilIdle(LIMITS.closeHandBackMs, undefined).catch(() => undefined)]);
+    timer.cancel();
   }
 
   #hostedTaskList(): readonly HostedTask[] {

@@ -1,4 +1,4 @@
-import { LIMITS, type MosaikError, mosaikError, type Timer, whenAborted } from "../../env/index.ts";
+import { LIMITS, type MosaikError, mosaikError, onceAborted, type Timer } from "../../env/index.ts";
 import { CapturedContext } from "../../tracing/index.ts";
 import type { Access } from "../member/access-types.ts";
 import { LeaseHeartbeat, readClocks } from "../member/lease-heartbeat.ts";
@@ -26,8 +26,9 @@ import { AttemptFailures } from "./attempt-failures.ts";
 import { LocalRateLimits } from "./local-rate-limits.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
 import { QueueTask } from "./task.ts";
-import { HAND_BACK_MS } from "./task-host.ts";
 
+/** How long a `close` whose signal has aborted still waits for the group, which may have lost its quorum. */
+const HAND_BACK_MS = 1_000;
 const ENDED_LATE =
   "a handler has outlasted its lease, so its job may run again: if handlers block the event loop, lower `concurrency` or raise `leaseMs`";
 
@@ -162,14 +163,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     if (!this.#hasRegistered && this.#attempts.size === 0) return this.end();
     if (this.#attempts.size === 0) this.#setFinalReportTimeout(this.settings.leaseMs);
     this.host.wake(this);
-    const handBack = (): void => {
+    const stopListening = onceAborted(signal, () => {
       this.handBack();
       this.#setFinalReportTimeout(HAND_BACK_MS);
-    };
-    if (signal?.aborted === true) handBack();
-    const stopListening = signal?.aborted === false ? whenAborted(signal, handBack) : undefined;
+    });
     await this.#drained;
-    stopListening?.();
+    stopListening();
   }
 
   override handBack(): void {

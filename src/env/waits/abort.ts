@@ -62,6 +62,13 @@ export function whenAborted(signal: AbortSignal | undefined, callback: (reason: 
   return listener.add(callback);
 }
 
+/** Like `whenAborted`, but calls `callback` immediately if the signal has already aborted. */
+export function onceAborted(signal: AbortSignal | undefined, callback: (reason: unknown) => void): () => void {
+  if (signal?.aborted !== true) return whenAborted(signal, callback);
+  callback(signal.reason);
+  return () => {};
+}
+
 /**
  * Like `whenAborted`, for the first of several signals.
  *
