@@ -111,6 +111,7 @@ class Bench {
       storage,
       driver,
       replica,
+      timeMs: 0,
       recordApplied: noteApplied,
       inDoubt: { read: () => [], report: () => {} },
     };

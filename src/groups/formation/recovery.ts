@@ -225,6 +225,7 @@ async function prepareRecovery(
   const { term } = raftNode.driver.raft;
   const origin = { incarnation: raftNode.incarnation, last, position: replica.position };
   const incarnation = drawIncarnation(context, replica);
+  replica.advanceTime(raftNode.timeMs);
   replica.beginIncarnation(incarnation, origin);
   const pieces = replica.encodeSnapshot();
   if (pieces === undefined) throw refused("no-snapshot");

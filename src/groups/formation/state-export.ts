@@ -3,7 +3,7 @@ import { assert, LIMITS, MosaikError, mosaikError, orAborted, type SnapshotRefus
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
-import { ENTRY_COMMANDS } from "../log/entry-codec.ts";
+import { holdsCommands } from "../log/entry-codec.ts";
 import { appliedIn } from "../log/failure-records.ts";
 import { memberId } from "../log/member-id.ts";
 import type { ChunkCollector } from "../machine/plain/plain-chunks.ts";
@@ -71,7 +71,7 @@ function exportRange({ driver: { raft }, replica, leader }: RaftNode): { upTo: n
   const applied = Math.max(replica.index, raft.base.index);
   const tail = raft.entriesFrom(applied + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
   const upTo = Math.max(applied, raft.commit, appliedIn(tail));
-  const later = tail.filter(({ index, kind }) => index > upTo && kind === ENTRY_COMMANDS);
+  const later = tail.filter((entry) => entry.index > upTo && holdsCommands(entry));
   return { upTo, entriesLeftOut: leader === undefined ? later.length : 0 };
 }
 
@@ -87,6 +87,7 @@ export async function* exportState(
 ): AsyncGenerator<Uint8Array, ExportSummary, void> {
   if (raftNode === undefined) throw snapshotRefused("no-state");
   const { upTo, entriesLeftOut } = exportRange(raftNode);
+  const { timeMs } = raftNode;
   const pause = new Pause(context.env, signal, context.scope.signal);
   await raftNode.driver.written();
   const replayed = await replayStore(context, raftNode.storage, pause, { from: upTo, upTo }, raftNode.failures);
@@ -95,6 +96,7 @@ export async function* exportState(
   if (!replica.isOpen) throw snapshotRefused("no-state");
   raftNode.inDoubt.report(raftNode.inDoubt.read(inDoubt));
   const summary = { position: replica.position, entriesLeftOut };
+  replica.advanceTime(timeMs);
   replica.beginIncarnation(raftNode.incarnation);
   for (const origin of nameAsOrigins(context.name)) replica.beginIncarnation(raftNode.incarnation, origin);
   const pieces = replica.encodeSnapshot();

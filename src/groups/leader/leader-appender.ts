@@ -18,6 +18,7 @@ import {
   encodeRun,
   encodeSession,
   encodeSessionEnd,
+  encodeTime,
   encodeVersion,
   timeOf,
 } from "../log/entry-codec.ts";
@@ -59,6 +60,7 @@ export class LeaderAppender {
   #establishedAt: Index | undefined;
   #wantsOpen = false;
   #wantsEstablished = false;
+  #wantsTime = false;
   #change: readonly MemberId[] | undefined;
   /** The last agreement on commands in the log, applied or not. */
   #agreed: Support | undefined;
@@ -93,6 +95,7 @@ export class LeaderAppender {
     if (this.#wantsOpen && this.#openAt === undefined) return true;
     if (this.#wantsEstablished && this.#establishedAt === undefined) return true;
     if (!this.#isServing) return false;
+    if (this.#wantsTime) return true;
     if (this.#sessionsToOpen.size > 0 || (this.#queue.count > 0 && this.#appendableBytes > 0)) return true;
     return this.#sessionsToEnd.size > 0 && [...this.#sessionsToEnd].some((session) => !this.#queue.has(session));
   }
@@ -141,6 +144,11 @@ export class LeaderAppender {
   /** Opens the incarnation in the next step, unless it is open. The leader accepts no commands until then. */
   wantOpen(): void {
     this.#wantsOpen = true;
+  }
+
+  /** Writes the group's time into the log with the next step. Ignored while this leader does not serve. */
+  wantTime(): void {
+    this.#wantsTime = this.#isServing;
   }
 
   /**
@@ -243,6 +251,8 @@ export class LeaderAppender {
       this.#nextAgreed = undefined;
     }
     if (!this.#isServing) return drafts;
+    if (this.#wantsTime) drafts.push({ kind: ENTRY_COMMANDS, data: encodeTime(this.timeMs) });
+    this.#wantsTime = false;
     if (this.#queue.count > 0) this.#draftCommandEntries(firstIndex, drafts);
     // Session ends come after those sessions' last commands, and before new sessions take their slots.
     this.#draftSessionEnds(drafts);

@@ -213,6 +213,13 @@ export class LeaderDuties {
     return this.#appender?.agreed ?? this.#o.replica.agreed;
   }
 
+  /** Writes the group's time into the log, without a command. */
+  appendTime(): void {
+    if (!this.isServing) return;
+    this.#appender?.wantTime();
+    this.#o.driver.wake();
+  }
+
   raiseTermBase(base: number): void {
     this.#appender?.raiseTermBase(base);
     this.#o.driver.wake();

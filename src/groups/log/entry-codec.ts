@@ -148,6 +148,23 @@ export function encodeRun(run: CommandRun, arena = new EntryArena()): Uint8Array
   return data;
 }
 
+/** No session has this number, because the log starts at index 1. */
+const NO_SESSION = 0;
+
+/**
+ * The data of a commands entry that only advances the group's time. Every release takes the time from such an entry, and skips its one empty command,
+ * because the session is unknown.
+ */
+export function encodeTime(timeMs: number): Uint8Array {
+  const batches = [{ count: 1, bytes: Uint8Array.of(0), start: 0, end: 1 }];
+  return encodeRun({ session: NO_SESSION, number: 1, timeMs, batches });
+}
+
+/** False for the entries of `encodeTime`, and for other kinds. */
+export function holdsCommands(entry: Entry): boolean {
+  return sessionOf(entry) !== NO_SESSION;
+}
+
 /** The batches refer to `bytes`. @throws DecodeError */
 export function decodeRun(bytes: Uint8Array): CommandRun {
   const reader = open(bytes);
@@ -182,7 +199,7 @@ export function timeOf({ kind, data }: Entry): number {
 
 /** The session of an entry's commands, or 0 if it has none. Reads only the head of a run. */
 export function sessionOf({ kind, data }: Entry): number {
-  return kind === ENTRY_COMMANDS ? open(data).varint() : 0;
+  return kind === ENTRY_COMMANDS ? open(data).varint() : NO_SESSION;
 }
 
 function writeVoters(voters: readonly MemberId[]): void {

@@ -70,7 +70,7 @@ export class LeaveProtocol {
   /** Makes a leader log what its next start needs to know. The wait is short, because a blocked disk must not keep the others from getting a leader. */
   async recordProgress(timeoutMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
-    if (raftNode?.isLeader !== true) return;
+    if (raftNode?.isLeader !== true) return this.#storeTimeAsFollower(timeoutMs);
     let written: Index | undefined;
     void raftNode.recordApplied().then(() => {
       written = raftNode.driver.raft.last.index;
@@ -97,6 +97,14 @@ export class LeaveProtocol {
     await waitWithin(this.#o, timeoutMs / 2, undefined, () => (raftNode.isLeader ? undefined : true)).catch(
       () => undefined,
     );
+  }
+
+  /** Has the leader append the group's time, and waits for that entry, because the group may lose its quorum when this voter closes. */
+  async #storeTimeAsFollower(timeoutMs: number): Promise<void> {
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode?.requestTimeEntry() !== true) return;
+    const isOver = (): true | undefined => raftNode.isTimeCommitted || raftNode.leader === undefined || undefined;
+    await waitWithin(this.#o, timeoutMs, undefined, isOver).catch(() => undefined);
   }
 
   /**

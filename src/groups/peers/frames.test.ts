@@ -194,6 +194,7 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
   }),
   record({ type: fc.constant("transfer" as const), to: fc.option(arbitraryPeer, { nil: undefined }) }),
   record({ type: fc.constant("group-time" as const), incarnation: arbitraryIncarnation, timeMs: arbitraryTimeMs }),
+  record({ type: fc.constant("store-time" as const), incarnation: arbitraryIncarnation }),
   record({
     type: fc.constant("lost" as const),
     members: fc.array(arbitraryMember),

@@ -89,6 +89,8 @@ export const BOND_FRAMES = {
   transfer: exact(28, { to: field.optional(peer), step: field.trailing(transferStep) }),
   /** The group's time, as the sender estimates it by counting from `stamp`. Version 0.2.0 sends no stamp. */
   "group-time": extensible(48, { incarnation, timeMs, stamp: field.trailing(field.record({ term: number, timeMs })) }),
+  /** A closing voter asks the leader to write the group's time into the log. */
+  "store-time": extensible(79, { incarnation }),
 
   // Commands and strong reads.
 

@@ -399,6 +399,9 @@ export class RaftNode {
       case "group-time":
         this.#onGroupTime(bond, frame);
         break;
+      case "store-time":
+        if (frame.incarnation === this.incarnation && this.voters.includes(bond.member)) this.#appendTimeIfDue();
+        break;
       default:
         if (isSyncFrame(frame)) this.#runner.snapshots.onSyncFrame(bond, frame);
     }
@@ -436,8 +439,28 @@ export class RaftNode {
     this.#logServer.onDrain(bond);
   }
 
-  /** Makes the leader log how far commands took effect, because the next start needs to know. Resolves once that is written. */
+  /** False if a restart of all voters would lose time, because the group has been idle. Before the first command, nothing depends on the time. */
+  get isTimeCommitted(): boolean {
+    return this.replica.position === 0 || this.timeMs - this.replica.timeMs <= UNSTORED_TIME_MS_MAX;
+  }
+
+  /** Asks another member that leads to write the group's time into the log. @returns false if that is unnecessary or impossible */
+  requestTimeEntry(): boolean {
+    const { leader, incarnation } = this;
+    const bond = leader === undefined ? undefined : this.#c.bonds.get(leader);
+    if (bond === undefined || this.role !== "voter" || this.isTimeCommitted) return false;
+    bond.send({ type: "store-time", incarnation });
+    return true;
+  }
+
+  #appendTimeIfDue(): void {
+    const isAppended = this.timeMs - this.#clock.stamp.timeMs <= UNSTORED_TIME_MS_MAX;
+    if (!this.isTimeCommitted && !isAppended) this.duties.appendTime();
+  }
+
+  /** Makes the leader log the time and how far commands took effect, because the next start needs to know. Resolves once that is written. */
   async recordApplied(): Promise<void> {
+    this.#appendTimeIfDue();
     this.#runner.recordApplied();
     // The driver appends at the end of this event-loop tick.
     await Promise.resolve();
@@ -724,6 +747,9 @@ export class RaftNode {
     return this.#onlineAt !== undefined && this.#onlineAt.term === term && this.replica.index >= this.#onlineAt.index;
   }
 }
+
+/** How much of the group's time a graceful shutdown may lose. Within it, closing voters share one entry, and a busy group needs none. */
+const UNSTORED_TIME_MS_MAX = 1_000;
 
 /** Entries of these kinds acknowledge nothing to the application. */
 const IDLE_KINDS: ReadonlySet<number> = new Set([ENTRY_NOOP, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION]);
