@@ -96,7 +96,7 @@ export class Attempt {
     try {
       value = parts.values.decode(this.record.value);
     } catch (error) {
-      return this.#releaseSlot(this.#failedOutcome(error, true, "the job's value cannot be decoded: "));
+      return this.#releaseSlot(this.#undecodableOutcome(error));
     }
     if (settings.attemptTimeoutMs !== undefined)
       this.#timer = access.env.after(settings.attemptTimeoutMs, () => this.#timeOut());
@@ -262,12 +262,22 @@ export class Attempt {
     }
   }
 
+  /** During a deploy, a newer process may have added the job, and a newer worker can run it. */
+  #undecodableOutcome(cause: unknown): AttemptOutcome {
+    const { attemptFailures, parts } = this.#owner;
+    const delayMs = attemptFailures.undecodable.nextDelayMs(this.record, this.#queueState());
+    if (delayMs === undefined) return this.#failedOutcome(cause, false, "the job's value cannot be decoded: ");
+    const message = "a job was postponed, because this worker cannot decode its value: check the queue's `codec`";
+    attemptFailures.warn({ queue: parts.name, id: this.record.id, cause }, message);
+    return { type: "postponed", delayMs };
+  }
+
   #thrownOutcome(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
       const { attemptFailures, parts } = this.#owner;
       const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
-      const delayMs = hasNoRoom ? attemptFailures.noRoomDelayMs(this.record, this.#queueState()) : undefined;
+      const delayMs = hasNoRoom ? attemptFailures.noRoom.nextDelayMs(this.record, this.#queueState()) : undefined;
       if (delayMs === undefined) return this.#failedOutcome(error, isRejection(error));
       attemptFailures.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
       return { type: "postponed", delayMs };

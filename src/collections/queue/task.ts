@@ -21,7 +21,7 @@ import type { HostedTask, QueueTaskHost } from "./task-host.ts";
 const RETRY_MS = { firstMs: 50, maxMs: 1_000 };
 const COMMAND_TIMEOUT_MS = 10_000;
 /** How long a task leaves a step to the node whose turn it is. */
-const GRACE_MS = 50;
+export const GRACE_MS = 50;
 /** A longer wait is checked again after this time, because the wall clock may jump. */
 const WAIT_MS_MAX = 60_000;
 
@@ -124,9 +124,9 @@ export abstract class QueueTask implements HostedTask {
   }
 
   /** True once this task has waited long enough for another node. @param stamp - changes when that node acts. Undefined if there is nothing to do */
-  protected hasWaitedFor(stamp: unknown): boolean {
+  protected hasWaitedFor(stamp: unknown, graceMs = GRACE_MS): boolean {
     if (stamp === undefined) this.#grace = undefined;
-    else if (this.#grace?.stamp !== stamp) this.#grace = { stamp, endsMs: this.nowMs + GRACE_MS };
+    else if (this.#grace?.stamp !== stamp) this.#grace = { stamp, endsMs: this.nowMs + graceMs };
     if (this.#grace === undefined) return false;
     const leftMs = this.#grace.endsMs - this.nowMs;
     if (leftMs > 0) this.wakeIn(leftMs);

@@ -25,7 +25,7 @@ import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { AttemptFailures } from "./attempt-failures.ts";
 import { LocalRateLimits } from "./local-rate-limits.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
-import { QueueTask } from "./task.ts";
+import { GRACE_MS, QueueTask } from "./task.ts";
 
 /** How long a `close` whose signal has aborted still waits for the group, which may have lost its quorum. */
 const HAND_BACK_MS = 1_000;
@@ -270,9 +270,17 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       if (rateMs > 0) this.wakeIn(rateMs);
       return this.hasWaitedFor(undefined);
     }
+    // Otherwise an idle worker that cannot decode a job would always get it before a busy one that can.
+    if (this.#isNextJobUndecodable(queue)) return this.hasWaitedFor("undecodable", 4 * GRACE_MS);
     const first = nextWorker(queue, timeMs);
     if (first === undefined || first.enlistment.id === this.#registration.id) return true;
     return available > first.slotsMax - first.running || this.hasWaitedFor(first.enlistment.id + first.tookAt);
+  }
+
+  #isNextJobUndecodable(queue: QueueCollection): boolean {
+    const next = queue.indexes.ready.first;
+    const job = next?.type === "lane" ? queue.headOf(next.key) : next;
+    return job !== undefined && this.attemptFailures.undecodable.has(job);
   }
 
   /** Starts or hands back each taken job that need not wait. @returns false if the pacer has stopped it */

@@ -76,18 +76,25 @@ local("a value that is too large or cannot be encoded is rejected, and its neigh
   deepEqual(countsOf(queue), { waiting: 2 });
 });
 
-local("a value that a worker cannot decode fails only that job", async (shop) => {
-  const codec = {
-    name: "half-json",
-    encode: (value: string) => Buffer.from(value),
-    decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()) as string,
-  };
-  const queue = shop.collection(defineQueue<string, string>("coded", { codec }));
-  queue.work(({ value }) => value);
-  await rejects(queue.run("{"), { code: "job-failed", message: /value cannot be decoded/ });
-  equal(await queue.run('"fine"'), "fine");
-  deepEqual(countsOf(queue), { done: 1, failed: 1 });
-});
+local(
+  "a value that no worker can decode uses no attempt for ten minutes, and then fails only its job",
+  async (shop) => {
+    const codec = {
+      name: "half-json",
+      encode: (value: string) => Buffer.from(value),
+      decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()) as string,
+    };
+    const queue = shop.collection(defineQueue<string, string>("coded", { codec }));
+    queue.work(({ value }) => value, { attempts: 1 });
+    const failed = rejects(queue.run("{"), { code: "job-failed", message: /value cannot be decoded/ });
+    equal(await queue.run('"fine"'), "fine");
+    await shop.advance(599_000);
+    equal(queue.counts.failed, 0);
+    await shop.advance(5_000);
+    deepEqual(countsOf(queue), { done: 1, failed: 1 });
+    await failed;
+  },
+);
 
 local("`save` and `finish` write nothing if they cannot be stored, and the attempt continues", async (shop) => {
   const [queue, sums, held] = [shop.collection(Any), shop.collection(Sums), new Held<unknown, unknown>()];

@@ -1,0 +1,79 @@
+import { type Clock, LIMITS } from "../../env/index.ts";
+import type { JobRecord, QueueCollection } from "../state/queue/index.ts";
+
+const DELAY_MS_MIN = 1_000;
+/** After this time, the obstacle is unlikely to go away by itself. */
+const GRACE_MS = 600_000;
+
+interface Postponed {
+  readonly id: string;
+  readonly addedAtMs: number;
+  /** The time from each postponement to its next start here. Other time does not count, because the obstacle may have been gone then. */
+  waitedMs: number;
+  /** Set while it waits. */
+  sinceMs: number | undefined;
+}
+
+/** The jobs that a worker postpones because of one kind of obstacle. They use no attempt for ten minutes. */
+export class PostponedJobs {
+  readonly #clock: Clock;
+  readonly #delayMsMax: number;
+  readonly #jobs = new Map<string, Postponed>();
+  /** When `#jobs` became full. The jobs that it cannot hold are taken to have waited since then. */
+  #fullSinceMs: number | undefined;
+
+  /** @param delayMsMax - a job waits half as long as it has waited so far, up to this bound */
+  constructor(clock: Clock, delayMsMax: number) {
+    this.#clock = clock;
+    this.#delayMsMax = delayMsMax;
+  }
+
+  has(job: JobRecord): boolean {
+    return this.#jobs.size > 0 && this.#jobs.has(nameOf(job));
+  }
+
+  /** Ends a job's wait. */
+  onStart(job: JobRecord): void {
+    const postponed = this.#jobs.size === 0 ? undefined : this.#jobs.get(nameOf(job));
+    if (postponed?.sinceMs === undefined) return;
+    postponed.waitedMs += this.#nowMs - postponed.sinceMs;
+    postponed.sinceMs = undefined;
+  }
+
+  /** How long to postpone a job that has met the obstacle. Undefined once its attempts are to count. */
+  nextDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
+    this.#forgetEndedJobs(queue);
+    const waitedMs = this.#recordPostponedJob(job);
+    if (waitedMs >= GRACE_MS) return undefined;
+    return Math.ceil(Math.min(Math.max(DELAY_MS_MIN, waitedMs / 2), this.#delayMsMax));
+  }
+
+  /** @returns how long the job has waited so far */
+  #recordPostponedJob(job: JobRecord): number {
+    const [jobs, name, nowMs] = [this.#jobs, nameOf(job), this.#nowMs];
+    const isFull = jobs.size >= LIMITS.jobConcurrencyMax;
+    if (!isFull) this.#fullSinceMs = undefined;
+    else if (!jobs.has(name)) return nowMs - (this.#fullSinceMs ??= nowMs);
+    const waitedMs = jobs.get(name)?.waitedMs ?? 0;
+    jobs.set(name, { id: job.id, addedAtMs: job.addedAtMs, waitedMs, sinceMs: nowMs });
+    return waitedMs;
+  }
+
+  /** Stops at the first job that is still open, and moves it to the back, so that no call scans them all. */
+  #forgetEndedJobs(queue: QueueCollection | undefined): void {
+    for (const [name, postponed] of this.#jobs) {
+      const job = queue?.entries.get(postponed.id);
+      this.#jobs.delete(name);
+      if (job?.addedAtMs === postponed.addedAtMs && !job.hasEnded) return void this.#jobs.set(name, postponed);
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#clock.monotonicMs();
+  }
+}
+
+/** Tells a job from an earlier one with the same id. */
+function nameOf({ id, addedAtMs }: JobRecord): string {
+  return `${addedAtMs} ${id}`;
+}
