@@ -1,5 +1,6 @@
 import "./carriers.ts";
 import "./clocks.ts";
+import "./closing.ts";
 import "./commands.ts";
 import "./dht.ts";
 import "./initial-members.ts";
