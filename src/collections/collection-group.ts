@@ -76,12 +76,7 @@ class Handle implements CollectionGroup {
   readonly #closer: Closer;
   readonly when: CollectionGroup["when"];
 
-  constructor(
-    group: Group<CollectionsMachine>,
-    member: CollectionsMember,
-    timeoutMs: number,
-    release: Release,
-  ) {
+  constructor(group: Group<CollectionsMachine>, member: CollectionsMember, timeoutMs: number, release: Release) {
     this.#access = member.access(timeoutMs);
     this.#group = group;
     this.#member = member;

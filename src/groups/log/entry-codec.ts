@@ -148,6 +148,9 @@ export function encodeRun(run: CommandRun, arena = new EntryArena()): Uint8Array
   return data;
 }
 
+/** How much of the group's time a graceful shutdown or a backup may lose. Within it, closing voters share one entry, and a busy group needs none. */
+export const UNSTORED_TIME_MS_MAX = 1_000;
+
 /** No session has this number, because the log starts at index 1. */
 const NO_SESSION = 0;
 

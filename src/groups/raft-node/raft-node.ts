@@ -28,7 +28,15 @@ import { LeaderDuties } from "../leader/leader-duties.ts";
 import { LeaderTakeover } from "../leader/leader-takeover.ts";
 import { WritePermissionCheck } from "../leader/write-permission-check.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
-import { ENTRY_COMMANDS, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION, timeOf, votersOf } from "../log/entry-codec.ts";
+import {
+  ENTRY_COMMANDS,
+  ENTRY_GENESIS,
+  ENTRY_OPEN,
+  ENTRY_VERSION,
+  timeOf,
+  UNSTORED_TIME_MS_MAX,
+  votersOf,
+} from "../log/entry-codec.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import { startOf } from "../log/start-positions.ts";
 import type { Bond } from "../peers/bond.ts";
@@ -747,9 +755,6 @@ export class RaftNode {
     return this.#onlineAt !== undefined && this.#onlineAt.term === term && this.replica.index >= this.#onlineAt.index;
   }
 }
-
-/** How much of the group's time a graceful shutdown may lose. Within it, closing voters share one entry, and a busy group needs none. */
-const UNSTORED_TIME_MS_MAX = 1_000;
 
 /** Entries of these kinds acknowledge nothing to the application. */
 const IDLE_KINDS: ReadonlySet<number> = new Set([ENTRY_NOOP, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION]);
