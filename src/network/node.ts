@@ -22,6 +22,7 @@ import {
   type Logger,
   MosaikError,
   mosaikError,
+  onceAborted,
   orAborted,
   type Problem,
   Problems,
@@ -470,6 +471,7 @@ export class Node {
     const { slot, dataDir } = this.#options;
     const { signal } = this.#closer;
     this.#groups.drain();
+    onceAborted(signal, () => this.#groups.giveUp());
     if (slot !== undefined && dataDir === undefined && cause === undefined)
       await waitForSuccessor(this.#world.env, slot.siblings, () => !signal.aborted && this.#isVoterWithoutSuccessor());
     this.#adminServer?.close();

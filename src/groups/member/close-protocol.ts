@@ -10,7 +10,7 @@ import type { RaftNode } from "../raft-node/raft-node.ts";
 /** A closing voter stays at most this long for votes to move. */
 const MOVE_VOTES_MS = 5_000;
 /** It stays at most this long for the work of other members: their grace period, and the time to hand back what remains. */
-const RECORD_WORK_MS = LIMITS.serviceDrainTimeoutMs + 2_000;
+const RECORD_WORK_MS = LIMITS.closeGraceMs + LIMITS.closeHandBackMs;
 /** If no vote can move, the leader's verdict only tells whether others are closing too. That is worth this many heartbeat intervals. */
 const VERDICT_HEARTBEATS = 2;
 

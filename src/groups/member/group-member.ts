@@ -511,7 +511,10 @@ export class GroupMember implements OwningMember {
     this.#update(() => {
       // Other members evaluate what `onBond` sends against the status.
       this.#sendStatus();
-      for (const bond of this.bonds.all) raftNode.onBond(bond);
+      for (const bond of this.bonds.all) {
+        raftNode.onBond(bond);
+        this.health.lastVoters.sendTo(bond, raftNode);
+      }
     });
   }
 
@@ -535,6 +538,7 @@ export class GroupMember implements OwningMember {
     this.#lost.recordStatus(bond);
     if (this.#lost.all.length > 0) bond.send({ type: "lost", members: this.#lost.all });
     this.#raftNode?.onBond(bond);
+    this.health.lastVoters.sendTo(bond, this.#raftNode);
     // The status may have changed since the hello.
     bond.send({ type: "status", status: this.status() });
     this.formation.onBondChange(bond);
@@ -602,7 +606,10 @@ export class GroupMember implements OwningMember {
       case "vacancy":
         return this.#update(() => this.readiness.onVacancy(bond, frame));
       case "close-verdict":
+        this.#raftNode?.onFrame(bond, frame);
         return this.closeProtocol.onVerdict(frame);
+      case "last-voters":
+        return this.health.lastVoters.onReport(bond, frame);
       case "remove-voter-reply":
         return this.#update(() => this.voterRemoval.onReply(bond, frame));
       case "commands-unsupported":

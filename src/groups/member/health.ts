@@ -12,7 +12,15 @@ import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
-import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
+import { LastVoters } from "./last-voters.ts";
+import {
+  heldByObserver,
+  type MissingVoter,
+  type OfflineReason,
+  type OfflineView,
+  voterLost,
+  whyOffline,
+} from "./offline-reason.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { TwoVoterWarning } from "./two-voter-warning.ts";
 import { UnresponsiveVoters } from "./unresponsive-voters.ts";
@@ -38,6 +46,7 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds
 
 /** Reports a group's problems as one member sees them: missing voters, and what this member is waiting for. */
 export class Health {
+  readonly lastVoters: LastVoters;
   readonly #o: HealthOptions;
   /** Voters that were reported as lost, and whether that problem is still open. */
   readonly #lost = new Map<PeerId, boolean>();
@@ -53,6 +62,7 @@ export class Health {
     this.#o = options;
     this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#peerDisplayName(peer) });
+    this.lastVoters = new LastVoters(options);
     this.#pair = new TwoVoterWarning(options);
     // A previous member that failed may have left problems behind.
     options.problems.forget();
@@ -103,7 +113,7 @@ export class Health {
     const members = eligible.filter((bond) => roles.mayVote(bond)).length;
     const known = directory.inGroup(groupId).length - (eligible.length - members);
     const isCounted = this.#o.member.raftNode !== undefined && !isObserver;
-    const voters = isCounted ? { count: this.voterCount, missing: this.#missingVoters } : undefined;
+    const voters = isCounted ? this.#awaitedVoters : undefined;
     const { isUnfit } = this.#o.member.status();
     return whyOffline({ group, expect, voters, members, known, isUnfit, isSearching: !directory.isBootstrapped });
   }
@@ -332,6 +342,23 @@ export class Health {
     const one = raftNode?.isOpen === true ? "start one more member" : "restart one of the connected voters";
     const fix = `${start}${one} with a different \`leadership\``;
     return `group \`${group}\` cannot elect a leader, because all reachable voters joined with \`leadership: "never"\`: ${fix}`;
+  }
+
+  get #awaitedVoters(): OfflineView["voters"] {
+    const { member, directory, knownVoters } = this.#o;
+    const newer = member.raftNode && this.lastVoters.newerThan(member.raftNode);
+    if (newer === undefined) return { count: this.voterCount, missing: this.#missingVoters };
+    const missing = newer
+      .filter((voter) => !this.#isVoterReachable(voter.member))
+      .map(({ member: voter, name }) => {
+        const peer = peerOf(voter);
+        const known = knownVoters.get(peer);
+        return {
+          who: describePeer(peer, directory.get(peer) ?? known ?? { name, addresses: [] }),
+          heardMs: known?.heardMs,
+        };
+      });
+    return { count: newer.length, missing };
   }
 
   get #unreachableVoters(): readonly MemberId[] {

@@ -67,7 +67,7 @@ export class LeaveProtocol {
     this.#staying = by.peer;
   }
 
-  /** Makes a leader log what its next start needs to know. The wait is short, because a blocked disk must not keep the others from getting a leader. */
+  /** Has the leader log what the next start needs to know. The wait is short, because a blocked disk must not keep the others from getting a leader. */
   async recordProgress(timeoutMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
     if (raftNode?.isLeader !== true) return this.#storeTimeAsFollower(timeoutMs);

@@ -90,7 +90,7 @@ export const BOND_FRAMES = {
   /** The group's time, as the sender estimates it by counting from `stamp`. Version 0.2.0 sends no stamp. */
   "group-time": extensible(48, { incarnation, timeMs, stamp: field.trailing(field.record({ term: number, timeMs })) }),
   /** A closing voter asks the leader to write the group's time into the log. */
-  "store-time": extensible(79, { incarnation }),
+  "store-time": extensible(72, { incarnation }),
 
   // Commands and strong reads.
 
@@ -141,6 +141,12 @@ export const BOND_FRAMES = {
   vacancy: extensible(55, { term: number, isVacant: bool }),
   /** Sent by the leader of `term` to a member that is closing. `isNeeded` is true while votes can still move, and `isVoter` if it keeps its own. */
   "close-verdict": extensible(71, { term: number, isNeeded: bool, isVoter: bool }),
+  /** Sent by a member without a leader: the voters at the end of its log, and their node names as far as it knows them. */
+  "last-voters": extensible(73, {
+    incarnation,
+    last: field.record({ index: number, term: number }),
+    voters: field.list(field.record({ member, name: field.text(LIMITS.nodeNameBytesMax) }), LIMITS.votersMax + 1),
+  }),
   /** Lists members with in-memory stores whose processes have exited. */
   lost: extensible(56, { members: field.list(member, LOST_REPORTED_MAX) }),
 

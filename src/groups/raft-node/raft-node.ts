@@ -79,6 +79,8 @@ export class RaftNode {
   readonly #linked = new Map<PeerId, { readonly bond: Bond; readonly member: MemberId }>();
   /** This member has caught up with the leader of this term once it applied `index`. */
   #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
+  /** The leader of this term has removed this closing voter, and sends it no more entries, not even that one. */
+  #removedInTerm: Term | undefined;
   #reportedCommit: Index = 0;
   #ticksUnheard = 0;
   #reportedLast: Index = 0;
@@ -407,6 +409,10 @@ export class RaftNode {
       case "group-time":
         this.#onGroupTime(bond, frame);
         break;
+      case "close-verdict":
+        this.#removedInTerm = frame.isVoter ? undefined : frame.term;
+        this.#updateFetcher();
+        break;
       case "store-time":
         if (frame.incarnation === this.incarnation && this.voters.includes(bond.member)) this.#appendTimeIfDue();
         break;
@@ -456,7 +462,8 @@ export class RaftNode {
   requestTimeEntry(): boolean {
     const { leader, incarnation } = this;
     const bond = leader === undefined ? undefined : this.#c.bonds.get(leader);
-    if (bond === undefined || this.role !== "voter" || this.isTimeCommitted) return false;
+    // A leader before 0.4.0 would ignore the request.
+    if (bond?.status.isClosing === undefined || this.role !== "voter" || this.isTimeCommitted) return false;
     bond.send({ type: "store-time", incarnation });
     return true;
   }
@@ -618,7 +625,8 @@ export class RaftNode {
   #updateFetcher(): void {
     const { raft, refusal, isOverfull, isDiskStuck } = this.driver;
     // A leader stops sending to a voter that cannot store its term or its entries, but the voter's own calls still need them.
-    const isFed = this.role === "voter" && raft.leader !== undefined && !(isDiskStuck && !this.isLeader);
+    const isVoter = this.role === "voter" && this.#removedInTerm !== raft.term;
+    const isFed = isVoter && raft.leader !== undefined && !(isDiskStuck && !this.isLeader);
     // Fetched entries would pile up in memory.
     const hasRoom = refusal === undefined && !isOverfull;
     this.#fetcher.update(hasRoom && !isFed && this.#leaderHints.mayFetch);

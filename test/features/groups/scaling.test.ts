@@ -94,7 +94,7 @@ for (const [how, gapMs] of [
     await fleet.grow(namesOf(5));
     await fleet.start(["f", "g", "h"]);
     equal(fleet.voters.count, 5);
-    ok((await fleet.close(namesOf(5), gapMs)) < 3_000);
+    ok((await fleet.close(namesOf(5), gapMs)) < 2_500);
     await nodes.sleep(500);
     deepEqual(fleet.voters, { names: ["f", "g", "h"], count: 3 });
     await fleet.roll();
@@ -186,17 +186,19 @@ scenario("after closes in turn, former voters name the last ones, and form no se
   await fleet.grow(namesOf(5));
   await fleet.start(["f"]);
   await fleet.of("a").execute({ add: 7 });
+  const lastIds = ["e", "f"].map((name) => nodes.network(name).peerId);
   for (const name of namesOf(6)) await fleet.close([name]);
-  await fleet.join(["a", "b", "c"]);
+  await fleet.join(["a", "b", "c", "d"]);
   await nodes.sleep(20_000);
-  for (const name of ["a", "b", "c"]) {
-    const text = nodes
+  for (const name of ["a", "b", "c", "d"]) {
+    const problem = nodes
       .network(name)
       .status()
-      .problems.map(({ message }) => message);
-    match(text.join(), /Missing: d .*, e .*, f /, name);
+      .problems.find(({ code }) => code === "no-quorum");
+    match(problem?.message ?? "", /1 of 3 voters reachable/, name);
+    for (const id of lastIds) ok(problem?.message.includes(id.slice(0, 10)), name);
   }
-  await fleet.join(["f", "d"]);
+  await fleet.join(["f"]);
   equal((await fleet.of("a").execute({ add: 1 })).result, 8);
 });
 
@@ -239,7 +241,8 @@ scenario("in-memory replicas get votes again after a voter that never leads has 
   fleet.kill("script-1", "script-2");
   await nodes.sleep(5_000);
   await fleet.of("a").recover({ acceptDataLoss: true });
-  await fleet.start(["script-3", "script-4"]);
+  await fleet.join(["script-3", "script-4"]);
+  await nodes.within(40_000, fleet.of("script-3").when.online());
   equal((await fleet.of("script-3").execute({ add: 1 })).result, 8);
 });
 
