@@ -62,7 +62,7 @@ export type GroupTuning = Options<{
   electionTimeoutMs: number;
   /** How long a learner must be connected to the leader before it can be promoted to voter, unless a voter leaves meanwhile. Default 1,000. */
   promoteAfterMs: number;
-  /** A voter that is unreachable for this long is considered dead and is replaced. Default 30,000. */
+  /** A voter that is unreachable for this long is considered dead. It is replaced, or removed if the group is above its floor. Default 30,000. */
   removeDeadAfterMs: number;
   /** How long the group keeps the session of an absent member. Sessions prevent commands from being applied twice. Default 600,000. */
   sessionTtlMs: number;
@@ -88,7 +88,10 @@ export type OpenOptions = Options<{
    * quarantined and the member joins the other group.
    */
   discard: UniqueId;
-  /** The maximum number of voters, from 1 to 5. The leader aims for the largest possible odd number. Default 5. */
+  /**
+   * The maximum number of voters, from 1 to 5. The leader aims for the largest possible odd number. Default 5. A fixed
+   * fleet of five also needs `expect: 5` to keep five votes through an outage.
+   */
   maxVoters: number;
   /**
    * Creates the group from the bytes of an `export`. Requires `expect: 1`. Omit it on other members, and on this one
@@ -106,7 +109,8 @@ export type OpenOptions = Options<{
 }>;
 /**
  * `expect` is the number of members needed to form the group, from 1 to 5. It has no default, because a wrong guess can
- * cause a split brain. Once the group exists, it has no effect and more members can join. Observers can omit it.
+ * cause a split brain. More members can join later. Failures and closes shrink the group to three voters, or to `expect`
+ * if that is higher, so a fixed fleet of five needs `expect: 5` to keep five votes through an outage. Observers can omit it.
  */
 export type RoleOptions =
   | { readonly expect: number; readonly leadership?: Exclude<LeadershipPreference, "observer"> | undefined }
@@ -279,9 +283,9 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    */
   update(change: GroupUpdate): Promise<void>;
   /**
-   * Leaves the group permanently: gives up this node's vote and its copy of the state, then closes. Use it to
-   * decommission a node with a `dataDir`, because after `close` the group expects the node to return. If the group is
-   * joined again before the call finishes, only this handle closes and the node remains a member.
+   * Leaves the group permanently: gives up this node's vote and its copy of the state, then closes. Unlike `close`,
+   * it can shrink a group on disk below three voters or `expect`. If the group is joined again before the call
+   * finishes, only this handle closes and the node remains a member.
    *
    * @throws `last-voter`: no other member can take over, so this node remains a member
    * @throws `group-offline`: no leader removed this node before the deadline, so it remains a member

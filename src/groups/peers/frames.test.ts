@@ -39,7 +39,7 @@ import {
 } from "./frames.ts";
 import { DISTANCE_MAX, LEFT_MAX, type MemberStatus } from "./member-status-codec.ts";
 
-const status: fc.Arbitrary<MemberStatus> = fc
+const earlierStatus: fc.Arbitrary<MemberStatus> = fc
   .tuple(
     arbitraryStore,
     fc.option(arbitraryIncarnation, { nil: undefined }),
@@ -109,6 +109,15 @@ const status: fc.Arbitrary<MemberStatus> = fc
       reachesVoters,
     }),
   );
+
+const closeFields = record({
+  isClosing: fc.boolean(),
+  work: fc.constantFrom("none" as const, "running" as const, "draining" as const),
+  expect: fc.nat(5),
+  votersExpect: fc.nat(5),
+});
+const status: fc.Arbitrary<MemberStatus> = fc.tuple(earlierStatus, closeFields).map(([a, b]) => ({ ...a, ...b }));
+const CLOSING = { isClosing: true, work: "draining", expect: 3, votersExpect: 5 } as const;
 
 const entriesFrame = fc
   .tuple(arbitraryIncarnation, arbitraryPosition, arbitraryNumber, fc.array(arbitraryEntry, { maxLength: 6 }))
@@ -194,6 +203,18 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
   }),
   record({ type: fc.constant("transfer" as const), to: fc.option(arbitraryPeer, { nil: undefined }) }),
   record({ type: fc.constant("group-time" as const), incarnation: arbitraryIncarnation, timeMs: arbitraryTimeMs }),
+  record({
+    type: fc.constant("close-verdict" as const),
+    term: arbitraryNumber,
+    isNeeded: fc.boolean(),
+    isVoter: fc.boolean(),
+  }),
+  record({
+    type: fc.constant("last-voters" as const),
+    incarnation: arbitraryIncarnation,
+    last: arbitraryPosition,
+    voters: fc.array(record({ member: arbitraryMember, name: fc.string({ maxLength: 20 }) }), { maxLength: 6 }),
+  }),
   record({ type: fc.constant("store-time" as const), incarnation: arbitraryIncarnation }),
   record({
     type: fc.constant("lost" as const),
@@ -390,7 +411,7 @@ describe("frames of a bond", () => {
       const { kind, payload } = encodeFrame(value);
       return decodeFrame(kind, Uint8Array.of(...payload, 7));
     };
-    const told: BondFrame = { type: "status", status: statusOf({}) };
+    const told: BondFrame = { type: "status", status: statusOf(CLOSING) };
     deepEqual(grown(told), told);
     const time: BondFrame = {
       type: "group-time",
@@ -434,6 +455,13 @@ describe("frames of a bond", () => {
       encoded.map(({ kind, payload }) => decodeFrame(kind, payload)),
       sent.map((status) => ({ type: "status", status })),
     );
+  });
+
+  it("a status of 0.3.0 says nothing about closing, and later ones append three bytes to it", () => {
+    const earlier = encodeFrame({ type: "status", status: statusOf({}) });
+    const later = encodeFrame({ type: "status", status: statusOf(CLOSING) });
+    deepEqual([...later.payload], [...earlier.payload, 5, 3, 5]);
+    deepEqual(decodeFrame(earlier.kind, earlier.payload), { type: "status", status: statusOf({}) });
   });
 
   it("`transfer` keeps the bytes of 0.2.0 unless it has a step, and `reachesVoters` is flag 32 of a status", () => {

@@ -50,7 +50,8 @@ scenario(
     await nodes.within(10_000, ada.when.leaderIs(nodes.network("bob").peerId));
     equal((await ada.execute({ add: 1 })).result, 1);
     deepEqual(inspect("ada").agreed?.commands, ["add", "scale", "triple"]);
-    await nodes.within(20_000, nodes.network("cyd").close());
+    // A close would give cyd's vote to dan.
+    nodes.kill("cyd");
 
     // Bob hears nothing that ada sends. But ada hears that the group drops two commands, one for cyd and one for dan.
     nodes.deafen(["bob"], ["ada"]);

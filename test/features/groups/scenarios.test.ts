@@ -242,7 +242,8 @@ scenario(
     equal(dan?.leader, winner.leader);
     const value = (await winner.query("value")).result;
     deepEqual([(await g2.query("value")).result, (await dan?.query("value"))?.result], [value, value]);
-    // Followers have logged the rival, too.
+    // Followers log the rival too, once they are connected to it.
+    await nodes.sleep(1_000);
     nodes.log.length = 0;
 
     // The operator decides. The loser's store is set aside, and the loser starts over as a follower of the other group.
