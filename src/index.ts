@@ -68,6 +68,7 @@ export {
   type Nothing,
   type OpenOptions,
   type Positioned,
+  type PreviousOptions,
   type Query,
   type QueryOf,
   type QueryResult,

@@ -288,13 +288,13 @@ export class GroupInvariants implements GroupMonitor {
     return (incarnation && this.#recoveries.get(incarnation)) ?? [];
   }
 
-  onApply(source: MonitorSource, entry: Entry, position: number): void {
+  onApply(source: MonitorSource, entry: Entry, position: number, isHalted = false): void {
     this.#runGuarded(() => {
       const fact = factOf(entry);
       this.#recordApplied(source, entry);
       this.#options.onApply?.(source, fact, position);
       this.#raftInvariantsOf(source).onApply(source.member, fact);
-      this.#checkPosition(source, entry.index, position);
+      this.#checkPosition(source, entry.index, position, isHalted);
       this.#time.onApply(this.#memberName(source), source, entry);
     });
   }
@@ -403,9 +403,10 @@ export class GroupInvariants implements GroupMonitor {
     if (entry.index === applied.length + 1) applied.push(entry);
   }
 
-  #checkPosition(source: MonitorSource, index: Index, position: number): void {
+  /** @param isHalted - the position can still move, but only with a snapshot */
+  #checkPosition(source: MonitorSource, index: Index, position: number, isHalted: boolean): void {
     const before = this.#positions.get(source.member) ?? position;
-    if (position > before) this.#checkPositionAfterEntry(source, index, position);
+    if (position > before && !isHalted) this.#checkPositionAfterEntry(source, index, position);
     if (position < before) {
       throw new RunViolation(
         "dense-positions",

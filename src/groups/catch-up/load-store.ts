@@ -78,7 +78,7 @@ export async function readSnapshot(
   { env, runtime }: StoreLoaderOptions,
   signal?: AbortSignal,
 ): Promise<ReplicaState> {
-  const decoder = new SnapshotDecoder(runtime.intake());
+  const decoder = new SnapshotDecoder(runtime.intake(), true);
   const pause = new Pause(env, signal);
   for await (const chunk of readChunks(reader)) {
     decoder.feed(chunk);

@@ -52,7 +52,7 @@ export interface GroupMonitor {
   /** This member learned that all entries up to `index` are committed. `term` is its current term. */
   onCommit(source: MonitorSource, index: Index, term: Term): void;
   /** The replica applied this entry. `position` is the number of commands applied after it. */
-  onApply(source: MonitorSource, entry: Entry, position: number): void;
+  onApply(source: MonitorSource, entry: Entry, position: number, isHalted?: boolean): void;
   /** A snapshot of this position replaced the log and the state. */
   onRestore(source: MonitorSource, snapshot: SnapshotMark): void;
   /** The replica copied another member's state at this position. The log is unchanged. */

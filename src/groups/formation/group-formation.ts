@@ -370,16 +370,14 @@ export class GroupFormation {
   }
 
   #formationView(): FormationView {
-    const { bonds, roles, runtime } = this.#o.context;
-    const { awaited } = bonds;
-    const mayReject = roles.has("member") || runtime.signature !== undefined;
+    const { awaited } = this.#o.context.bonds;
     return {
       self: this.#withEligibility(this.#selfStatus()),
       expect: this.#o.expect,
       others: this.#otherMembers(),
       awaited,
-      // The initial members may connect long before they have checked a member that serves the group, so they also wait for its first dial.
-      isRejected: (mayReject ? awaited : bonds.keptApart).length > 0,
+      // The initial members may connect long before a member that serves the group rejects them, so they also wait for its first dial.
+      isRejected: awaited.length > 0,
       isDiscoveryComplete: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,

@@ -5,13 +5,14 @@ import { DecodeError } from "../../wire/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { holdsCommands } from "../log/entry-codec.ts";
 import { appliedIn } from "../log/failure-records.ts";
+import { recordedName } from "../log/machine-record.ts";
 import { memberId } from "../log/member-id.ts";
 import type { ChunkCollector } from "../machine/plain/plain-chunks.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { emptyReplica, replayStore } from "../raft-node/replay-store.ts";
 import { machineFailed, type Replica } from "../replica/replica.ts";
 import { SnapshotChunker } from "../replica/snapshot-chunker.ts";
-import { type FormerIncarnation, type ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
+import { type FormerIncarnation, ORIGINS_MAX, type ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
 import { Pause } from "../replica/time-slicing.ts";
 import { firstTerm, writeNewIncarnation } from "./new-incarnation.ts";
 
@@ -45,8 +46,32 @@ function nameIn({ origins }: ReplicaState): string | undefined {
   return pieces.length === 0 ? undefined : Buffer.concat(pieces).toString();
 }
 
-export function snapshotRefused(reason: SnapshotRefusal, cause?: unknown): MosaikError<"snapshot-refused"> {
-  return mosaikError("snapshot-refused", REASONS[reason], { outcome: "not-applied", details: { reason }, cause });
+/**
+ * Encodes the codec's name like the group's, but with the count in the term, so that 0.3.0 reads none of it as part of the group's name. An export holds
+ * no commands, so the codec is left out if the group's name leaves too few origins.
+ */
+function originsOf(group: string, codec: string): readonly FormerIncarnation[] {
+  const name = nameAsOrigins(group);
+  const more = nameAsOrigins(codec).map((piece) => ({
+    ...piece,
+    last: { index: 0, term: piece.position },
+    position: 0,
+  }));
+  return name.length + more.length > ORIGINS_MAX ? name : [...name, ...more];
+}
+
+/** Returns undefined for an export of a version up to 0.3.0. */
+function codecIn({ origins }: ReplicaState): string | undefined {
+  const pieces = origins.map(({ incarnation, last }) => Buffer.from(incarnation, "hex").subarray(0, last.term));
+  return Buffer.concat(pieces).toString() || undefined;
+}
+
+export function snapshotRefused(
+  reason: SnapshotRefusal,
+  cause?: unknown,
+  message = REASONS[reason],
+): MosaikError<"snapshot-refused"> {
+  return mosaikError("snapshot-refused", message, { outcome: "not-applied", details: { reason }, cause });
 }
 
 const REASONS: Readonly<Record<SnapshotRefusal, string>> = {
@@ -98,8 +123,9 @@ export async function* exportState(
   const summary = { position: replica.position, entriesLeftOut };
   replica.advanceTime(timeMs);
   replica.beginIncarnation(raftNode.incarnation);
-  for (const origin of nameAsOrigins(context.name)) replica.beginIncarnation(raftNode.incarnation, origin);
-  const pieces = replica.encodeSnapshot();
+  for (const origin of originsOf(context.name, replica.recorded.own.codec))
+    replica.beginIncarnation(raftNode.incarnation, origin);
+  const pieces = replica.encodeSnapshot(true);
   if (pieces === undefined) throw snapshotRefused("no-snapshot");
   const hash = createHash("sha256");
   for (const chunk of chunksOf(pieces)) {
@@ -137,7 +163,7 @@ export class ExportReader {
 
   /** @param chunks - collects the chunks of the state for the state machine that restores them */
   constructor(chunks: ChunkCollector) {
-    this.#decoder = new SnapshotDecoder(chunks);
+    this.#decoder = new SnapshotDecoder(chunks, true);
   }
 
   /** @throws DecodeError; `snapshot-refused` for a newer version */
@@ -195,7 +221,9 @@ export async function readImport(
   if (!replica.canTransferState) throw snapshotRefused("no-snapshot");
   const state = await readState(context, source);
   const { machine, agreed } = state;
-  if (machine.name !== runtime.name) throw snapshotRefused("other-machine");
+  const mismatch = replica.recorded.mismatchWith({ name: recordedName(machine.name), codec: codecIn(state) });
+  if (mismatch !== undefined)
+    throw snapshotRefused("other-machine", undefined, `${REASONS["other-machine"]}. It was written with ${mismatch}`);
   const isNewer = machine.version > runtime.version || (agreed?.version ?? 0) > runtime.version;
   if (isNewer || (agreed?.format ?? 0) > compatibility.own.format) throw snapshotRefused("newer-version");
   checkNumbers(state);

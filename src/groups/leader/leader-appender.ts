@@ -28,6 +28,7 @@ import type { Support } from "../log/version-agreement.ts";
 import type { Replica } from "../replica/replica.ts";
 import { AppendedSessions } from "./appended-sessions.ts";
 import type { GroupClock } from "./group-clock.ts";
+import type { MachineRecorder } from "./machine-recorder.ts";
 import { RequestQueue } from "./request-queue.ts";
 
 /** Finds the session to evict for a new one. Sessions that are already ending do not count. */
@@ -66,10 +67,12 @@ export class LeaderAppender {
   #agreed: Support | undefined;
   #nextAgreed: Support | undefined;
   #nextTermBase: number | undefined;
+  readonly #recorder: MachineRecorder | undefined;
   #isServing = false;
 
   /** @param tail - the log after what the replica applied */
-  constructor(term: Term, replica: Replica, tail: readonly Entry[], clock: GroupClock) {
+  constructor(term: Term, replica: Replica, tail: readonly Entry[], clock: GroupClock, recorder?: MachineRecorder) {
+    this.#recorder = recorder;
     this.term = term;
     this.#sessions = new AppendedSessions(replica, tail);
     const stamped = tail.findLast((entry) => timeOf(entry) > 0);
@@ -94,7 +97,8 @@ export class LeaderAppender {
     if (this.#change !== undefined || this.#nextAgreed !== undefined || this.#nextTermBase !== undefined) return true;
     if (this.#wantsOpen && this.#openAt === undefined) return true;
     if (this.#wantsEstablished && this.#establishedAt === undefined) return true;
-    if (!this.#isServing) return false;
+    if (this.#establishedAt !== undefined && this.#recorder?.isDue === true) return true;
+    if (!this.#isServing || this.#recorder?.blocksCommands === true) return false;
     if (this.#wantsTime) return true;
     if (this.#sessionsToOpen.size > 0 || (this.#queue.count > 0 && this.#appendableBytes > 0)) return true;
     return this.#sessionsToEnd.size > 0 && [...this.#sessionsToEnd].some((session) => !this.#queue.has(session));
@@ -250,7 +254,9 @@ export class LeaderAppender {
       drafts.push({ kind: ENTRY_VERSION, data: encodeVersion(this.#nextAgreed) });
       this.#nextAgreed = undefined;
     }
-    if (!this.#isServing) return drafts;
+    if (this.#establishedAt !== undefined && this.#recorder?.isDue === true)
+      drafts.push(...this.#recorder.takeDrafts());
+    if (!this.#isServing || this.#recorder?.blocksCommands === true) return drafts;
     if (this.#wantsTime) drafts.push({ kind: ENTRY_COMMANDS, data: encodeTime(this.timeMs) });
     this.#wantsTime = false;
     if (this.#queue.count > 0) this.#draftCommandEntries(firstIndex, drafts);

@@ -16,6 +16,7 @@ import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { LivenessCheck } from "./liveness-check.ts";
+import { MachineRecorder } from "./machine-recorder.ts";
 import { MemberHistory } from "./member-history.ts";
 import { RestoreGate } from "./restore-gate.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
@@ -424,7 +425,7 @@ export class LeaderDuties {
     this.#reportedVacant = new WeakMap();
     this.#graceTicks = ticks(electionTimeoutMs);
     this.#o.onElected(raft.term, raft.last.index);
-    return new LeaderAppender(raft.term, replica, tail, clock);
+    return new LeaderAppender(raft.term, replica, tail, clock, new MachineRecorder(replica, tail));
   }
 
   #agreeOnVersion(appender: LeaderAppender): void {

@@ -22,6 +22,7 @@ import { Overlay } from "./overlay/overlay.ts";
 import { findUnstorable, isSurelyPlain, type UnstorableValue } from "./overlay/unstorable-values.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain/plain-chunks.ts";
 import { copyOf } from "./plain/plain-copy.ts";
+import { checkPrevious, type PreviousOptions } from "./previous-options.ts";
 import {
   attachRuntime,
   type CopyFailure,
@@ -54,7 +55,8 @@ interface NamedCommand {
 }
 
 /** The options of `defineMachine` other than `state` and `commands`. */
-export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandlers<keyof Requests> = SyncHandlers> {
+export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandlers<keyof Requests> = SyncHandlers>
+  extends PreviousOptions<unknown> {
   /** The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
   /**
@@ -105,6 +107,8 @@ export function defineMachine<
     "commands",
     "version",
     "signature",
+    "previousNames",
+    "previousCodecs",
     "queries",
     "snapshot",
     "restore",
@@ -134,6 +138,7 @@ export function defineMachine<
     signature,
     commandNames: [...commands.keys()].sort(),
     codec: namedCodec(commands),
+    previous: checkPrevious(machine, inlineMessagePack.name),
     prepare: (value) => prepare(handlers, value),
     checkQuery: (query) => void queryOf(handlers, query),
     nameOf: (command) => command.name,

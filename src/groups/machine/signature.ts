@@ -3,7 +3,7 @@ import { badOption, LIMITS } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { cutText } from "../../wire/index.ts";
 
-/** Hex digits of the hash that ends an abbreviated signature. */
+/** Hex digits of the hash that ends an abbreviated text. */
 const HASH_DIGITS = 16;
 const DEPTH_MAX = 16;
 
@@ -15,10 +15,14 @@ const DEPTH_MAX = 16;
  */
 export function signatureOf(signature: unknown): string | undefined {
   if (signature === undefined) return undefined;
-  const text = canonical(signature, "signature", 0);
-  if (Buffer.byteLength(text) <= LIMITS.signatureTextBytesMax) return text;
+  return abbreviate(canonical(signature, "signature", 0), LIMITS.signatureTextBytesMax);
+}
+
+/** Replaces the end of a long text with a hash of the whole. */
+export function abbreviate(text: string, bytesMax: number): string {
+  if (Buffer.byteLength(text) <= bytesMax) return text;
   const end = `...#${hash(text).slice(0, HASH_DIGITS)}`;
-  return cutText(text, LIMITS.signatureTextBytesMax - end.length) + end;
+  return cutText(text, bytesMax - end.length) + end;
 }
 
 function canonical(value: unknown, path: string, depth: number): string {

@@ -1,6 +1,7 @@
 import { badOption, checkFields, checkName, checkSynchronous, kindOf, type Rejection } from "../../env/index.ts";
 import { type Codec, checkCodec, inlineCodec, messagePack } from "../../wire/index.ts";
 import { checkSync, type StateSync, type SyncHandlers } from "./custom-sync-options.ts";
+import { checkPrevious, type PreviousOptions } from "./previous-options.ts";
 import { attachRuntime, checkVersion, makeRuntime } from "./runtime.ts";
 import { signatureOf } from "./signature.ts";
 import type { ApplyContext, Machine, NotAsync, Nothing } from "./types.ts";
@@ -41,7 +42,7 @@ export interface StateMachineOptions<
   A,
   State = unknown,
   Handlers extends SyncHandlers<keyof Handlers> = SyncHandlers,
-> {
+> extends PreviousOptions<NoInfer<C>> {
   /**
    * Creates a state machine in its initial state. Each call must return an independent state, sharing no object, file or
    * database with another: exports, rebuilds and state transfers create further instances while the live one runs.
@@ -94,7 +95,16 @@ export function defineStateMachine<
   Handlers extends SyncHandlers<keyof Handlers> = SyncHandlers,
 >(name: string, options: StateMachineOptions<C, Q, R, A, State, Handlers>): StateMachineDefinition<C, Q, R, A> {
   checkName("name", name);
-  checkFields(options, "options", ["create", "codec", "version", "signature", "batchAcrossCalls", "sync"]);
+  checkFields(options, "options", [
+    "create",
+    "codec",
+    "version",
+    "signature",
+    "previousNames",
+    "previousCodecs",
+    "batchAcrossCalls",
+    "sync",
+  ]);
   const version = checkVersion(options.version);
   if (typeof options.create !== "function")
     throw badOption("create", "must be a function that returns a new state machine");
@@ -103,13 +113,15 @@ export function defineStateMachine<
   const { batchAcrossCalls = false } = options;
   if (typeof batchAcrossCalls !== "boolean")
     throw badOption("batchAcrossCalls", `must be true or false, got ${kindOf(batchAcrossCalls)}`);
+  const codec = inlineCodec(options.codec ?? (messagePack as Codec<C>));
   const runtime = makeRuntime<C>({
     name,
     version,
     signature: signatureOf(options.signature),
     batchAcrossCalls,
     commandNames: [],
-    codec: inlineCodec(options.codec ?? (messagePack as Codec<C>)),
+    codec,
+    previous: checkPrevious(options, codec.name),
     // One object handles all command types; only the application's code distinguishes them.
     create: () => options.create() as StateMachine<C, unknown, unknown, unknown>,
     prepare: (value) => value as C,

@@ -5,6 +5,7 @@ import { type GroupRole, RULE_BIT } from "../peers/access-rule-options.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { Bonds } from "../peers/bonds.ts";
 import { REFUSED_US, type RejectedMember } from "../peers/formation-blockers.ts";
+import { fixOfMismatch } from "../peers/handshake.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
@@ -109,14 +110,13 @@ export class RoleProblems {
   }
 }
 
-function whyApart({ why, signatures, isStray }: RejectedMember, who: string, group: string): string {
-  if (signatures !== undefined) {
-    const fix =
-      "use the same settings on both, or increase `version` and keep using the previous settings while `context.version` is lower";
+function whyApart({ why, mismatch, isStray }: RejectedMember, who: string, group: string): string {
+  if (mismatch !== undefined) {
+    const fix = fixOfMismatch(mismatch);
     const wait = isStray
       ? ""
       : `. If that node has stopped, this node waits for up to ${REFUSED_US / 1e6} s before it forms a group, because that node may restart with the group's data`;
-    return `${who} and this node have different state machines for group \`${group}\` (${signatures}): ${fix}${wait}`;
+    return `${who} and this node have different state machines for group \`${group}\` (${mismatch}): ${fix}${wait}`;
   }
   switch (why) {
     case "refusing":

@@ -7,7 +7,7 @@ import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { FormationBlockers, NO_GROUP_YET, type RejectedMember } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
-import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isSignatureRefusal } from "./handshake.ts";
+import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isMachineRefusal } from "./handshake.ts";
 import { KnownStores } from "./known-stores.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./member-status-codec.ts";
 import { MemberVersions } from "./member-versions.ts";
@@ -84,6 +84,8 @@ export interface BondsOptions extends BondHandshakeOptions, SecretProofTrackerOp
   readonly directory: PeerDirectory;
   /** See `MemberVersions`. */
   readonly settleMs?: number | undefined;
+  /** The number of members needed to form the group. Undefined for an observer. */
+  readonly expect?: number | undefined;
   /** An observer connects to a few members only. */
   readonly isObserver: boolean;
   readonly sharedLinks: SharedHeartbeatLinks;
@@ -129,7 +131,7 @@ export class Bonds {
     this.#observers = observersOf(options.group);
     this.secrets = new SecretProofTracker(options);
     this.#handshake = new BondHandshake(options, this.#knownStores, this.secrets);
-    this.#blockers = new FormationBlockers(options.env.clock);
+    this.#blockers = new FormationBlockers(options.env.clock, options.expect);
     this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);
     options.sharedLinks.enter(options.group, this.#observers);
     this.#unsubscribe = options.sharedLinks.onDialled((by) => this.#yieldToPeerDial(by));
@@ -162,7 +164,7 @@ export class Bonds {
     return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
   }
 
-  /** Members that may be serving the group, but that a `require` rule or a signature separates from this node. The most certain reasons come first. */
+  /** Members that may be serving the group, but that a `require` rule or a different state machine separates from this node. The most certain reasons come first. */
   get keptApart(): readonly RejectedMember[] {
     // No member dials an observer, so an observer would wait forever for a rejected member's hello.
     const refused = this.#o.isObserver ? [] : this.#peersWithVerdict("refused");
@@ -250,7 +252,7 @@ export class Bonds {
       // only one of its secrets.
       const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
       if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
-      const isBlocking = refusal.refuse === CLOSE.groupNotAllowed || isSignatureRefusal(refusal.refuse, refusal.reason);
+      const isBlocking = refusal.refuse === CLOSE.groupNotAllowed || isMachineRefusal(refusal.refuse, refusal.reason);
       const isStray = isBlocking && !this.#o.mayHaveFormed();
       return isStray ? { ...refusal, reason: refusal.reason + NO_GROUP_YET } : refusal;
     }
@@ -507,9 +509,9 @@ export class Bonds {
     // An observer with a stricter rule must not block group formation.
     const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
     if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#blockers.onRefusedBy(peer, reason);
-    const isSignature = isSignatureRefusal(code, reason);
-    const text = isSignature ? reason.replace(NO_GROUP_YET, "") : reason;
-    if (isSignature && by === "peer" && !isObserver) this.#blockers.onOtherSignature(peer, text, text !== reason);
+    const isMismatch = code === CLOSE.groupMismatch;
+    const text = isMismatch ? reason.replace(NO_GROUP_YET, "") : reason;
+    if (isMismatch && by === "peer" && !isObserver) this.#blockers.onOtherMachine(peer, text, text !== reason);
     this.#handshake.report(peer, code, text);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }
@@ -584,8 +586,8 @@ export class Bonds {
       return { refuse: CLOSE.overloaded, reason: "too many members" };
     const refusal = this.#handshake.refusal(hello, stream, side, sections);
     const { isEligible, incarnation } = hello.status;
-    if (refusal !== undefined && isEligible && isSignatureRefusal(refusal.refuse, refusal.reason))
-      this.#blockers.onOtherSignature(stream.remoteId, refusal.reason, incarnation === undefined);
+    if (refusal !== undefined && isEligible && isMachineRefusal(refusal.refuse, refusal.reason))
+      this.#blockers.onOtherMachine(stream.remoteId, refusal.reason, incarnation === undefined);
     return refusal;
   }
 

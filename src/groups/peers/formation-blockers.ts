@@ -1,5 +1,6 @@
 import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
+import { isAboutNames } from "./handshake.ts";
 
 /** A rejection or hello stays valid this long, because the group still exists while the other member restarts. */
 export const REFUSED_US = 60_000_000;
@@ -10,7 +11,7 @@ export const NO_GROUP_YET = " (its group has not formed)";
 export interface RejectedMember {
   readonly peer: PeerId;
   /**
-   * - `refusing`: the member's `require` recently rejected this node, or their signatures differ.
+   * - `refusing`: the member's `require` recently rejected this node, or their state machines differ.
    * - `serving`: this node recently rejected the member, whose group has formed.
    * - `unheard`: this node rejects the member, which has sent no recent hello. Only a hello shows whether a member serves the group.
    * - `undecided`: one side has not evaluated `require` for the other yet.
@@ -18,11 +19,11 @@ export interface RejectedMember {
   readonly why: "refusing" | "serving" | "unheard" | "undecided";
   /** The rejecting member has no incarnation, so the rejection expires when it leaves. */
   readonly isStray?: boolean;
-  /** Set if the cause is the state machines' signatures. The text names both. */
-  readonly signatures?: string;
+  /** Set if the cause is the state machines. The text says how they differ. */
+  readonly mismatch?: string;
 }
 
-/** Tracks members that a `require` rule or a signature separates from this node. This node must not form the group while one of them may be serving it. */
+/** Tracks members that a `require` rule or a different state machine separates from this node. This node must not form the group while one of them may be serving it. */
 export class FormationBlockers {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
@@ -31,9 +32,13 @@ export class FormationBlockers {
   readonly #servingUs = new Map<PeerId, number>();
   /** The time of the last hello from each member that this node rejects. */
   readonly #heardUs = new Map<PeerId, number>();
-  readonly #signatures = new Map<PeerId, { readonly atUs: number; readonly text: string; readonly isStray: boolean }>();
+  readonly #mismatches = new Map<PeerId, { readonly atUs: number; readonly text: string; readonly isStray: boolean }>();
 
-  constructor(clock: Clock) {
+  readonly #expect: number;
+
+  /** @param expect - the number of members that this node needs to form the group */
+  constructor(clock: Clock, expect = 1) {
+    this.#expect = expect;
     this.#clock = clock;
   }
 
@@ -44,7 +49,7 @@ export class FormationBlockers {
     );
     const heard = new Set(this.#recentPeers(this.#heardUs));
     return [
-      ...this.#membersWithOtherSignature(isAdvertised),
+      ...this.#membersWithOtherMachine(isAdvertised),
       ...this.#recentPeers(this.#refusingUs).map((peer): RejectedMember => ({ peer, why: "refusing" })),
       ...strays.map((peer): RejectedMember => ({ peer, why: "refusing", isStray: true })),
       ...this.#recentPeers(this.#servingUs).map((peer): RejectedMember => ({ peer, why: "serving" })),
@@ -62,29 +67,32 @@ export class FormationBlockers {
     if (isOpen) this.#recordPeer(this.#servingUs, peer);
   }
 
-  /** Called when either side rejects the other's signature. @param isStray - the peer has no incarnation */
-  onOtherSignature(peer: PeerId, reason: string, isStray: boolean): void {
-    if (!this.#signatures.has(peer) && this.#signatures.size >= LIMITS.bondsMax) return;
+  /** Called when either side rejects the other's state machine. @param isStray - the peer has no incarnation */
+  onOtherMachine(peer: PeerId, reason: string, isStray: boolean): void {
+    if (!this.#mismatches.has(peer) && this.#mismatches.size >= LIMITS.bondsMax) return;
     // The reason may come from the peer, so it is reduced to one line.
     const text = reason.replace(/\p{Cc}/gu, " ");
-    this.#signatures.set(peer, { atUs: this.#clock.monotonicUs(), text, isStray });
+    this.#mismatches.set(peer, { atUs: this.#clock.monotonicUs(), text, isStray });
   }
 
   onBonded(peer: PeerId): void {
-    this.#signatures.delete(peer);
+    this.#mismatches.delete(peer);
     this.#refusingUs.delete(peer);
     this.#straysUs.delete(peer);
     this.#servingUs.delete(peer);
     this.#heardUs.delete(peer);
   }
 
-  #membersWithOtherSignature(isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
+  #membersWithOtherMachine(isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
     const apart: RejectedMember[] = [];
-    for (const [peer, { atUs, text, isStray }] of this.#signatures) {
-      if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#signatures.delete(peer);
-      else if (!isStray || isAdvertised(peer)) apart.push({ peer, why: "refusing", isStray, signatures: text });
+    for (const [peer, { atUs, text, isStray }] of this.#mismatches) {
+      if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#mismatches.delete(peer);
+      else if (!isStray || isAdvertised(peer)) apart.push({ peer, why: "refusing", isStray, mismatch: text });
     }
-    return apart;
+    // Of two sides without a group, at most one can have `expect` members while the other has fewer, so a few misconfigured nodes need not block it.
+    const isOtherSide = ({ isStray, mismatch = "" }: RejectedMember): boolean =>
+      isStray === true && isAboutNames(mismatch);
+    return apart.filter(isOtherSide).length < this.#expect ? apart.filter((member) => !isOtherSide(member)) : apart;
   }
 
   #recordPeer(timesUs: Map<PeerId, number>, peer: PeerId): void {

@@ -24,10 +24,25 @@ const REFUSED_LASTS_MS = 60_000;
 /** The section of the link's hello that holds the state machine's signature, in UTF-8. */
 const SIGNATURE_SECTION = 16;
 const SIGNATURES_DIFFER = "signatures differ at version ";
+const MACHINES_DIFFER = "state machines differ: ";
 
-/** True if a connection was rejected because of the state machines' signatures. */
-export function isSignatureRefusal(code: number, reason: string): boolean {
-  return code === CLOSE.groupMismatch && reason.startsWith(SIGNATURES_DIFFER);
+/** True if a connection was rejected because of the state machines' names, codecs or signatures. */
+export function isMachineRefusal(code: number, reason: string): boolean {
+  return code === CLOSE.groupMismatch && (reason.startsWith(SIGNATURES_DIFFER) || isAboutNames(reason));
+}
+
+/** True if the reason for a rejection is the name of the state machine or of its codec. */
+export function isAboutNames(reason: string): boolean {
+  return reason.startsWith(MACHINES_DIFFER);
+}
+
+/** What to do about a rejection with `CLOSE.groupMismatch`. */
+export function fixOfMismatch(reason: string): string {
+  if (isAboutNames(reason))
+    return "use the same name and codec on both, or stop all members and restart them with `previousNames` or `previousCodecs`";
+  if (reason.startsWith(SIGNATURES_DIFFER))
+    return "use the same settings on both, or increase `version` and keep using the previous settings while `context.version` is lower";
+  return "start a build with the group's version";
 }
 
 export interface BondRefusal {
@@ -113,7 +128,7 @@ export class BondHandshake {
       return { refuse: CLOSE.groupStaleStore, reason: doubt };
     }
     const reason =
-      this.#o.refusalOf(peer, hello.machine.version) ?? this.#stateMachineMismatch(hello.machine, sections);
+      this.#stateMachineMismatch(hello.machine, sections) ?? this.#o.refusalOf(peer, hello.machine.version);
     if (reason === undefined) return undefined;
     this.report(peer, CLOSE.groupMismatch, reason);
     return { refuse: CLOSE.groupMismatch, reason };
@@ -123,7 +138,7 @@ export class BondHandshake {
   #stateMachineMismatch(other: BondHello["machine"], sections: HelloSections | undefined): string | undefined {
     const { name, codec, version } = this.#o.machine;
     if (other.name !== name || other.codec !== codec)
-      return `state machines differ: \`${name}\` with codec \`${codec}\` on one node, \`${other.name}\` with codec \`${other.codec}\` on the other`;
+      return `${MACHINES_DIFFER}\`${name}\` with codec \`${codec}\` on one node, \`${other.name}\` with codec \`${other.codec}\` on the other`;
     const section = sections?.get(SIGNATURE_SECTION)?.subarray(0, LIMITS.signatureTextBytesMax);
     const [ours, theirs] = [this.#o.support.signature, section && Buffer.from(section).toString()];
     if (other.version !== version || ours === theirs) return undefined;

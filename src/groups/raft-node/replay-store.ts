@@ -62,6 +62,8 @@ export async function replayStore(
       for (const command of failed ?? []) if (!failures.isRecorded(command)) unrecorded.push(command);
     };
     const replica = emptyReplica(context, { failures, onBatch });
+    replica.checkStore(log?.snapshot?.state, log?.entries ?? []);
+    if (replica.failure !== undefined) throw machineFailed(replica.failure, "not-applied");
     const last = log && (await replay(replica, log, pause, upTo));
     // A command damaged the state. It is now known to fail, so the next attempt gets further.
     if (replica.damage !== undefined) load = -1;
@@ -153,7 +155,9 @@ export async function copyState(
     copy.restore(place, decoder.end());
   }
   const hasRest = raft.base.index <= copy.index;
-  const rest = (hasRest ? raft.entriesFrom(copy.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER) : []).values();
+  const entries = hasRest ? raft.entriesFrom(copy.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER) : [];
+  copy.recorded.foresee(entries);
+  const rest = entries.values();
   await pause.run(() => {
     const { done, value } = rest.next();
     if (done !== true) whileCommandsRun(() => copy.apply(value));

@@ -18,6 +18,7 @@ import { CommandsInDoubt } from "./commands-in-doubt.ts";
 import { FailureAgreement } from "./failure-agreement.ts";
 import { FailureLogger } from "./failure-logger.ts";
 import { HeldResults } from "./held-results.ts";
+import { MachineCheck } from "./machine-check.ts";
 import { copyState, rebuild, recordedIn } from "./replay-store.ts";
 import { ReplicaComparison } from "./replica-comparison.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -59,6 +60,7 @@ export class ReplicaRunner {
   readonly #agreement: FailureAgreement;
   readonly comparison: ReplicaComparison;
   readonly #repair: StateRepair;
+  readonly #machineCheck: MachineCheck;
   readonly #log: FailureLogger;
   /** Stored snapshots before this index hold a previous state, which was wrong. */
   #storedFrom: Index = 0;
@@ -89,6 +91,7 @@ export class ReplicaRunner {
     });
     // The log may record failures in uncommitted entries. That is all this member knows until there is a leader.
     for (const place of recordedIn(stored.entries)) this.failures.add(place, "doubtful");
+    this.replica.checkStore(stored.snapshot?.state, stored.entries);
     if (stored.snapshot !== undefined) this.replica.restore(stored.snapshot.mark, stored.snapshot.state);
     this.snapshots = new Snapshots({
       ...options,
@@ -98,6 +101,7 @@ export class ReplicaRunner {
       copyState: (signal) => this.#copyState(signal),
     });
     this.#applier = this.#makeApplier(options);
+    this.#machineCheck = this.#makeMachineCheck(options);
     this.inDoubt = new CommandsInDoubt(context, driver.raft);
     this.#log = new FailureLogger(context.logger, context.name);
     this.#agreement = new FailureAgreement({
@@ -139,13 +143,24 @@ export class ReplicaRunner {
       turns: context.stats.turns,
       onApplied: (entry) => {
         this.comparison.onApplied(entry);
-        context.probe?.onApply(probeSource, entry, this.replica.position);
+        context.probe?.onApply(probeSource, entry, this.replica.position, this.replica.failure !== undefined);
       },
       onProgress: () => {
         this.#agreement.update();
         context.onApplied();
       },
       onDamage: (resume) => this.#rebuildState(resume),
+    });
+  }
+
+  #makeMachineCheck({ context, incarnation }: ReplicaRunnerOptions): MachineCheck {
+    const lastOf = ({ status }: Bond): Index => (status.incarnation === incarnation ? status.last.index : 0);
+    return new MachineCheck({
+      replica: this.replica,
+      queued: () => this.#applier.last,
+      lastOfOthers: () => Math.max(0, ...context.bonds.all.map(lastOf)),
+      hold: () => this.#applier.pause(),
+      wantSnapshot: (from) => this.#onSnapshotWanted(from),
     });
   }
 
@@ -213,6 +228,7 @@ export class ReplicaRunner {
 
   /** The state can answer queries, and may be sent to others. */
   get isSound(): boolean {
+    if (this.#machineCheck.isInDoubt) return false;
     return this.replica.failure === undefined && this.replica.damage === undefined && !this.#repair.isInFlight;
   }
 
@@ -228,6 +244,7 @@ export class ReplicaRunner {
   onCommitted(entries: readonly Entry[]): void {
     this.inDoubt.onCommitted(entries);
     this.#agreement.beforeApply(entries);
+    this.#machineCheck.onCommitted(entries);
     this.#applier.push(entries);
     this.#agreement.afterApply(entries);
   }
@@ -240,7 +257,7 @@ export class ReplicaRunner {
     this.#isUnrepairable = false;
     this.#repair.onRestored();
     this.comparison.onRestored();
-    this.#applier.restore(place, state);
+    this.#machineCheck.restore(state.machine.name, () => this.#applier.restore(place, state));
     this.#o.context.onRestored();
   }
 
@@ -308,6 +325,7 @@ export class ReplicaRunner {
     this.#repair.tick(count);
     this.comparison.tick(count);
     this.snapshots.tick();
+    this.#machineCheck.tick(this.#o.leader() !== undefined && !this.#o.driver.isLeader);
     const place = this.snapshots.snapshotter.isOverdue ? this.#snapshotPosition() : undefined;
     if (place !== undefined) this.#applier.takeOverdueSnapshot(place);
   }

@@ -48,7 +48,7 @@ export interface ReplicaFacts {
   readonly raisedTermBase?: number | undefined;
   /** What the log may hold. */
   readonly agreed: Support | undefined;
-  /** The state machine's name, and the lowest version that can restore the chunks. */
+  /** The state machine's name (see `snapshotNameOf`), and the lowest version that can restore the chunks. */
   readonly machine: { readonly name: string; readonly version: number };
 }
 
@@ -168,8 +168,16 @@ export class SnapshotDecoder {
   #count = 0;
   #isEnded = false;
 
-  /** @param chunks - collects the chunks for the state machine that will restore them */
-  constructor(chunks: ChunkCollector) {
+  readonly #mayBeForeign: boolean;
+  #rejection: { readonly cause: unknown } | undefined;
+
+  /**
+   * @param chunks - collects the chunks for the state machine that will restore them
+   * @param mayBeForeign - a different state machine may have written them. If the collector throws, the error is then thrown when the chunks are read,
+   *   so that the caller can compare the names first
+   */
+  constructor(chunks: ChunkCollector, mayBeForeign = false) {
+    this.#mayBeForeign = mayBeForeign;
     this.#chunks = chunks;
   }
 
@@ -223,7 +231,11 @@ export class SnapshotDecoder {
     if (!this.#isEnded || this.#from < this.#to || this.#facts === undefined || sessions === undefined) {
       throw new DecodeError("snapshot is truncated");
     }
-    return { ...this.#facts, sessions, chunks: this.#chunks };
+    const rejection = this.#rejection;
+    const fail = (): never => {
+      throw rejection?.cause;
+    };
+    return { ...this.#facts, sessions, chunks: rejection === undefined ? this.#chunks : { [Symbol.iterator]: fail } };
   }
 
   #continueReadingSessions(reading: Iterator<void, SessionTable, void>): true {
@@ -253,8 +265,13 @@ export class SnapshotDecoder {
   }
 
   #onChunk(chunk: unknown): void {
-    this.#chunks.add(chunk);
     this.#count++;
+    try {
+      if (this.#rejection === undefined) this.#chunks.add(chunk);
+    } catch (cause) {
+      if (!this.#mayBeForeign) throw cause;
+      this.#rejection = { cause };
+    }
   }
 
   #onEnd(reader: ByteReader): void {

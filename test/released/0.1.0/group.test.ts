@@ -1,4 +1,4 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -58,6 +58,22 @@ test("a group that a command halted under 0.1.0 goes on without that command, al
       equal((await group.execute({ sell: { seat: "2A", guest: { name: "eve" } } })).result, names.length);
       await network.close();
     }
+  }));
+
+test("a data directory of 0.1.0 adopts the first state machine that can apply it, and then rejects others", () =>
+  withFiles(GROUP.files, async (dataDir) => {
+    const { state, commands, queries } = machine;
+    const renamed = mosaik.defineMachine("inventory", { state, commands, queries });
+    const entriesWith = async (opener: typeof machine): Promise<number> => {
+      const network = await mosaik.Network.create(name, { ...BARE, dataDir });
+      const group = network.groups.join(groupName, { machine: opener, expect: 1 });
+      return (await group.query("entries").finally(() => network.close())).result;
+    };
+    const unrelated = mosaik.defineMachine("unrelated", { state, commands: {}, queries }) as never;
+    await rejects(entriesWith(unrelated), { code: "machine-failed", message: /does not define it/ });
+    equal(await entriesWith(renamed), RECORDED_STATE.entries);
+    await rejects(entriesWith(machine), { code: "machine-failed", message: /`previousNames: \["inventory"\]`/ });
+    equal(await entriesWith(renamed), RECORDED_STATE.entries);
   }));
 
 test("an export of 0.1.0 makes a group", async () => {
