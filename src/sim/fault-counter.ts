@@ -132,6 +132,7 @@ const APPLICATION_FAULTS = [
  * - `install-death`: members that died while a snapshot replaced their log
  * - `throw`: commands that threw, and whose callers got the error
  * - `deploy`: all releases of the state machine were rolled out to the nodes, one after the other
+ * - `wrong-deploy`: deploys of a state machine with a different name or codec, which were corrected
  * - `drift`: differences between replicas that were found
  */
 const FAULT_KINDS = [
@@ -149,6 +150,7 @@ const FAULT_KINDS = [
   "install-death",
   "throw",
   "deploy",
+  "wrong-deploy",
   "drift",
 ] as const;
 

@@ -95,6 +95,8 @@ export class Simulation {
   hasIpv6Alone = false;
   /** Nodes may log that replicas differ. Otherwise such a message is a violation. */
   mayDiffer = false;
+  /** Logged errors that match do not end the run. */
+  expectedErrors: RegExp | undefined;
   readonly #nodes = new Map<string, SimulatedNode>();
   readonly #names = new Map<string, string>();
 
@@ -515,7 +517,8 @@ export class SimulatedNode {
       error: (fields, message) => {
         const { cause } = fields as { readonly cause?: unknown };
         if (message.startsWith("rival-incarnation") && this.#simulation.invariants.areRivalsAllowed) return;
-        if (message.startsWith(CALL_FAILED)) return this.#addToTrace(`logs: ${message}`);
+        if (message.startsWith(CALL_FAILED) || this.#simulation.expectedErrors?.test(message))
+          return this.#addToTrace(`logs: ${message}`);
         if (message === REPAIRED && this.#simulation.mayDiffer) return this.#simulation.faults.count("drift");
         const isUndecided = message.startsWith(OPEN) || message.startsWith(UNDECIDED);
         if (isUndecided && this.#simulation.mayDiffer) return this.#addToTrace(`logs: ${message}`);

@@ -1,5 +1,5 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
-import type { GroupCode } from "../../../../src/groups/index.ts";
+import type { AnyMachine, GroupCode } from "../../../../src/groups/index.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { type Problem, type Release, workloadMachine } from "./workload-machine.ts";
 
@@ -55,6 +55,8 @@ export function drawBuilds(
 
 /** The builds that nodes run. A process keeps the release of its start. */
 export class Builds {
+  /** Returns the state machine that a node gets by mistake, if any. */
+  substitute: ((node: SimulatedNode) => AnyMachine | undefined) | undefined;
   readonly #random: SeededRandom;
   readonly #plan: BuildPlan;
   readonly #running = new Map<string, Release>();

@@ -25,6 +25,7 @@ import { rollBack } from "./rollback.ts";
 import type { Episode, LastActs, NodeEpisodeContext } from "./scene.ts";
 import { PendingCalls } from "./waits.ts";
 import { Client, WORKLOAD_GROUP } from "./workload.ts";
+import { deployWrongMachine } from "./wrong-deploy.ts";
 
 export interface NodeRunOptions {
   readonly keepTrace?: boolean;
@@ -292,7 +293,10 @@ class NodeRun {
       ? { leadership: "observer" }
       : { leadership: leadershipOf.get(node.name), expect: node.name === wrongExpectOf ? expect + 1 : expect };
     const options: RoleOptions & OpenOptions = { ...role, tuning: this.plan.tuning };
-    node.join(WORKLOAD_GROUP, { ...options, machine: () => this.#builds.machineOf(node) });
+    node.join(WORKLOAD_GROUP, {
+      ...options,
+      machine: () => this.#builds.substitute?.(node) ?? this.#builds.machineOf(node),
+    });
     this.#cast.recordStore(node);
     this.#waits.watch(node, "closed", this.#cast.groupOf(node).closed);
   }
@@ -439,6 +443,7 @@ class NodeRun {
     };
     await rollBack(acts);
     await this.#expectReplaced();
+    await deployWrongMachine(acts, this.#builds);
     await driftApart(acts, this.#builds);
     if (this.plan.style === "disks") await dieAtABadMoment(acts);
   }

@@ -1,0 +1,71 @@
+import { MosaikError } from "../../../../src/env/index.ts";
+import { type AnyMachine, defineMachine, defineStateMachine, type Group } from "../../../../src/groups/index.ts";
+import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
+import type { Builds } from "./builds.ts";
+import type { LastActs } from "./scene.ts";
+import { WORKLOAD_GROUP } from "./workload.ts";
+import { workloadMachine } from "./workload-machine.ts";
+
+/**
+ * In some runs one node, several or all of them restart with a state machine that has a different name or codec, until the deploy is corrected. None of
+ * them may serve meanwhile. The final checks then show whether the data is intact.
+ */
+export async function deployWrongMachine(acts: LastActs, builds: Builds): Promise<void> {
+  const { simulation, plan, cast, onRestarted, expect } = acts;
+  const random = simulation.random.fork("wrong deploy");
+  if (!plan.isDurable || plan.style === "rivals" || !random.chance(1, 3)) return;
+  await expect("all are online before a wrong deploy", () => cast.areAllOnline);
+  const { nodes, trace } = simulation;
+  const some = nodes.filter(() => random.chance(1, 2));
+  const wrong = some.length === 0 || random.chance(1, 3) ? nodes : some;
+  const machine = random.pick([withOtherName, withOtherCodec])(builds);
+  const restart = async (): Promise<void> => {
+    const silent = random.chance(1, 3);
+    for (const node of wrong) node.crash({ silent });
+    for (const node of wrong) {
+      await simulation.sleep(random.between(1, 300));
+      await node.restart();
+    }
+  };
+
+  trace.add("sim", `a wrong deploy reaches ${wrong.map(({ name }) => name).join(", ")}`);
+  simulation.expectedErrors = /but this build has (state machine|codec)/;
+  builds.substitute = (node) => (wrong.includes(node) ? machine : undefined);
+  await restart();
+  const timeoutMs = random.between(500, 8_000);
+  // A halted member fails the call immediately, but keeps voting.
+  await Promise.all([simulation.sleep(timeoutMs), ...wrong.map((node) => assertDoesNotServe(node, timeoutMs))]);
+
+  builds.substitute = undefined;
+  await restart();
+  simulation.expectedErrors = undefined;
+  for (const node of wrong) onRestarted(node);
+  await expect("all are online after a wrong deploy was corrected", () => cast.areAllOnline);
+  simulation.faults.count("wrong-deploy");
+}
+
+async function assertDoesNotServe(node: SimulatedNode, timeoutMs: number): Promise<void> {
+  const group: Group<AnyMachine> = node.group(WORKLOAD_GROUP);
+  try {
+    await group.execute({ write: { key: "wrong", value: 0 } } as never, { timeoutMs });
+  } catch (error) {
+    if (!MosaikError.is(error)) throw error;
+    return;
+  }
+  throw new RunViolation("deploys", `${node.name} acknowledged a write with a different state machine`);
+}
+
+function withOtherName({ release }: Builds): AnyMachine {
+  const { state, commands, queries } = workloadMachine({ ...release, isFrail: () => false, isDrifting: () => false });
+  return defineMachine("other-workload", { version: release.version, state, commands, queries });
+}
+
+/** It accepts any command and any snapshot, so that only the recorded codec can stop it. */
+function withOtherCodec({ release }: Builds): AnyMachine {
+  return defineStateMachine("workload", {
+    version: release.version,
+    codec: { name: "nothing", encode: () => new Uint8Array(1), decode: () => null },
+    create: () => ({ apply: () => null, query: () => null, snapshot: () => [], restore: () => {} }),
+  });
+}
