@@ -123,6 +123,16 @@ const APPLICATION_FAULTS = [
 ] as const;
 
 /**
+ * Actions of an autoscaler, which can only start, close and kill processes.
+ *
+ * - `scale-up`: fleets that grew until all members were ready
+ * - `scale-down`: fleets that shrank to the floor, and then survived a rolling restart
+ * - `full-stop`: groups that came back after all members had closed
+ * - `short-lived`: members that joined and exited soon after
+ */
+const SCALING_FAULTS = ["scale-up", "scale-down", "full-stop", "short-lived"] as const;
+
+/**
  * All kinds of faults. These are in none of the lists above:
  *
  * - `rival`: members that reported a split brain
@@ -143,6 +153,7 @@ const FAULT_KINDS = [
   ...NAT_FAULTS,
   ...OPERATOR_FAULTS,
   ...APPLICATION_FAULTS,
+  ...SCALING_FAULTS,
   "rival",
   "discard",
   "rolled-back",

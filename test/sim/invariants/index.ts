@@ -77,7 +77,20 @@ export type JobInvariantName =
   | "job-follows"
   | "job-after";
 
+/** Names of the invariants of scaling. */
+export type ScalingInvariantName =
+  | "survives-scaling"
+  | "keeps-floor"
+  | "votes-on-disk"
+  | "closing-gets-no-vote"
+  | "ready-with-votes"
+  | "nothing-left"
+  | "full-stop"
+  | "names-missing-voters"
+  | "jobs-survive-close";
+
 type OwnInvariantName =
+  | ScalingInvariantName
   | JobInvariantName
   | StreamInvariantName
   | ServiceInvariantName

@@ -15,6 +15,7 @@ import {
   runSeedJobs,
   runSeedMixed,
   runSeedNodes,
+  runSeedScaling,
   runSeedServices,
   runSeedStreams,
   runStory,
@@ -37,8 +38,9 @@ class UsageError extends Error {}
 const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--json] [--help]
 
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
-streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues.
---story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories or jobs;
+streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
+and every third scales a service up and down.
+--story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, jobs or scaling;
 mixed, collections and jobs next to members of the latest release, which needs the git history;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
@@ -52,6 +54,7 @@ const PARTS = [
   "collections",
   "histories",
   "jobs",
+  "scaling",
   "mixed",
   "streams",
   "hostile",
@@ -145,6 +148,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "collections") return runSeedCollections;
   if (name === "histories") return runSeedHistories;
   if (name === "jobs") return runSeedJobs;
+  if (name === "scaling") return runSeedScaling;
   if (name === "mixed") return runSeedMixed;
   if (name === "streams") return runSeedStreams;
   if (name === "hostile") return runSeedHostile;

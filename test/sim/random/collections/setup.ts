@@ -17,7 +17,11 @@ export function newContext(simulation: Simulation, plan: CollectionsRunContext["
 }
 
 /** Fails the run if the member's group closes with an error. */
-export function failIfEnded({ simulation }: CollectionsRunContext, { node, group }: Home, closed = group.closed): void {
+export function failIfEnded(
+  { simulation }: Pick<CollectionsRunContext, "simulation">,
+  { node, group }: Home,
+  closed = group.closed,
+): void {
   void closed.then((cause) => {
     if (cause !== undefined)
       simulation.world.fail(new RunViolation("no-bug", `the group of ${node.name} ended: ${cause}`, cause));
