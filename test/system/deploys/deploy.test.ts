@@ -1,5 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
+import { repeatedJobsIn } from "./autoscale.ts";
 import { problemsOf } from "./deploy.ts";
 
 const report = { acknowledged: 3, slowestMs: 1, failures: [] };
@@ -16,4 +17,9 @@ test("a write that is lost, came twice or failed is a problem, and nothing else 
   deepEqual(problemsOf({ ...report, failures: ["write 4: late"], page: { upTo: 4, ahead: [], twice: 0 } }), [
     "write 4: late",
   ]);
+});
+
+test("a job that started more than once is a problem", () => {
+  deepEqual(repeatedJobsIn("1\n2\n12\n"), []);
+  deepEqual(repeatedJobsIn("1\n2\n1\n"), ["job 1 ran 2 times"]);
 });

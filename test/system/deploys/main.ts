@@ -5,11 +5,25 @@
  *
  * Each host is a separate network namespace, so this needs root and `ip` (Debian's iproute2).
  *
- * Exit codes: 0 no write was lost and no request refused; 1 some were; 2 wrong usage, or no namespaces on this host.
+ * Exit codes: 0 no write was lost, no request failed and no job ran twice; 1 otherwise; 2 wrong usage, or no namespaces on this host.
  */
 import { parseArgs } from "node:util";
-import { deploy, PLANS, type Plan } from "./deploy.ts";
+import { autoscale } from "./autoscale.ts";
+import { deploy, type Outcome } from "./deploy.ts";
 import { whyNoMachines } from "./machines.ts";
+
+interface Plan {
+  readonly name: string;
+  readonly run: (times: number) => Promise<Outcome>;
+}
+
+const PLANS: readonly Plan[] = [
+  { name: "restart-memory", run: (times) => deploy({ isDurable: false, isReplacement: false }, times) },
+  { name: "restart-disk", run: (times) => deploy({ isDurable: true, isReplacement: false }, times) },
+  { name: "replace-memory", run: (times) => deploy({ isDurable: false, isReplacement: true }, times) },
+  { name: "replace-disk", run: (times) => deploy({ isDurable: true, isReplacement: true }, times) },
+  { name: "autoscale", run: autoscale },
+];
 
 const NAMES = PLANS.map(({ name }) => name).join("|");
 const USAGE = `usage: npm run deploys [-- --times N] [--only ${NAMES}]`;
@@ -39,7 +53,7 @@ async function run(): Promise<number> {
   let isRight = true;
   for (const plan of wanted.plans) {
     try {
-      const { acknowledged, slowestMs, problems } = await deploy(plan, wanted.times);
+      const { acknowledged, slowestMs, problems } = await plan.run(wanted.times);
       for (const problem of problems) console.error(`${plan.name}: ${problem}`);
       const stats = `${acknowledged} writes were acknowledged, the slowest after ${slowestMs} ms`;
       console.log(`${plan.name}: ${wanted.times} deploys; ${stats}; ${problems.length} problems`);
