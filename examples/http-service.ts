@@ -22,7 +22,6 @@ const network = await Network.fromEnv("shop");
 const visits = network.groups.join("visits", { machine: Visits, expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
 // Serves /livez, /readyz and /metrics. This service cannot work without its group, so probes use /readyz?group=visits.
 const health = handler(network);
-let hasLeft = false;
 
 const server = createServer((request, response) => {
   // Otherwise a keep-alive connection would delay shutdown.
@@ -30,12 +29,7 @@ const server = createServer((request, response) => {
   health(request, response, () => void answer(request, response));
 });
 
-async function answer({ method, url }: IncomingMessage, response: ServerResponse): Promise<void> {
-  // Scale-down scripts poll this. They cannot use readiness, because that also fails during a leader election.
-  if (url === "/left") {
-    response.writeHead(hasLeft ? 200 : 503).end();
-    return;
-  }
+async function answer({ method }: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
     const { result } = await (method === "POST" ? visits.execute("add") : visits.query("count"));
     response.end(`${result}\n`);
@@ -52,19 +46,8 @@ console.log(`http://localhost:${(server.address() as AddressInfo).port}`);
 process.once("SIGTERM", async () => {
   server.close(); // stops accepting connections and finishes in-flight requests
   await once(server, "close", { signal: AbortSignal.timeout(10_000) }).catch(() => {});
-  await network.close(); // transfers leadership
+  await network.close(); // hands over leadership and, if needed, its vote
   process.exit();
-});
-
-// Send SIGUSR2 before removing this node permanently. The process does not exit, because it would be restarted and rejoin the group.
-process.on("SIGUSR2", async () => {
-  try {
-    await visits.leave();
-    hasLeft = true;
-    console.log("left the group: this node may be removed");
-  } catch (error) {
-    console.error(`still in the group: ${error}`);
-  }
 });
 
 // If the member stops with an error, exit so that the process is restarted.

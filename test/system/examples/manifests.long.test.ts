@@ -3,7 +3,7 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ask, Cluster, check, type Member, untilLeft, untilReady } from "./members.ts";
+import { ask, Cluster, check, type Member, untilReady, untilVoters } from "./members.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -85,6 +85,8 @@ function readUnit(path: string): ReadonlyMap<string, readonly string[]> {
 
 const CONTAINER = "spec.template.spec.containers.0";
 const orders = readObjects("examples/kubernetes/orders.yaml");
+const checkout = readObjects("examples/kubernetes/checkout.yaml");
+const autoscaler = checkout.get("HorizontalPodAutoscaler checkout");
 const visits = readObjects("examples/kubernetes/visits.yaml");
 const compose = at(parseYaml(read("examples/compose/compose.yaml")), "services.visits");
 const unit = readUnit("examples/systemd/orders.service");
@@ -97,6 +99,7 @@ async function end(member: Member): Promise<void> {
 describe("the manifests fit together", () => {
   for (const [name, objects, pods] of [
     ["orders", orders, orders.get("StatefulSet orders")],
+    ["checkout", checkout, checkout.get("StatefulSet checkout")],
     ["visits", visits, visits.get("Deployment visits")],
   ] as const) {
     it(`kubernetes/${name}.yaml`, () => {
@@ -124,19 +127,29 @@ describe("the manifests fit together", () => {
       equal(env["MOSAIK_BOOTSTRAP"], `${name}:7000`);
       equal(env["MOSAIK_LISTEN"], "[::]:7000");
       for (const service of [peers, clients]) equal(at(service, "spec.ipFamilyPolicy"), "PreferDualStack");
-      equal(env["MOSAIK_EXPECT"], at(pods, "spec.replicas"));
+      equal(env["MOSAIK_EXPECT"], at(pods, "spec.replicas") ?? at(autoscaler, "spec.minReplicas"));
       equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), "/readyz?group=visits");
       equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
     });
   }
 
   it("a StatefulSet starts all at once, and its members are on their volumes; a Deployment's are in memory", () => {
-    const set = orders.get("StatefulSet orders");
-    equal(at(set, "spec.serviceName"), "orders");
-    equal(at(set, "spec.podManagementPolicy"), "Parallel");
-    equal(at(set, `${CONTAINER}.volumeMounts.0.mountPath`), variablesOf(set)["MOSAIK_DATA_DIR"]);
-    equal(at(set, `${CONTAINER}.volumeMounts.0.name`), at(set, "spec.volumeClaimTemplates.0.metadata.name"));
+    for (const [name, objects] of Object.entries({ orders, checkout })) {
+      const set = objects.get(`StatefulSet ${name}`);
+      equal(at(set, "spec.serviceName"), name);
+      equal(at(set, "spec.podManagementPolicy"), "Parallel");
+      equal(at(set, `${CONTAINER}.volumeMounts.0.mountPath`), variablesOf(set)["MOSAIK_DATA_DIR"]);
+      equal(at(set, `${CONTAINER}.volumeMounts.0.name`), at(set, "spec.volumeClaimTemplates.0.metadata.name"));
+    }
     equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_DATA_DIR"], undefined);
+  });
+
+  it("only the autoscaler sets the size of its StatefulSet, by a resource that the pods request", () => {
+    const target = (field: string) => at(autoscaler, `spec.scaleTargetRef.${field}`);
+    const set = checkout.get(`${target("kind")} ${target("name")}`);
+    equal(at(set, "apiVersion"), target("apiVersion"));
+    equal(at(set, "spec.replicas"), undefined);
+    ok(at(set, `${CONTAINER}.resources.requests.${at(autoscaler, "spec.metrics.0.resource.name")}`) !== undefined);
   });
 
   it("a backup is restored to the first volume of the StatefulSet, in a pod that is no member", () => {
@@ -157,7 +170,8 @@ describe("the manifests fit together", () => {
 
   it("docs/operating/deploy.md names the workloads that are there", () => {
     const workloads = read("docs/operating/deploy.md").match(/\b(deployment|statefulset)\/\w+/g) ?? [];
-    deepEqual([...new Set(workloads)], ["statefulset/orders"]);
+    ok(workloads.length > 0);
+    for (const workload of workloads) match(workload, /^statefulset\/(orders|checkout)$/);
   });
 });
 
@@ -214,10 +228,11 @@ function violationsOf(pod: Yaml | undefined): readonly string[] {
 describe("the pods run without privileges", () => {
   const member = at(orders.get("StatefulSet orders"), "spec.template");
   const restore = readObjects("examples/kubernetes/restore.yaml").get("Pod orders-restore");
-  const pods = [member, restore, at(visits.get("Deployment visits"), "spec.template")];
+  const scaled = at(checkout.get("StatefulSet checkout"), "spec.template");
+  const pods = [member, scaled, restore, at(visits.get("Deployment visits"), "spec.template")];
 
   it("they meet the `restricted` Pod Security Standard, which a careless pod does not", () => {
-    deepEqual(pods.map(violationsOf), [[], [], []]);
+    deepEqual(pods.map(violationsOf), [[], [], [], []]);
     const careless = {
       spec: { hostPID: "true", containers: [{ name: "a" }], volumes: [{ name: "a", hostPath: { path: "/" } }] },
     };
@@ -234,29 +249,30 @@ describe("the pods run without privileges", () => {
     for (const pod of pods)
       deepEqual([at(pod, "spec.securityContext.runAsUser"), at(pod, "spec.securityContext.runAsGroup")], [user, group]);
     equal(at(member, "spec.securityContext.fsGroup"), group);
-    deepEqual(at(restore, "spec.securityContext"), at(member, "spec.securityContext"));
+    for (const pod of [restore, scaled]) deepEqual(at(pod, "spec.securityContext"), at(member, "spec.securityContext"));
     const folder = at(member, "spec.containers.0.volumeMounts.0.mountPath");
     match(dockerfile, new RegExp(`install -d -o ${user} -g ${group} .*${folder}$[^]*^VOLUME ${folder}$`, "m"));
   });
 });
 
 describe("members run with the environment of their manifest", () => {
-  it("StatefulSet: a member that leaves is not ready, and the others need it no more", async () => {
-    await using cluster = await Cluster.of(variablesOf(orders.get("StatefulSet orders")));
-    const members = await Promise.all([1, 2, 3].map((number) => cluster.start(number, "orders")));
-    await Promise.all(members.map((member) => untilReady(member)));
-    const [ada, ...leaving] = members as [Member, Member, Member];
+  it("StatefulSet, with or without an autoscaler: after scaling from five to three by SIGTERM, one more may be down", async () => {
+    const env = variablesOf(checkout.get("StatefulSet checkout"));
+    deepEqual(variablesOf(orders.get("StatefulSet orders")), { ...env, MOSAIK_BOOTSTRAP: "orders:7000" });
+    await using cluster = await Cluster.of(env);
+    const start = async (numbers: readonly number[]): Promise<readonly Member[]> => {
+      const members = await Promise.all(numbers.map((number) => cluster.start(number, "checkout")));
+      await Promise.all(members.map((member) => untilReady(member)));
+      return members;
+    };
+    const [ada, bob] = (await start([1, 2, 3])) as [Member, Member, Member];
+    const extra = await start([4, 5]);
+    await untilVoters(ada, 5);
     equal(await ask(ada.url, "POST"), "200 1");
-    for (const member of leaving) {
-      member.process.kill("SIGUSR2");
-      await untilLeft(member);
-      equal(await ask(`${member.url}/readyz?group=visits`), "503 group visits is not open on this node");
-      equal(await ask(`${member.url}/livez`), "200 ok");
-    }
-    await Promise.all(leaving.map(end));
-    equal(await ask(ada.url, "POST"), "200 2");
+    await Promise.all(extra.map(end));
     await end(ada);
-    const again = await cluster.start(1, "orders");
+    equal(await ask(bob.url, "POST"), "200 2");
+    const [again] = (await start([1])) as [Member];
     equal(await ask(again.url, "POST"), "200 3");
   });
 

@@ -116,16 +116,16 @@ export function ask(url: string, method = "GET"): Promise<string> {
 
 /** As a readiness probe sees it. */
 export function untilReady({ url }: Member): Promise<void> {
-  return untilWell(`${url}/readyz?group=visits`);
+  return untilAnswer(`${url}/readyz?group=visits`, /^200 /);
 }
 
-export function untilLeft({ url }: Member): Promise<void> {
-  return untilWell(`${url}/left`);
+export function untilVoters({ url }: Member, count: number): Promise<void> {
+  return untilAnswer(`${url}/metrics`, new RegExp(`^mosaik_group_voters\\{.*\\} ${count}$`, "m"));
 }
 
-async function untilWell(url: string): Promise<void> {
-  for (let probe = 0; !(await ask(url)).startsWith("200 "); probe++) {
-    if (probe === PROBES_MAX) throw new Error(`${url} never answered 200`);
+async function untilAnswer(url: string, wanted: RegExp): Promise<void> {
+  for (let probe = 0; !wanted.test(await ask(url)); probe++) {
+    if (probe === PROBES_MAX) throw new Error(`the answer of ${url} never matched ${wanted}`);
     await sleep(PROBE_EVERY_MS);
   }
 }
