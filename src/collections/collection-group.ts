@@ -175,10 +175,8 @@ class Handle implements CollectionGroup {
   }
   close(options?: Wait): Promise<void> {
     return this.#closer.close(options, async () => {
-      const { signal } = this.#closer;
-      await this.#release(signal);
-      // With a signal, `close` may reject before the group has closed.
-      await this.#group.close({ signal }).catch(() => this.#group.close());
+      await this.#release(this.#closer.signal);
+      await this.#group.close();
     });
   }
   [Symbol.asyncDispose](): Promise<void> {

@@ -2,6 +2,12 @@ import type { CollectionsRegistry } from "../collections/index.ts";
 import { type Env, LIMITS, onceAborted } from "../env/index.ts";
 import type { ServiceRegistry } from "../services/index.ts";
 
+/** An application that wants a longer grace period closes its workers or servers before the network, which counts as draining too. */
+export function workOf(collections: CollectionsRegistry, services: ServiceRegistry): "none" | "running" | "draining" {
+  if (collections.hasClosingWorker || services.hasClosingServer) return "draining";
+  return collections.hasQueueTasks || services.hasServers ? "running" : "none";
+}
+
 /**
  * Stops taking jobs and calls, and gives the running ones one grace period together, because each may depend on the other. Then it aborts the rest.
  * Resolves once the groups have recorded every job, or have had their time for that.

@@ -22,7 +22,6 @@ import {
   type Logger,
   MosaikError,
   mosaikError,
-  onceAborted,
   orAborted,
   type Problem,
   Problems,
@@ -50,7 +49,7 @@ import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
 import { INTERNALS, type NodeInternals } from "./adapter-internals.ts";
 import { checkSharedPort } from "./check-shared-port.ts";
-import { drainWork } from "./drain-work.ts";
+import { drainWork, workOf } from "./drain-work.ts";
 import { LiveOptionUpdates } from "./live-option-updates.ts";
 import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
@@ -192,7 +191,7 @@ export class Node {
       probe,
       code: world.groupCode,
       events: this.#events,
-      hasWork: () => this.#collections.hasQueueTasks || this.#services.hasServers,
+      work: () => workOf(this.#collections, this.#services),
       onJoined: (joined) => this.#metrics.addGroup(joined),
     });
     this.#collections = this.#makeCollections(env, identity.peerId, logger);
@@ -471,12 +470,11 @@ export class Node {
     const { slot, dataDir } = this.#options;
     const { signal } = this.#closer;
     this.#groups.drain();
-    onceAborted(signal, () => this.#groups.giveUp());
     if (slot !== undefined && dataDir === undefined && cause === undefined)
       await waitForSuccessor(this.#world.env, slot.siblings, () => !signal.aborted && this.#isVoterWithoutSuccessor());
     this.#adminServer?.close();
     // Steps 1 to 3: stop taking work, drain it, and hand back the rest. Running handlers may use everything else.
-    if (this.#collections.hasQueueTasks || this.#services.hasServers)
+    if (workOf(this.#collections, this.#services) !== "none")
       await drainWork(this.#world.env, this.#collections, this.#services, signal);
     // Step 4: release locks and then votes. Only now, because the groups had to record the work.
     await Promise.all([

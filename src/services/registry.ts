@@ -139,6 +139,11 @@ export class ServiceRegistry implements Services {
     return stats;
   }
 
+  get hasClosingServer(): boolean {
+    for (const server of this.#servers.keys()) if (server.isClosing) return true;
+    return false;
+  }
+
   get hasServers(): boolean {
     return this.#servers.size > 0;
   }

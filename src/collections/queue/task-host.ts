@@ -45,6 +45,8 @@ export interface QueueTaskHostOptions {
 
 /** A worker, a schedule, a follower, or the waiting calls of `run`. */
 export interface HostedTask {
+  /** It takes no more work, and still has some to finish. */
+  readonly isClosing?: boolean;
   readonly queue: string;
   /** What it needs to know of: the changes of its queue, those of one schedule's mark, or any change of the group. */
   readonly interest: "queue" | { readonly mark: string } | "group";
@@ -107,6 +109,11 @@ export class QueueTaskHost {
 
   get isSuspended(): boolean {
     return this.#suspensions > 0;
+  }
+
+  get hasClosingTask(): boolean {
+    for (const task of this.#tasks) if (task.isClosing === true) return true;
+    return false;
   }
 
   get hasTasks(): boolean {

@@ -111,6 +111,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     return this.settings.concurrency - this.#attempts.size - this.#taken.length;
   }
 
+  get isClosing(): boolean {
+    return this.#isClosing;
+  }
+
   get #isStopping(): boolean {
     return this.#isClosing || this.host.isSuspended;
   }

@@ -13,7 +13,6 @@ import {
   type LogUnknown,
   type MosaikError,
   mosaikError,
-  onceAborted,
   type Receipt,
   requireCalls,
   type Subscription,
@@ -295,7 +294,6 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       this.#ended.abort(mosaikError("closed", "this handle is closed"));
       for (const watch of [...this.#watches]) watch.end();
       this.#member.conditions.notify();
-      if (this.#member.isClosed) onceAborted(this.#closer.signal, () => this.#member.shutdown.giveUp());
     }
     return this.#closer.wait(options, closing);
   }

@@ -99,8 +99,8 @@ export type GroupsContext = Pick<
   readonly hasLastingIdentity?: boolean | undefined;
   /** Voters that are remembered from earlier runs. Default: none. */
   readonly knownVoters?: KnownVoters;
-  /** This node has workers or servers, so voters that close stay a moment in case it closes too. */
-  readonly hasWork?: () => boolean;
+  /** The state of this node's workers and servers, for which closing voters may stay. */
+  readonly work?: JoinOptions["work"];
   /** Called with each new member. The returned function is called when the member closes. */
   readonly onJoined?: (joined: JoinedMember) => () => void;
   /** Makes this node behave as an older or newer build, for tests of upgrades. */
@@ -249,11 +249,6 @@ export class GroupRegistry implements Groups {
   drain(): void {
     this.#spreader.drain();
     for (const { member } of this.#joined.values()) member.closeProtocol.announce();
-  }
-
-  /** Makes `close` stop waiting for other members. */
-  giveUp(): void {
-    for (const { member } of this.#joined.values()) member.shutdown.giveUp();
   }
 
   /** Transfers leadership and closes all members. Further calls return the same promise. */

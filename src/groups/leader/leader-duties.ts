@@ -74,12 +74,10 @@ export class LeaderDuties {
       replica: options.replica,
     });
     this.chosen = new ChosenLeader(() => options.context.env.clock.monotonicUs());
-    this.history = new MemberHistory(
-      () => options.context.env.clock.monotonicUs() / 1_000,
-      () => options.driver.raft.voters,
-    );
+    const nowMs = (): number => options.context.env.clock.monotonicUs() / 1_000;
+    this.history = new MemberHistory(nowMs, () => options.driver.raft.voters);
     this.recordOwnStatus();
-    this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member));
+    this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member), nowMs);
     this.#sessionExpiry = this.#newSessionExpiry();
   }
 
@@ -179,7 +177,8 @@ export class LeaderDuties {
     this.#answerClosingMembers(isSettled, this.#voterManager);
     if (change !== undefined && isSettled && this.#mayAppend)
       this.#changeVotersIfResponsive(count, change, this.#appender, this.#voterManager);
-    this.#transferIfClosing();
+    // A transfer takes several round trips, so the votes of the others move first.
+    if (change === undefined && isSettled) this.#transferIfClosing();
     this.#graceTicks -= count;
     if (this.#graceTicks < 0) this.#transferIfReluctant();
   }
@@ -380,7 +379,7 @@ export class LeaderDuties {
     appender: LeaderAppender,
     voterManager: VoterManager,
   ): void {
-    const answer = this.#rollCall.ask(count, change);
+    const answer = this.#rollCall.ask(count, change, voterManager.learners);
     if (answer === "silent" && change.newcomer !== undefined) voterManager.onSilent(change.newcomer);
     if (answer !== "there") return;
     const { logger, groupId } = this.#o.context;

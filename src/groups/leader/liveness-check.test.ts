@@ -18,7 +18,11 @@ const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId
 function answerTo(change: MembershipChange, there: readonly MemberId[]): string {
   let request = 0;
   const bondOf = (member: MemberId) => ({ member, send: (frame: { request: number }) => (request = frame.request) });
-  const call = new LivenessCheck(ADA, (member) => bondOf(member) as unknown as Bond);
+  const call = new LivenessCheck(
+    ADA,
+    (member) => bondOf(member) as unknown as Bond,
+    () => 0,
+  );
   call.ask(1, change);
   for (const member of there) call.onAnswer({ member } as Bond, request);
   return call.ask(1, change);

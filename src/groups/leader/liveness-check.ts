@@ -6,12 +6,17 @@ import type { MembershipChange } from "./voter-change-rule.ts";
 /** A live member answers within this time. */
 const ANSWER_TICKS = 1_000 / TICK_MS;
 
+/** Moving the votes of a fleet takes several changes within a few seconds, so those that start within this time share their answers. */
+const SHARED_MS = 3_000;
+
 /** `asked`: some answers are still missing. */
 export type Answer = "there" | "asked" | "silent";
 
 interface Call {
   readonly change: MembershipChange;
   readonly request: number;
+  readonly startMs: number;
+  readonly asked: Set<MemberId>;
   readonly answered: Set<MemberId>;
   ticks: number;
 }
@@ -24,28 +29,32 @@ interface Call {
 export class LivenessCheck {
   readonly #self: MemberId;
   readonly #bondOf: (member: MemberId) => Bond | undefined;
+  readonly #nowMs: () => number;
   #call: Call | undefined;
   #requests = 0;
 
-  constructor(self: MemberId, bondOf: (member: MemberId) => Bond | undefined) {
+  constructor(self: MemberId, bondOf: (member: MemberId) => Bond | undefined, nowMs: () => number) {
     this.#self = self;
     this.#bondOf = bondOf;
+    this.#nowMs = nowMs;
   }
 
   /**
    * Probes the members for a change. Called on each tick while the change is due.
    *
    * @param count - the ticks since the last call
+   * @param learners - an urgent change also probes them, for the changes that follow it
    * @returns `silent` if the newcomer of the change did not answer
    */
-  ask(count: number, change: MembershipChange): Answer {
+  ask(count: number, change: MembershipChange, learners: readonly MemberId[] = []): Answer {
     const call = this.#call;
-    if (call === undefined || !isSame(call.change, change)) return this.#startCheck(change);
+    if (call === undefined || !this.#covers(call, change)) return this.#startCheck(change, learners);
     const { voters, newcomer } = change;
     const isNewcomerThere = newcomer === undefined || call.answered.has(newcomer);
     const there = voters.filter((voter) => voter === this.#self || call.answered.has(voter));
     if (isNewcomerThere && there.length >= neededOf(change)) {
-      this.#call = undefined;
+      call.ticks = 0;
+      if (change.isUrgent !== true) this.#call = undefined;
       return "there";
     }
     call.ticks += count;
@@ -58,10 +67,17 @@ export class LivenessCheck {
     if (request === this.#call?.request) this.#call.answered.add(bond.member);
   }
 
-  #startCheck(change: MembershipChange): Answer {
+  #covers(call: Call, change: MembershipChange): boolean {
+    if (call.change.isUrgent !== true) return isSame(call.change, change);
+    const isRecent = this.#nowMs() - call.startMs < SHARED_MS;
+    return change.isUrgent === true && isRecent && change.voters.every((voter) => call.asked.has(voter));
+  }
+
+  #startCheck(change: MembershipChange, learners: readonly MemberId[]): Answer {
     const request = ++this.#requests;
-    this.#call = { change, request, answered: new Set(), ticks: 0 };
-    const asked = new Set([...change.voters, ...(change.newcomer === undefined ? [] : [change.newcomer])]);
+    const newcomers = change.newcomer === undefined ? [] : [change.newcomer];
+    const asked = new Set([...change.voters, ...newcomers, ...(change.isUrgent === true ? learners : [])]);
+    this.#call = { change, request, startMs: this.#nowMs(), asked, answered: new Set(), ticks: 0 };
     for (const member of asked) if (member !== this.#self) this.#bondOf(member)?.send({ type: "read", request });
     return "asked";
   }

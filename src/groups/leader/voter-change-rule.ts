@@ -63,7 +63,7 @@ export interface MembershipChange {
   /** The new voter, or the learner that will replace the removed one. Undefined if no replacement is needed. */
   readonly newcomer: MemberId | undefined;
   readonly voters: readonly MemberId[];
-  /** The new voter succeeds one that is closing, so the change cannot wait for missing voters. */
+  /** The change moves the vote of a member that is closing, so it cannot wait for missing voters. */
   readonly isUrgent?: boolean;
 }
 
@@ -184,7 +184,8 @@ function handover(view: MembershipView): MembershipChange | undefined {
   if (closes === undefined) return undefined;
   const { due, heirs } = closes;
   const removed = shrinking(view, due);
-  if (removed !== undefined || voters.length > LIMITS.votersMax) return removed;
+  if (removed !== undefined) return { ...removed, isUrgent: true };
+  if (voters.length > LIMITS.votersMax) return undefined;
   const successors = addable(view, withoutVote(voters, closes.successors));
   const needsHeir = closes.closing.has(self) && !voters.some((voter) => heirs.has(voter));
   const heir = needsHeir ? successors.find((member) => heirs.has(member)) : undefined;

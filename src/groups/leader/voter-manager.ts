@@ -24,6 +24,7 @@ const CAUGHT_UP_ENTRIES = 1_000;
 const REPORTED_TICKS_MAX = 2_500 / TICK_MS;
 /** A voter whose last answer is at most this old counts as responsive. */
 const HEARD_HEARTBEATS = 2;
+const BUSY_HEARTBEATS = 8;
 /** A voter is missing after this many unanswered heartbeats. */
 const MISSED_HEARTBEATS = 4;
 /** A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as a new member. */
@@ -124,6 +125,11 @@ export class VoterManager {
     return this.#isMovingVotes;
   }
 
+  /** The learners that have caught up. */
+  get learners(): readonly MemberId[] {
+    return [...this.#reachableTicks.keys()];
+  }
+
   /** Counts ticks. @returns the change of the voters that is due */
   tick(count: number, view: GroupView): MembershipChange | undefined {
     this.#ticks += count;
@@ -136,8 +142,7 @@ export class VoterManager {
     const disks = diskViewOf(view);
     this.#updateVacancies(view, disks, readers, unfit.size > 0);
     if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
-    const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
-    const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
+    const heard = this.#heardVoters(view);
     const dead = new Set(this.#deadVoters(view));
     // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
     const living = [view.self, ...heard, ...readers].filter((member) => !dead.has(member));
@@ -206,6 +211,19 @@ export class VoterManager {
     const peer = peerOf(member);
     this.#removals.set(peer, (this.#removals.get(peer) ?? 0) + 1);
     if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
+  }
+
+  /** The other voters that answered just now. A close cannot wait for a quiet moment, so a busy voter counts for longer then, while it is connected. */
+  #heardVoters({ voters, progress, others, history }: GroupView): readonly MemberId[] {
+    const isAnyClosing =
+      others.some(({ status }) => status.isClosing === true) && voters.some((one) => history.isClosing(one));
+    const isHeard = ({ member, silentTicks }: ProgressStatus): boolean => {
+      if (!isAnyClosing) return silentTicks <= HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
+      return (
+        silentTicks <= BUSY_HEARTBEATS * this.#timing.heartbeatTicks && others.some((seen) => memberOf(seen) === member)
+      );
+    };
+    return progress.filter(isHeard).map(({ member }) => member);
   }
 
   /** A member without a disk leaves once it has recorded its work, which takes precedence. */

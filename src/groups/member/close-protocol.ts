@@ -7,8 +7,10 @@ import { isStaying, type MemberWork } from "../peers/member-status-codec.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
-/** A closing voter stays at most this long for votes to move. */
+/** A closing voter stays this long for votes to move. */
 const MOVE_VOTES_MS = 5_000;
+/** On slow hosts or links, it stays longer while the voters keep changing at least this often, because it might take the quorum with it. */
+const STILL_MOVING = { everyMs: 2_500, atMostMs: 9_000 } as const;
 /** It stays at most this long for the work of other members: their grace period, and the time to hand back what remains. */
 const RECORD_WORK_MS = LIMITS.closeGraceMs + LIMITS.closeHandBackMs;
 /** If no vote can move, the leader's verdict only tells whether others are closing too. That is worth this many heartbeat intervals. */
@@ -19,8 +21,8 @@ type Verdict = BondFrame & { type: "close-verdict" };
 export interface CloseProtocolOptions
   extends Pick<MemberContext, "env" | "scope" | "bonds" | "timing" | "isObserver" | "onChange"> {
   readonly member: Pick<OwningMember, "raftNode">;
-  /** This node has workers or servers. */
-  readonly hasWork: () => boolean;
+  /** The state of this node's workers and servers. */
+  readonly work: () => MemberWork;
 }
 
 /** Announces that this member is closing, and keeps it in the group for as long as the others need it. All limits count from the announcement. */
@@ -29,7 +31,8 @@ export class CloseProtocol {
   #stage: ReturnType<MemberContext["closeStage"]> = "open";
   #startMs = 0;
   #verdict: Verdict | undefined;
-  #hasGivenUp = false;
+  /** The voters, and when this member saw them change while it was closing. */
+  #seen: { readonly voters: string; readonly changedMs: number } | undefined;
   /** Ends the wait in flight if its condition holds. */
   #check: (() => void) | undefined;
 
@@ -44,8 +47,8 @@ export class CloseProtocol {
   /** The work of this node and of its observers. Most voters are not connected to an observer, so they learn of its work this way. */
   get work(): MemberWork {
     if (this.#stage === "draining") return "draining";
-    let work: MemberWork = this.#stage === "open" && this.#o.hasWork() ? "running" : "none";
-    if (this.#o.isObserver) return work;
+    let work: MemberWork = this.#stage === "open" ? this.#o.work() : "none";
+    if (this.#o.isObserver || work === "draining") return work;
     for (const { status } of this.#o.bonds.all) {
       if (status.isEligible) continue;
       if (status.work === "draining") return "draining";
@@ -79,12 +82,6 @@ export class CloseProtocol {
     this.#check?.();
   }
 
-  /** Ends the current wait, and skips later ones. */
-  giveUp(): void {
-    this.#hasGivenUp = true;
-    this.#check?.();
-  }
-
   /** Resolves when neither a change of the voters nor the work of another member needs this one. */
   stayWhileNeeded(): Promise<void> {
     return this.#stayWhile((raftNode) => this.#isNeededForVotes(raftNode) || this.#isNeededForWork(raftNode));
@@ -111,11 +108,11 @@ export class CloseProtocol {
         limit.cancel();
         resolve();
       };
-      const limit = this.#o.scope.after(Math.max(0, RECORD_WORK_MS - this.#elapsedMs), end);
+      const limit = this.#o.scope.after(Math.max(0, STILL_MOVING.atMostMs - this.#elapsedMs), end);
       this.#check = (): void => {
         const { raftNode } = this.#o.member;
         const canServe = raftNode?.replica.isOpen === true && raftNode.seesQuorum;
-        if (this.#hasGivenUp || this.#o.isObserver || !canServe || !isNeeded(raftNode)) end();
+        if (this.#o.isObserver || !canServe || !isNeeded(raftNode)) end();
       };
       this.#check();
     });
@@ -123,7 +120,8 @@ export class CloseProtocol {
 
   /** The leader decides this. Until it has, this member estimates it. */
   #isNeededForVotes(raftNode: RaftNode): boolean {
-    if (this.#elapsedMs >= MOVE_VOTES_MS) return false;
+    const isStillMoving = this.#msSinceVotersChanged(raftNode) < STILL_MOVING.everyMs;
+    if (this.#elapsedMs >= MOVE_VOTES_MS && !(isStillMoving && raftNode.role === "voter")) return false;
     const { leader, term, role, isLeader } = raftNode;
     const verdict = this.#verdict?.term === term ? this.#verdict : undefined;
     // A voter that was removed stores that first, so that it knows whom to wait for when it returns.
@@ -133,6 +131,13 @@ export class CloseProtocol {
     if (role === "voter" && this.#couldMoveVote(raftNode)) return true;
     const mayAnswer = role === "voter" || status !== undefined;
     return mayAnswer && this.#elapsedMs < VERDICT_HEARTBEATS * this.#o.timing.heartbeatIntervalMs;
+  }
+
+  #msSinceVotersChanged(raftNode: RaftNode): number {
+    const voters = raftNode.voters.join();
+    this.#seen ??= { voters, changedMs: Number.NEGATIVE_INFINITY };
+    if (voters !== this.#seen.voters) this.#seen = { voters, changedMs: this.#nowMs };
+    return this.#nowMs - this.#seen.changedMs;
   }
 
   #couldMoveVote(raftNode: RaftNode): boolean {
@@ -147,7 +152,7 @@ export class CloseProtocol {
     const { voters, role } = raftNode;
     const others = this.#othersOf(raftNode);
     const staying = others.filter(({ member, status }) => voters.includes(member) && isStaying(status));
-    if (role !== "voter" || staying.length * 2 > voters.length) return false;
+    if (role !== "voter" || this.#elapsedMs >= RECORD_WORK_MS || staying.length * 2 > voters.length) return false;
     const isTogether = this.#elapsedMs < CLOSE_TOGETHER_MS;
     return others.some(({ status }) => status.work === "draining" || (status.work === "running" && isTogether));
   }

@@ -35,7 +35,7 @@ import type { Bond } from "../peers/bond.ts";
 import { Bonds, StatusSender } from "../peers/bonds.ts";
 import type { BondFrame } from "../peers/frames.ts";
 import { NO_STORE_HISTORY, storeHistoryOf } from "../peers/known-stores.ts";
-import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
+import { DISTANCE_MAX, type MemberStatus, type MemberWork, NO_STORE } from "../peers/member-status-codec.ts";
 import { observersOf } from "../peers/observer-peers.ts";
 import { RolePermissions } from "../peers/role-permissions.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
@@ -58,8 +58,8 @@ export type JoinOptions = MemberOptions & {
   readonly hiddenProblems: GroupProblems;
   readonly spreader: LeaderSpreader;
   readonly hooks: MemberHooks;
-  /** This node has workers or servers. */
-  readonly hasWork?: (() => boolean) | undefined;
+  /** The state of this node's workers and servers. */
+  readonly work?: (() => MemberWork) | undefined;
   /** The application supplied the storage factory. */
   readonly isCustomStorage: boolean;
   /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
@@ -168,7 +168,7 @@ export class GroupMember implements OwningMember {
     const rivals = (): readonly IncarnationId[] => this.events.rivals;
     this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
     this.leaveProtocol = new LeaveProtocol(parts);
-    this.closeProtocol = new CloseProtocol({ ...parts, hasWork: given.hasWork ?? (() => false) });
+    this.closeProtocol = new CloseProtocol({ ...parts, work: given.work ?? (() => "none") });
     this.voterRemoval = new VoterRemoval(context, this);
     this.shutdown = new Shutdown({
       ...context,

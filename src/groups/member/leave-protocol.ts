@@ -30,7 +30,6 @@ export interface LeaveProtocolOptions
 export class LeaveProtocol {
   readonly #o: LeaveProtocolOptions;
   #isLeaving = false;
-  #hasGivenUp = false;
   /** The leader of this incarnation has released this member. */
   #releasedFrom: IncarnationId | undefined;
   /** The leader that has confirmed that it stays, since it was last asked to. */
@@ -80,12 +79,6 @@ export class LeaveProtocol {
       (written !== undefined && (raftNode.commit >= written || !raftNode.isLeader || !raftNode.seesQuorum)) ||
       undefined;
     await waitWithin(this.#o, timeoutMs, undefined, isOver).catch(() => undefined);
-  }
-
-  /** Ends the wait of `leaveQuietly`. */
-  giveUp(): void {
-    this.#hasGivenUp = true;
-    this.#o.conditions.notify();
   }
 
   /** Transfers leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
@@ -227,7 +220,7 @@ export class LeaveProtocol {
     const seen = new Map<MemberId, MemberStatus>();
     const isDone = (): true | undefined => {
       for (const { member, status } of this.#o.bonds.all) seen.set(member, status);
-      return this.#hasGivenUp || this.#isLastVoter() ? true : this.#hasLeft();
+      return this.#isLastVoter() ? true : this.#hasLeft();
     };
     const isOver = (): true | undefined => isDone() ?? (this.#isNeededForQuorum(seen) ? undefined : true);
     await waitWithin(this.#o, timeoutMs, undefined, isDone)

@@ -97,12 +97,6 @@ export class Shutdown {
     return this.#closing;
   }
 
-  /** Makes a `close` stop waiting for other members. */
-  giveUp(): void {
-    this.#o.closeProtocol.giveUp();
-    this.#o.leaveProtocol.giveUp();
-  }
-
   onStorageFailure(cause: unknown): void {
     this.stop(storageFailed(this.#o.name, cause));
   }

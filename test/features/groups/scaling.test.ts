@@ -101,6 +101,29 @@ for (const [how, gapMs] of [
   });
 }
 
+scenario("all five voters close together over slow links, and the other three get the votes", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  await fleet.grow(namesOf(5));
+  await fleet.start(["f", "g", "h"]);
+  nodes.slownessUs = 250_000;
+  await nodes.sleep(2_000);
+  await fleet.close(namesOf(5));
+  nodes.slownessUs = 0;
+  await nodes.sleep(1_000);
+  deepEqual(fleet.voters.names, ["f", "g", "h"]);
+  await fleet.of("f").execute({ add: 1 });
+});
+
+scenario("votes move even if the signal of `close` has aborted", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  await fleet.start(namesOf(3));
+  await fleet.start(["d"]);
+  const network = nodes.network("a");
+  fleet.groups.delete("a");
+  await network.close({ signal: AbortSignal.abort() }).catch(() => network.closed);
+  deepEqual(fleet.voters, { names: ["b", "c", "d"], count: 3 });
+});
+
 scenario("dead voters are removed down to the floor, and no further", async (nodes) => {
   const fleet = new Fleet(nodes);
   await fleet.grow(namesOf(5));
@@ -273,3 +296,17 @@ for (const [worker, gapMs] of [
     },
   );
 }
+
+scenario("voters stay for a node that closes its worker before its network", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  const open = async (name: string) =>
+    (await fleet.boot(name)).collections.join("shop", { expect: 3 }).collection(defineQueue<string>("mails"));
+  const [, , queue] = [await open("a"), await open("b"), await open("c")];
+  const worker = queue.work(() => nodes.sleep(3_000), { attempts: 1 });
+  await queue.add("ada", { id: "ada" });
+  await nodes.sleep(200);
+  await Promise.all([fleet.close(["a", "b"]), worker.close().then(() => fleet.close(["c"]))]);
+  const [mails] = [await open("a"), await open("b")];
+  await mails.add("bob");
+  equal(mails.get("ada")?.state, "done");
+});
