@@ -5,7 +5,7 @@ import type { ServiceRegistry } from "../services/index.ts";
 /** An application that wants a longer grace period closes its workers or servers before the network, which counts as draining too. */
 export function workOf(collections: CollectionsRegistry, services: ServiceRegistry): "none" | "running" | "draining" {
   if (collections.hasClosingWorker || services.hasClosingServer) return "draining";
-  return collections.hasQueueTasks || services.hasServers ? "running" : "none";
+  return collections.hasQueueTasks || services.hasServers || collections.hasLocks ? "running" : "none";
 }
 
 /**

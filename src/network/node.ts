@@ -474,7 +474,7 @@ export class Node {
       await waitForSuccessor(this.#world.env, slot.siblings, () => !signal.aborted && this.#isVoterWithoutSuccessor());
     this.#adminServer?.close();
     // Steps 1 to 3: stop taking work, drain it, and hand back the rest. Running handlers may use everything else.
-    if (workOf(this.#collections, this.#services) !== "none")
+    if (this.#collections.hasQueueTasks || this.#services.hasServers)
       await drainWork(this.#world.env, this.#collections, this.#services, signal);
     // Step 4: release locks and then votes. Only now, because the groups had to record the work.
     await Promise.all([

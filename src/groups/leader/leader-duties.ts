@@ -380,7 +380,7 @@ export class LeaderDuties {
     voterManager: VoterManager,
   ): void {
     const answer = this.#rollCall.ask(count, change, voterManager.learners);
-    if (answer === "silent" && change.newcomer !== undefined) voterManager.onSilent(change.newcomer);
+    if (answer === "silent") for (const member of this.#rollCall.unanswered) voterManager.onSilent(member);
     if (answer !== "there") return;
     const { logger, groupId } = this.#o.context;
     const fields = {

@@ -6,8 +6,8 @@ import type { MembershipChange } from "./voter-change-rule.ts";
 /** A live member answers within this time. */
 const ANSWER_TICKS = 1_000 / TICK_MS;
 
-/** Moving the votes of a fleet takes several changes within a few seconds, so those that start within this time share their answers. */
-const SHARED_MS = 3_000;
+/** Moving the votes of a fleet takes up to eight changes. They share one poll for that many times as long as it took, so that slow hosts finish in time. */
+const SHARED = { factor: 8, atMostMs: 3_000 } as const;
 
 /** `asked`: some answers are still missing. */
 export type Answer = "there" | "asked" | "silent";
@@ -19,6 +19,8 @@ interface Call {
   readonly asked: Set<MemberId>;
   readonly answered: Set<MemberId>;
   ticks: number;
+  /** Set once enough members have answered for the first change. */
+  tookMs?: number;
 }
 
 /**
@@ -32,11 +34,17 @@ export class LivenessCheck {
   readonly #nowMs: () => number;
   #call: Call | undefined;
   #requests = 0;
+  #unanswered: readonly MemberId[] = [];
 
   constructor(self: MemberId, bondOf: (member: MemberId) => Bond | undefined, nowMs: () => number) {
     this.#self = self;
     this.#bondOf = bondOf;
     this.#nowMs = nowMs;
+  }
+
+  /** The members that did not answer the last poll that timed out. */
+  get unanswered(): readonly MemberId[] {
+    return this.#unanswered;
   }
 
   /**
@@ -54,12 +62,14 @@ export class LivenessCheck {
     const there = voters.filter((voter) => voter === this.#self || call.answered.has(voter));
     if (isNewcomerThere && there.length >= neededOf(change)) {
       call.ticks = 0;
+      call.tookMs ??= this.#nowMs() - call.startMs;
       if (change.isUrgent !== true) this.#call = undefined;
       return "there";
     }
     call.ticks += count;
     if (call.ticks < ANSWER_TICKS) return "asked";
     this.#call = undefined;
+    this.#unanswered = [...call.asked].filter((member) => member !== this.#self && !call.answered.has(member));
     return isNewcomerThere ? "asked" : "silent";
   }
 
@@ -69,7 +79,8 @@ export class LivenessCheck {
 
   #covers(call: Call, change: MembershipChange): boolean {
     if (call.change.isUrgent !== true) return isSame(call.change, change);
-    const isRecent = this.#nowMs() - call.startMs < SHARED_MS;
+    const sharedMs = Math.min(SHARED.atMostMs, SHARED.factor * (call.tookMs ?? SHARED.atMostMs));
+    const isRecent = this.#nowMs() - call.startMs < sharedMs;
     return change.isUrgent === true && isRecent && change.voters.every((voter) => call.asked.has(voter));
   }
 

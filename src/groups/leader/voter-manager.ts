@@ -196,6 +196,7 @@ export class VoterManager {
 
   /** A learner did not answer, so its waiting time restarts, as for a new member. */
   onSilent(member: MemberId): void {
+    if (!this.#reachableTicks.has(member)) return;
     this.#reachableTicks.set(member, 0);
     this.#successors.delete(member);
     this.#silent.add(member);
@@ -241,7 +242,7 @@ export class VoterManager {
   }
 
   /**
-   * Learners that have caught up, most useful first. This includes a peer whose previous store is still a voter: that store counts as dead and is removed
+   * Learners that have caught up, most useful first and silent ones last. This includes a peer whose previous store is still a voter: that store counts as dead and is removed
    * first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
    */
   #caughtUpLearners({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
@@ -251,7 +252,8 @@ export class VoterManager {
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
       .sort(byUse)
-      .map(memberOf);
+      .map(memberOf)
+      .sort((a, b) => Number(this.#silent.has(a)) - Number(this.#silent.has(b)));
   }
 
   /**

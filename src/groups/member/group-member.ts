@@ -66,6 +66,8 @@ export type JoinOptions = MemberOptions & {
   readonly after?: Promise<unknown> | undefined;
 };
 
+/** A member whose store takes longer to open advertises the group meanwhile. */
+const SLOW_OPENING_MS = 250;
 const TICKS_PER_SECOND = 1_000 / TICK_MS;
 /** An election ends within this many election timeouts, even after a split vote. */
 const ELECTION_TIMEOUTS_MAX = 4;
@@ -491,6 +493,9 @@ export class GroupMember implements OwningMember {
       await after;
       if (this.#scope.isClosed) return;
     }
+    const advertise = (): void => this.#o.directory.advertiseGroup(this.#advertisedId);
+    // The store may belong to an existing group, so new members must not form another while it opens.
+    const slowOpening = this.#o.storage.isDurable ? this.#scope.after(SLOW_OPENING_MS, advertise) : undefined;
     try {
       const { groupId, discard, backups } = this.#o;
       if (backups !== undefined) await this.formation.restore.find();
@@ -500,7 +505,8 @@ export class GroupMember implements OwningMember {
     }
     this.events.recordStore(this.#storage);
     if (this.#scope.isClosed) return this.#storage.close();
-    this.#o.directory.advertiseGroup(this.#advertisedId);
+    slowOpening?.cancel();
+    advertise();
     await this.formation.start(this.#storage);
     this.bonds.refresh();
   }

@@ -7,7 +7,13 @@ import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { FormationBlockers, NO_GROUP_YET, type RejectedMember } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
-import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isMachineRefusal } from "./handshake.ts";
+import {
+  BondHandshake,
+  type BondHandshakeOptions,
+  type BondRefusal,
+  isMachineRefusal,
+  STORE_OPENING,
+} from "./handshake.ts";
 import { KnownStores } from "./known-stores.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./member-status-codec.ts";
 import { MemberVersions } from "./member-versions.ts";
@@ -31,6 +37,8 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
  */
 const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
+/** Group formation waits for that many further dials, which take about half a minute, because a stuck disk must not block it forever. */
+const FAILURES_OPENING_MAX = 10;
 /** If a member has not evaluated `require` for this node yet, it is redialled this many times, with the usual back-off, before the dial counts as failed. */
 const RETRIES_EVALUATING_MAX = 5;
 /** A member that may still be connecting to its relays is dialed more often, because group formation waits for it. */
@@ -470,8 +478,9 @@ export class Bonds {
     if (attempt.isEvaluating && ++attempt.absences <= RETRIES_EVALUATING_MAX)
       return this.#backOff(peer, attempt, attempt.absences);
     attempt.failures++;
-    // A member whose dial crossed ours is alive and may be serving the group, so group formation keeps waiting.
-    attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded;
+    // A member whose dial crossed ours, or whose store is opening, may have the group, so group formation keeps waiting.
+    const isOpening = error instanceof LinkRefused && error.close.reason === STORE_OPENING;
+    attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded && !(isOpening && attempt.failures <= FAILURES_OPENING_MAX);
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     if (this.#observerPeers !== undefined) this.#abandonPeer(peer, error, this.#observerPeers);
     else this.#backOff(peer, attempt, attempt.failures, this.#awaitsRelay(attempt) ? RETRY_RELAYED_MS : RETRY_MS);

@@ -9,6 +9,9 @@ import type { MemberStatus } from "./member-status-codec.ts";
 import type { RolePermissions } from "./role-permissions.ts";
 import type { HelloSide, ProvenLink, SecretProofTracker } from "./secret-proof-tracker.ts";
 
+/** The reason of a rejection by a member that may be about to serve the group. */
+export const STORE_OPENING = "the store is not open yet";
+
 /** Rejections that are part of normal operation and are not reported. */
 const EXPECTED: ReadonlySet<number> = new Set([
   CLOSE.groupAlreadyBonded,
@@ -121,7 +124,7 @@ export class BondHandshake {
     const objection = this.objectionTo(peer);
     if (objection !== undefined) return objection;
     if (this.#o.openings().count === 0 || hello.openings.count === 0)
-      return { refuse: CLOSE.groupNotFound, reason: "the store is not open yet" };
+      return { refuse: CLOSE.groupNotFound, reason: STORE_OPENING };
     const doubt = this.#knownStores.refusalOf(peer, hello.status.storeId, hello.openings);
     if (doubt !== undefined) {
       this.report(peer, CLOSE.groupStaleStore, doubt);

@@ -75,7 +75,7 @@ export interface MemberStatus {
   readonly votersExpect?: number;
 }
 
-/** `running`: the node has workers or servers. `draining`: it or one of them is closing, and has not recorded its work yet. */
+/** `running`: the node has workers, servers or locks. `draining`: it, a worker or a server is closing, and has not recorded its work yet. */
 export type MemberWork = "none" | "running" | "draining";
 
 /** Entries are not fetched over this many hops, because they would be stale or travel in a cycle. */
