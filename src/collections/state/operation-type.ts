@@ -13,6 +13,8 @@ export interface OperationType<O extends Operation = Operation> {
    * operation that is only ever sent after that check may use `write` too.
    */
   readonly command: string;
+  /** The name of the feature, if this operation uses one that members of version 2 cannot decode. `VersionGate` then rejects it until version 3 is agreed. */
+  version3Feature?(operation: O): string | undefined;
   /** The kinds of collections that it applies to. */
   readonly kinds: readonly Kind[];
   /** Encodes the fields that are specific to this type. */

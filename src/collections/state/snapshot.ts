@@ -16,7 +16,7 @@ import { CollectionsState } from "./state.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
 // A snapshot is a sequence of parts. Each starts with its type.
-const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4 } as const;
+const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4, version: 5 } as const;
 const PART_BYTES = 64 * 1024;
 
 /**
@@ -24,7 +24,7 @@ const PART_BYTES = 64 * 1024;
  * Each iteration of the result yields the same bytes.
  */
 export function captureState(state: CollectionsState): Iterable<Uint8Array> {
-  const { timeMs, position, bytes } = state;
+  const { timeMs, position, bytes, version } = state;
   const bounds = [...state.bounds];
   const clients = [...state.clients.all].map((client) => ({ ...client, answers: client.answers.items() }));
   const places = [...state.line.all].map((place) => ({ ...place }));
@@ -39,6 +39,7 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
     writer.u8(PART.facts).varint(position).varint(timeMs).varint(bytes).varint(bounds.length);
     for (const [peer, bytesMax] of bounds) writer.id(peer).varint(bytesMax);
     yield writer.finish();
+    if (version >= 3) yield writer.u8(PART.version).varint(version).finish();
     for (const client of clients) yield* encodeClient(writer, client);
     for (const place of places) yield writePlace(writer, place);
     yield* lapses;
@@ -117,11 +118,12 @@ export class StateBuilder implements ChunkCollector {
 function readPart(reader: ByteReader, state: CollectionsState, room: MemoryLimit | undefined): void {
   const type = reader.u8();
   if (type === PART.facts) readFacts(reader, state, room);
+  else if (type === PART.version) state.version = reader.varint();
   else if (type === PART.client) readClient(reader, state.clients);
   else if (type === PART.place) state.line.add(readPlace(reader));
   else if (type === PART.lapses) {
-    // Every state of version 2 has this part, and it precedes the items, whose memory depends on the version.
-    state.version = 2;
+    // From version 2, every state has this part, and it precedes the items, whose memory depends on the version.
+    state.version = Math.max(2, state.version);
     readExpiredLeases(reader, state.lapses);
   } else if (type === PART.items) readItems(reader, state);
   else throw new DecodeError("unknown snapshot part type");

@@ -18,8 +18,8 @@ import { CollectionsState } from "./state.ts";
 import { OperationTypes, writeCodec } from "./write-codec.ts";
 
 const NAME = "mosaik/collections";
-/** 1: mosaik 0.2.0. 2: mosaik 0.3.0. Whatever `apply` does differently in a later version depends on `Store.version`. */
-const VERSION = 2;
+/** 1: mosaik 0.2.0. 2: mosaik 0.3.0. 3: mosaik 0.4.0. Whatever `apply` does differently in a later version depends on `Store.version`. */
+const VERSION = 3;
 /** All operations that this build knows. */
 export const OPERATIONS: readonly OperationType[] = [
   ...new Set(Object.values(KINDS).flatMap(({ operations }) => operations)),
@@ -103,13 +103,15 @@ class Machine implements StateMachine<Write, StateQuery, WriteAnswer, Collection
     return query === "state" ? this.#state : undefined;
   }
 
-  /** The parameter makes the snapshot name the agreed version, so 0.2.0 can restore it until the group agrees on version 2. */
+  /** The parameter makes the snapshot name the agreed version, so an earlier release can restore it until the group moves up. */
   snapshot(_version: number): Iterable<Uint8Array> {
     return captureState(this.#state);
   }
 
   /** See `TriableMachine`. A restored group does not need the record of lapses or the locks of leased keys, which 0.2.0 cannot read. */
   downgrade(): number {
+    for (const queue of this.#state.queues.values()) if (queue.needsVersion3) return 3;
+    this.#state.version = Math.min(this.#state.version, 2);
     if (needsVersion2(this.#state)) return 2;
     this.#state.lapses.completeFrom = undefined;
     dropClaims(this.#state);

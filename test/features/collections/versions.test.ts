@@ -67,12 +67,14 @@ test("a command is named after its newest operation, and other names are rejecte
   throws(() => new OperationTypes([{ ...count, command: "jobs" }]));
 });
 
-scenario("the state machine stays at version 1 next to a member of that version", async (nodes) => {
-  const Older = attachRuntime({ ...collectionsMachine() }, { ...runtimeOf(collectionsMachine()), version: 1 });
+scenario("the state machine stays at the version of its oldest member", async (nodes) => {
+  const older = (version: number) =>
+    attachRuntime({ ...collectionsMachine() }, { ...runtimeOf(collectionsMachine()), version });
   const [ada, bob] = [await nodes.start("ada"), await nodes.start("bob")];
   for (const [machine, version] of [
-    [Older, 1],
-    [collectionsMachine(), 2],
+    [older(1), 1],
+    [older(2), 2],
+    [collectionsMachine(), 3],
   ] as const) {
     const group = ada.groups.join(`shop-${version}`, { machine: collectionsMachine(), expect: 2 });
     bob.groups.join(`shop-${version}`, { machine, expect: 2 });

@@ -9,7 +9,7 @@ import type { Store } from "../store.ts";
 import { byCaller, byChild, byName, bySlot, forkIndexes, laneDueMs, newIndexes, type QueueIndexes } from "./indexes.ts";
 import { recordBytes } from "./memory-budget.ts";
 import { NO_STARTS } from "./rate-limit.ts";
-import { readRecord, type SnapshotRecord, writeRecord } from "./record-codec.ts";
+import { needsVersion3, readRecord, type SnapshotRecord, writeRecord } from "./record-codec.ts";
 import {
   type EdgeRecord,
   JOB_STATES,
@@ -69,6 +69,11 @@ export class QueueCollection implements Collection {
   }
   get isEmpty(): boolean {
     return this.bytes === 0 && this.indexes.workers.size === 0 && !this.isPaused && this.starts.endsMs === 0;
+  }
+  /** Whether it holds something that a snapshot of version 2 cannot. This takes a step for each record. */
+  get needsVersion3(): boolean {
+    for (const record of this.items()) if (needsVersion3(record)) return true;
+    return false;
   }
 
   lane(key: string): LaneRecord | undefined {

@@ -16,7 +16,7 @@ export type Ending =
 export function addJob(edit: QueueEdit, spec: JobSpec, replaces: boolean): boolean {
   const known = edit.queue.entries.get(spec.id);
   if (known === undefined || known.hasEnded) {
-    enter(edit, known, new JobDraft(spec));
+    enter(edit, known, newJob(edit, spec));
     return true;
   }
   if (!replaces) return false;
@@ -27,7 +27,7 @@ export function addJob(edit: QueueEdit, spec: JobSpec, replaces: boolean): boole
 
 /** Gives a job that has not ended a new value and time, and starts it from its first attempt. It still waits for its `after`. */
 export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): void {
-  const job = new JobDraft(spec);
+  const job = newJob(edit, spec);
   job.after = known.after;
   job.blockers = known.blockers;
   stamp(edit, job);
@@ -38,9 +38,9 @@ export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): vo
 
 /** Restarts a job that failed or was cancelled, with its progress. */
 export function restartJob(edit: QueueEdit, known: JobRecord): void {
-  const { id, value, lane, priority, after, progress } = known;
+  const { id, value, lane, priority, after, progress, serial } = known;
   const dueAtMs = dueAtOnRetry(edit, known);
-  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs }));
+  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs, serial }));
 }
 
 /** Ends the delay of a job. */
@@ -77,6 +77,7 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
     ({ value: job.value, lane: job.lane, priority: job.priority } = known.next);
     job.dueAtMs = Math.min(known.next.dueAtMs || store.nowMs, store.nowMs);
     job.progress = "";
+    job.serial = serialOf(edit);
   }
   edit.putJob(known, job);
   for (const waiter of queue.waitersOf(job.id)) {
@@ -86,7 +87,7 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
   releaseParents(edit, job);
   unblockChildren(edit, job.id);
   if (known.next === undefined || ending.state === "cancelled") return job;
-  enter(edit, job, new JobDraft(known.next));
+  enter(edit, job, newJob(edit, known.next));
   return undefined;
 }
 
@@ -98,6 +99,17 @@ export function deleteJob(edit: QueueEdit, known: JobRecord): void {
 }
 
 const KEEP_NOTHING: Retention = { keepDoneMs: 0, keepFailedMs: 0, bytesMax: 0 };
+
+function newJob(edit: QueueEdit, spec: JobSpec): JobDraft {
+  const job = new JobDraft(spec);
+  job.serial = serialOf(edit);
+  return job;
+}
+
+/** Of several jobs that one command adds under the same id, only the last can ever start. */
+function serialOf({ store }: QueueEdit): number {
+  return store.version >= 3 ? store.position : 0;
+}
 
 /** @param ended - the job that had this id before. A job that is added can only wait for earlier ones, so there are no cycles */
 function enter(edit: QueueEdit, ended: JobRecord | undefined, job: JobDraft): void {

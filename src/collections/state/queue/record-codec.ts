@@ -125,10 +125,20 @@ export function readRecord(reader: ByteReader): SnapshotRecord {
   return FORMATS[type].read(reader);
 }
 
+/** Whether members of version 2 could not read the record. */
+export function needsVersion3(record: SnapshotRecord): boolean {
+  return record.type === "job" && record.serial > 0;
+}
+
+/** A flag in the byte of a job's state. Since version 3. */
+const HAS_SERIAL = 0x80;
+
 function writeJob(writer: ByteWriter, job: JobRecord): void {
   const { attempt, endedAtMs, next } = job;
   writeSpec(writer, job);
-  writer.u8(JOB_STATES.indexOf(job.state)).varint(job.order).varint(job.position).varint(job.addedAtMs);
+  writer.u8(JOB_STATES.indexOf(job.state) | (job.serial > 0 ? HAS_SERIAL : 0));
+  if (job.serial > 0) writer.varint(job.serial);
+  writer.varint(job.order).varint(job.position).varint(job.addedAtMs);
   writer.varint(job.wakeAtMs).varint(job.blockers).varint(job.attempts).latin1(job.progress).latin1(job.result);
   writeFailure(writer, job.failure);
   if (endedAtMs !== undefined) writer.varint(endedAtMs);
@@ -141,7 +151,9 @@ function writeJob(writer: ByteWriter, job: JobRecord): void {
 
 function readJob(reader: ByteReader): JobRecord {
   const job = new JobDraft(readSpec(reader));
-  const code = reader.u8();
+  const flagged = reader.u8();
+  const code = flagged & ~HAS_SERIAL;
+  if (flagged !== code) job.serial = reader.varint();
   const state = JOB_STATES[code];
   if (state === undefined) throw new DecodeError("unknown job state");
   job.state = state;

@@ -53,6 +53,8 @@ export class JobDraft implements JobSpec {
   /** Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job with a key keeps it while it is retried. */
   order: number;
   position: number;
+  /** The position of the command that added it, which distinguishes it from other jobs with its id. 0 if it was added before version 3. */
+  serial: number;
   addedAtMs: number;
   /** When a delayed job becomes due, or an ended one is dropped. */
   wakeAtMs: number;
@@ -78,6 +80,7 @@ export class JobDraft implements JobSpec {
     this.state = from.state ?? "waiting";
     this.order = from.order ?? 0;
     this.position = from.position ?? 0;
+    this.serial = from.serial ?? 0;
     this.addedAtMs = from.addedAtMs ?? 0;
     this.wakeAtMs = from.wakeAtMs ?? 0;
     this.blockers = from.blockers ?? 0;
