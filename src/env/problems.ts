@@ -25,6 +25,8 @@ export type ProblemCode =
   | "no-bootstrap"
   | "clock"
   | "handler-stuck"
+  | "service-failing"
+  | "no-server"
   | "no-worker"
   | "duplicate-identity";
 

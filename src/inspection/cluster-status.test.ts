@@ -62,6 +62,17 @@ test("a healthy network", () => {
   deepEqual([groups[0]?.leader, groups[0]?.votersConnected], ["ada", 3]);
 });
 
+test("an advisory problem is listed last and changes no verdict, even if its code is unknown", () => {
+  const advisories = [{ code: "from-the-future", key: "", group: hash("orders"), message: "x", sinceMs: 0 }];
+  const statusOf = (...input: Parameters<typeof report>): unknown => {
+    const { verdict, problems } = clusterStatusOf(survey([{ ...report(...input), advisories }]));
+    return [verdict, ...problems.map(({ level }) => level)];
+  };
+  deepEqual(statusOf("ada", [orders([])]), ["well", "advisory"]);
+  deepEqual(statusOf("ada", [orders(["cyd"])], [lost("cyd")]), ["degraded", "degraded", "advisory"]);
+  deepEqual(statusOf("ada", [orders(["bob", "cyd"])]), ["down", "advisory"]);
+});
+
 test("no node answers, so nothing is known", () => {
   const { verdict, problems, nodes } = clusterStatusOf(survey([], ["a:1"]));
   deepEqual([verdict, problems, nodes.map(({ reason }) => reason)], ["unknown", [], ["does not answer"]]);

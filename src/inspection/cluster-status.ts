@@ -25,7 +25,7 @@ export interface ClusterStatus {
   readonly verdict: NetworkVerdict;
   /** The verdict in a few words. */
   readonly summary: string;
-  /** Problems that need attention, worst first. Empty only if the network is healthy or no node could be queried. */
+  /** Problems that need attention, worst first. If the verdict is `well`, all of them are advisory. */
   readonly problems: readonly ProblemSummary[];
   /** Information and advice that do not affect the verdict. */
   readonly notes: readonly string[];
@@ -59,7 +59,8 @@ export interface EventSummary {
 export interface ProblemSummary {
   /** As in `status().problems` of a node. */
   readonly code: string;
-  readonly level: "down" | "degraded";
+  /** An `advisory` problem, such as a failing service, does not change the verdict. */
+  readonly level: "down" | "degraded" | "advisory";
   /** What is wrong, and what to do. */
   readonly message: string;
   /** By this host's wall clock. */
@@ -116,7 +117,10 @@ export type RoleSummary = "leads" | "votes" | "follows" | "silent" | "member";
 /** A problem and the node that reported it, with times on this host's clock. */
 interface NodeProblem extends ReportedProblem {
   readonly by: NodeReport;
+  readonly isAdvisory: boolean;
 }
+
+const LEVELS_WORST_FIRST: readonly ProblemSummary["level"][] = ["down", "degraded", "advisory"];
 
 /** Nodes notice one event at different times. */
 const SAME_EVENT_MS = 15_000;
@@ -159,7 +163,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
   const pairs = groups.filter(({ takesWrites }, at) => takesWrites && mostCredible(views[at]?.[1] ?? [])?.view.isPair);
   notes.push(...pairs.map(({ name, voters }) => pairText(name, voters)));
   const isDown = groups.some(({ takesWrites }) => !takesWrites);
-  const verdict = isDown ? "down" : problems.length > 0 ? "degraded" : "well";
+  const verdict = isDown ? "down" : problems.some(({ level }) => level !== "advisory") ? "degraded" : "well";
   const members = new Set(
     views.flatMap(([, reports]) => reports.flatMap(({ by, view }) => [by.id, ...(view.voterIds ?? [])])),
   );
@@ -272,7 +276,10 @@ function leaderAmong(views: readonly View[]): View | undefined {
 function reportedBy({ reports }: Survey): readonly NodeProblem[] {
   const leaders = new Map(viewsOf(reports).map(([id, views]) => [id, leaderAmong(onlineAmong(views))?.by.id]));
   return reports.flatMap((by) =>
-    by.problems
+    [
+      ...by.problems.map((problem) => ({ ...problem, isAdvisory: false })),
+      ...(by.advisories ?? []).map((problem) => ({ ...problem, isAdvisory: true })),
+    ]
       .filter(({ code, group }) => {
         const leader = group === undefined ? undefined : leaders.get(group);
         return code !== "voter-lost" || leader === undefined || leader === by.id;
@@ -311,11 +318,12 @@ function sortOut(
     else {
       const sinceMs = Math.min(...reported.map((one) => one.sinceMs));
       const groupNames = concerned.map(({ name }) => name);
-      problems.push({ code: first.code, level: isDown ? "down" : "degraded", message, sinceMs, groups: groupNames });
+      const level = first.isAdvisory ? "advisory" : isDown ? "down" : "degraded";
+      problems.push({ code: first.code, level, message, sinceMs, groups: groupNames });
     }
   }
-  const isWorse = ({ level }: ProblemSummary): number => (level === "down" ? 0 : 1);
-  return { problems: problems.sort((a, b) => isWorse(a) - isWorse(b) || a.sinceMs - b.sinceMs), notes };
+  const rank = ({ level }: ProblemSummary): number => LEVELS_WORST_FIRST.indexOf(level);
+  return { problems: problems.sort((a, b) => rank(a) - rank(b) || a.sinceMs - b.sinceMs), notes };
 }
 
 /** The sentence that the members of a group, and those of other groups, have in common. */

@@ -209,6 +209,8 @@ export const readReport = object({
   /** Free space on the data directory's disk. Undefined without a data directory. */
   diskFreeBytes: optional(number),
   problems: list(reportedProblem),
+  /** Problems that do not change the verdict. They are separate because clients before 0.4.0 count every unknown code in `problems`. */
+  advisories: optional(list(reportedProblem)),
   groups: list(groupReport),
   /** Other nodes that this one knows, including unreachable voters of its groups. */
   peers: list(peerReport),

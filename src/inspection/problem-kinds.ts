@@ -2,8 +2,11 @@ import type { ProblemCode } from "../env/index.ts";
 
 /** How `mosaik status` and the dashboard present the problems of one code. */
 interface ProblemKind {
-  /** A `note` needs no action while its group accepts writes. For example, one of several bootstrap addresses may be out of date. */
-  readonly severity: "problem" | "note";
+  /**
+   * An `advisory` problem needs attention, but does not change the verdict, because scripts gate deploys on it and a deploy may be the fix.
+   * A `note` needs no action while its group accepts writes. For example, one of several bootstrap addresses may be out of date.
+   */
+  readonly severity: "problem" | "advisory" | "note";
   /** Whether several nodes report the same fact, which is then shown once. `while-down`: only while the group accepts no writes. */
   readonly shared: "always" | "while-down" | "never";
   /** The timeline entries for the start and the end of the problem. */
@@ -131,6 +134,16 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     severity: "problem",
     shared: "never",
     timeline: (key) => [`handlers of service \`${key}\` were stuck`, `no handler of service \`${key}\` is stuck`],
+  },
+  "service-failing": {
+    severity: "advisory",
+    shared: "never",
+    timeline: (key) => [`most calls to service \`${key}\` failed`, `calls to service \`${key}\` no longer fail`],
+  },
+  "no-server": {
+    severity: "advisory",
+    shared: "always",
+    timeline: (key) => [`service \`${key}\` had no server`, `service \`${key}\` no longer waits for a server`],
   },
   "no-worker": {
     severity: "problem",

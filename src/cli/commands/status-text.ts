@@ -20,23 +20,17 @@ const RELAYED_LINKS_MAX = 10;
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 /** All states of a job. */
 export const JOB_COLUMNS = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
-const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
+const MARK: Readonly<Record<ClusterStatus["problems"][number]["level"], string>> = {
+  down: "✗",
+  degraded: "!",
+  advisory: "▲",
+};
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
 export function statusText(network: string, clusterStatus: ClusterStatus, atMs: number): string {
-  const {
-    summary,
-    problems,
-    notes,
-    groups,
-    services,
-    nodes,
-    relayedLinks = [],
-    admissions = [],
-    events,
-  } = clusterStatus;
+  const { problems, notes, groups, services, nodes, relayedLinks = [], admissions = [], events } = clusterStatus;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
-  const parts = [`${network}: ${summary}   ${answered} of ${nodes.length} nodes answered`];
+  const parts = [`${network}: ${verdictText(clusterStatus)}   ${answered} of ${nodes.length} nodes answered`];
   const lines = problems.map(({ level, message, sinceMs }) =>
     wrapped(`${MARK[level]} ${message} (for ${lengthOf(atMs - sinceMs)})`),
   );
@@ -55,6 +49,12 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   const past = events.slice(-EVENTS_MAX).map(({ atMs: then, message }) => [`${lengthOf(atMs - then)} ago`, message]);
   if (past.length > 0) parts.push(table([["WHEN", "EVENT"], ...past]));
   return parts.join("\n\n");
+}
+
+/** The verdict in a few words. A healthy network's advisory problems are counted next to it. */
+export function verdictText({ verdict, summary, problems: { length } }: ClusterStatus): string {
+  if (verdict !== "well" || length === 0) return summary;
+  return `${summary}, but ${length === 1 ? "1 problem needs" : `${length} problems need`} attention`;
 }
 
 function groupRow({

@@ -14,6 +14,7 @@ import type {
   ReportedProblem,
   ServiceReport,
 } from "../node-report-schema.ts";
+import { problemKind } from "../problem-kinds.ts";
 import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
 import type { RecentStreamCounts, ReportedStreams } from "./recent-stream-counts.ts";
 
@@ -66,6 +67,12 @@ export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
   const members = groups.members;
   for (const { member } of members) member.updateProblems();
   const { id, name, addresses, isRelay } = directory.self;
+  const reported = problems.keyed.map((problem) => {
+    // The group may have gained its rule or secret after the problem started.
+    const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
+    return reportProblem({ ...problem, isSecret }, directory.self.network);
+  });
+  const advisories = reported.filter(({ code }) => problemKind(code).severity === "advisory");
   return {
     version: REPORT_VERSION,
     atMs: clock.wallMs(),
@@ -78,11 +85,8 @@ export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
     upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
     memoryBytes: node.memoryBytes?.(),
     diskFreeBytes: node.disk?.freeBytes,
-    problems: problems.keyed.map((problem) => {
-      // The group may have gained its rule or secret after the problem started.
-      const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
-      return reportProblem({ ...problem, isSecret }, directory.self.network);
-    }),
+    problems: reported.filter((problem) => !advisories.includes(problem)),
+    advisories: advisories.length === 0 ? undefined : advisories,
     groups: members.map((joined) => reportGroup(joined, node)),
     peers: reportPeers(node),
     admission: reportAdmission(node.admission),

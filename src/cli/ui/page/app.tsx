@@ -1,6 +1,8 @@
 // The `mosaik ui` dashboard: a read-only view of what `mosaik status` reports.
+
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { verdictText } from "../../commands/status-text.ts";
 import { Admissions } from "./admissions.tsx";
 import { Collections } from "./collections.tsx";
 import { Events } from "./events.tsx";
@@ -21,7 +23,7 @@ function App() {
   const [isPaused, setPaused] = useState(false);
   useEffect(() => (isPaused ? undefined : follow(setNews)), [isPaused]);
   const { clusterStatus, problem } = news;
-  const summary = problem === undefined ? clusterStatus?.summary : "no updates";
+  const summary = problem === undefined ? clusterStatus && verdictText(clusterStatus) : "no updates";
   useEffect(() => {
     document.title = clusterStatus === undefined ? "mosaik" : `${clusterStatus.network}: ${summary}`;
   }, [clusterStatus?.network, summary]);

@@ -18,7 +18,7 @@ export function Problems({ problems, notes, atMs, statusOptions }: DashboardData
       <ul>
         {shown.map(({ code, level, message, sinceMs, groups }) => (
           <li key={`${code} ${message}`}>
-            <Sign level={level} />
+            <Sign level={level === "advisory" ? "degraded" : level} />
             <div>
               <p>
                 <Sentence text={message} /> <span class="soft">(for {lengthOf(atMs - sinceMs)})</span>

@@ -1,11 +1,12 @@
+import { verdictText } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import type { PageState } from "./follow-updates.ts";
-import { Command, Sentence, Sign } from "./parts.tsx";
+import { Command, type Level, Sentence, Sign } from "./parts.tsx";
 
 /** The headline, which shows whether the network needs attention. */
 export function Verdict({ clusterStatus, problem }: PageState) {
   // A stale picture does not reflect the current state.
-  const level = problem !== undefined ? "unknown" : clusterStatus?.verdict;
+  const level = problem !== undefined ? "unknown" : clusterStatus && levelOf(clusterStatus);
   return (
     <section class={`verdict ${level ?? ""}`} aria-label="Network status">
       {level !== undefined && <Sign level={level} />}
@@ -22,10 +23,15 @@ export function Verdict({ clusterStatus, problem }: PageState) {
   );
 }
 
+/** The headline is green only if there is no problem at all. */
+function levelOf({ verdict, problems }: DashboardData): Level {
+  return verdict === "well" && problems.length > 0 ? "degraded" : verdict;
+}
+
 function headlineOf({ clusterStatus, problem }: PageState): string {
   if (problem !== undefined) return clusterStatus === undefined ? "No data" : "This data is out of date";
   if (clusterStatus === undefined) return "Querying the nodes …";
-  return clusterStatus.summary.replace(/^./, (first) => first.toUpperCase());
+  return verdictText(clusterStatus).replace(/^./, (first) => first.toUpperCase());
 }
 
 function Answers({ network, verdict, nodes }: DashboardData) {
