@@ -112,6 +112,8 @@ export interface ErrorDetails {
     readonly reason: string;
     readonly data: unknown;
     readonly message: string;
+    readonly code?: string | number;
+    readonly status?: string | number;
     readonly stack: string | undefined;
   };
   /**

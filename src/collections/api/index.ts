@@ -17,6 +17,7 @@ export type {
 export { defineQueue } from "../queue/define-queue.ts";
 export type {
   Job,
+  JobAttempt,
   JobChange,
   JobFailure,
   JobInfo,

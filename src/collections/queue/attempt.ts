@@ -3,12 +3,14 @@ import {
   backoffMs,
   checkSynchronous,
   isBranded,
+  isClosedOrAborted,
   isRejection,
   MosaikError,
   mosaikError,
   type Timer,
   wrongCall,
 } from "../../env/index.ts";
+import type { CapturedContext } from "../../tracing/index.ts";
 import type { Access } from "../member/access-types.ts";
 import {
   type AttemptOutcome,
@@ -26,11 +28,17 @@ import {
 } from "../state/queue/index.ts";
 import { type On, transact } from "../transaction.ts";
 import type { AttemptFailures } from "./attempt-failures.ts";
+import { AttemptWrites } from "./attempt-writes.ts";
 import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
 import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcome-codec.ts";
+import { NOT_SENT, type SendBacklog } from "./send-backlog.ts";
 import type { Job } from "./types.ts";
+import type { Warnings } from "./warnings.ts";
+import { type LocalEnding, UNCOUNTED, type WorkerHooks } from "./worker-hooks.ts";
 
 const POSTPONED = Symbol.for("mosaik.postponed");
+
+type WriteMethod = "save" | "finish";
 
 /** What an attempt needs from its worker. */
 export interface AttemptOwner {
@@ -38,6 +46,11 @@ export interface AttemptOwner {
   readonly parts: QueueParts;
   readonly settings: WorkSettings;
   readonly attemptFailures: AttemptFailures;
+  readonly warnings: Warnings;
+  readonly backlog: SendBacklog;
+  readonly hooks: WorkerHooks | undefined;
+  /** The async context in which `work` was called. */
+  readonly context: CapturedContext;
   readonly handler: (job: Job<unknown, unknown>) => unknown;
   /** The worker's lease is certain to last. */
   isHeld(): boolean;
@@ -65,11 +78,13 @@ export class Attempt {
   /** The handler was told that the job is not held, so it may have stopped halfway. */
   #wasDenied = false;
   #isReleased = false;
-  /** Calls of `save` and `finish` in flight. */
-  #writes: Set<Promise<unknown>> | undefined;
+  #hasReturned = false;
+  /** What the handler got. */
+  #job: RunningJob | undefined;
+  #writes: AttemptWrites | undefined;
   #finishing = 0;
-  /** Why the last `save` or `finish` did not fit. Any other `group-full` counts as a failure, or a job could repeat its side effects forever. */
-  #noRoom: MosaikError | undefined;
+  /** The errors of `save` and `finish` that did not fit. Any other `group-full` counts as a failure, or a job could repeat its side effects forever. */
+  #noRoom: WeakSet<object> | undefined;
 
   constructor(owner: AttemptOwner, slot: SlotRecord, record: JobRecord) {
     this.#owner = owner;
@@ -90,27 +105,36 @@ export class Attempt {
   }
 
   async run(): Promise<void> {
-    const { access, parts, settings, handler, attemptFailures } = this.#owner;
+    const { access, parts, settings, handler, context, attemptFailures } = this.#owner;
     attemptFailures.onStart(this.record);
     let value: unknown;
     try {
       value = parts.values.decode(this.record.value);
     } catch (error) {
+      this.#openJob(undefined);
       return this.#releaseSlot(this.#undecodableOutcome(error));
     }
     if (settings.attemptTimeoutMs !== undefined)
       this.#timer = access.env.after(settings.attemptTimeoutMs, () => this.#timeOut());
     try {
-      const result = await handler(new RunningJob(this, value));
+      const result = await context.run(handler, this.#openJob(value));
+      this.#hasReturned = true;
       // A `finish` that the handler did not await still decides the outcome.
-      if (this.#writes !== undefined) await Promise.all(this.#writes);
+      if (this.#writes !== undefined) await this.#writes.confirm();
       this.#abortIfDenied();
       this.#releaseSlot(this.isOpen ? this.#doneOutcome(result) : undefined);
     } catch (error) {
-      if (this.#writes !== undefined) await Promise.allSettled(this.#writes);
+      this.#hasReturned = true;
+      if (this.#writes !== undefined) await this.#writes.settle();
       this.#abortIfDenied();
       this.#releaseSlot(this.isOpen ? this.#thrownOutcome(error) : undefined);
     }
+  }
+
+  #openJob(value: unknown): RunningJob {
+    this.#job = new RunningJob(this, value);
+    this.#owner.hooks?.onStart(this.#job, this.slot.token);
+    return this.#job;
   }
 
   /** Aborts the attempt if the group has ended it. While a `finish` is in flight, its answer decides. */
@@ -120,11 +144,12 @@ export class Attempt {
     const queue = this.#queueState();
     if (queue?.entries.get(id)?.isRunningAs(token) === true) return;
     const hasSlot = queue?.slot(worker, token, index) !== undefined;
-    this.abort(hasSlot ? jobFailed(this.#owner.parts.name, id, CANCELLED) : this.#leaseLostError(), undefined);
+    if (hasSlot) this.abort(jobFailed(this.#owner.parts.name, id, CANCELLED), undefined);
+    else this.#abortAsLost(undefined);
   }
 
   lose(): void {
-    this.abort(this.#leaseLostError(), lossOf(this.record));
+    this.#abortAsLost(lossOf(this.record));
   }
 
   /** @param outcome - what the group is to record, unless the job has ended already */
@@ -145,54 +170,95 @@ export class Attempt {
     this.#timer?.cancel();
   }
 
-  save(progress: unknown, write: (on: On) => unknown = () => {}): Promise<void> {
-    return this.#trackWrite(async () => {
+  save(progress: unknown, write?: (on: On) => unknown): Promise<void> {
+    const { parts, warnings } = this.#owner;
+    const { id, token } = this.slot;
+    const wasLate = this.#hasReturned;
+    const saving = async (): Promise<void> => {
       const text = storedResult("progress", progress);
-      await this.#runJobTransaction("save", write, () =>
-        saveJob(this.#owner.parts.name, this.slot.id, this.slot.token, text),
-      );
-      this.progress = text;
+      this.#checkCall("save", write ?? writeNothing);
+      if (wasLate) throw alreadyEnded("save");
+      const send = async (): Promise<void> => {
+        await this.#runJobTransaction("save", write ?? writeNothing, () => saveJob(parts.name, id, token, text));
+        this.progress = text;
+      };
+      this.#writes ??= new AttemptWrites();
+      await (write === undefined ? this.#writes.report(send) : this.#writes.add(send));
+    };
+    // Progress callbacks rarely await a report, and often fire once more at the end.
+    return allowUnhandled(saving(), this.signal, (cause, signal) => {
+      if (isClosedOrAborted(cause, signal)) return true;
+      const isLate = wasLate || this.#isFinished;
+      if (isLate && write !== undefined)
+        warnings.warn({ queue: parts.name, id, cause }, "a `save` came after its attempt had ended, so its writes were not applied");
+      else if (!isLate && write === undefined)
+        warnings.warn({ queue: parts.name, id, cause }, "the progress of a job was not saved");
+      return isLate || write === undefined;
     });
   }
 
   finish(write: (on: On) => unknown): Promise<unknown> {
-    const { parts } = this.#owner;
+    const { access, parts } = this.#owner;
     const { id, token } = this.slot;
-    return this.#trackWrite(async () => {
+    const send = async (): Promise<unknown> => {
       const result = await this.#runJobTransaction("finish", write, (value) =>
         finishJob(parts.name, id, token, storedResult("result", value)),
       );
       this.#isFinished = true;
-      this.#owner.access.queues.countAttempt(parts.name, "done");
+      access.queues.countAttempt(parts.name, "done");
+      this.#notifyHooks({ type: "done", result });
       this.#markStopped(undefined);
       return result;
-    });
+    };
+    const finishing = async (): Promise<unknown> => {
+      this.#checkCall("finish", write);
+      this.#writes ??= new AttemptWrites();
+      return this.#writes.add(send);
+    };
+    return allowUnhandled(finishing(), this.signal);
   }
 
-  #trackWrite<T>(work: () => Promise<T>): Promise<T> {
-    const writing = work();
-    const writes = (this.#writes ??= new Set()).add(writing);
-    const forget = (): boolean => writes.delete(writing);
-    writing.then(forget, forget);
-    return allowUnhandled(writing, this.signal);
+  #checkCall(method: WriteMethod, write: (on: On) => unknown): void {
+    checkSynchronous("write", write);
+    this.#owner.access.assertAlone(method);
+    this.#checkOpen(method);
   }
 
-  async #runJobTransaction(
-    method: "save" | "finish",
+  #checkOpen(method: WriteMethod): void {
+    if (this.#isFinished || (this.#isReleased && !this.isAborted)) throw alreadyEnded(method);
+    this.#abortIfDenied();
+    this.signal.throwIfAborted();
+  }
+
+  #runJobTransaction(
+    method: WriteMethod,
+    write: (on: On) => unknown,
+    operationOf: (result: unknown) => WriteAttempt,
+  ): Promise<unknown> {
+    return this.#owner.backlog.send(() => this.#tryJobTransaction(method, write, operationOf), this.signal);
+  }
+
+  /** @returns the result of `write`, or `NOT_SENT` */
+  async #tryJobTransaction(
+    method: WriteMethod,
     write: (on: On) => unknown,
     operationOf: (result: unknown) => WriteAttempt,
   ): Promise<unknown> {
     const { access, parts } = this.#owner;
     const { signal } = this;
-    checkSynchronous("write", write);
-    access.assertAlone(method);
-    if (this.#isFinished || (this.#isReleased && !signal.aborted))
-      throw wrongCall(method, "this attempt has already ended");
-    this.#abortIfDenied();
-    signal.throwIfAborted();
+    this.#checkOpen(method);
     const { id, token } = this.slot;
     const note = { type: "lease", collection: parts.name, key: id, position: this.token, number: token } as const;
     const isFinish = Number(method === "finish");
+    let thrown: unknown;
+    const run = (on: On): undefined => {
+      try {
+        return write(on) as undefined;
+      } catch (error) {
+        thrown = error;
+        throw error;
+      }
+    };
     this.#finishing += isFinish;
     try {
       const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
@@ -201,10 +267,7 @@ export class Attempt {
         if (this.#wasDenied) throw this.#leaseLostError();
         return operationOf(result);
       };
-      const { result } = await transact(access, write as (on: On) => undefined, options, {
-        precondition: note,
-        operationOf: ifHeld,
-      });
+      const { result } = await transact(access, run, options, { precondition: note, operationOf: ifHeld });
       this.#finishing -= isFinish;
       return result;
     } catch (error) {
@@ -212,14 +275,31 @@ export class Attempt {
       const job = this.#jobIfStillHeld();
       if (isFinish && job?.state === "done" && MosaikError.is(error, "outcome-unknown", "result-unavailable"))
         return resultOf(job.result);
-      if (MosaikError.is(error, "group-full")) this.#noRoom = error;
+      if (MosaikError.is(error, "group-full")) (this.#noRoom ??= new WeakSet()).add(error);
       // A member that ends fails its commands before it ends its workers.
       const failure = access.queues.o.failure();
       if (failure !== undefined) this.abort(failure, undefined);
       this.verify();
       this.#abortIfDenied();
-      throw signal.aborted ? signal.reason : error;
+      signal.throwIfAborted();
+      if (MosaikError.is(error, "overloaded") && error !== thrown) return NOT_SENT;
+      throw error;
     }
+  }
+
+  #abortAsLost(outcome: AttemptOutcome | undefined): void {
+    const error = this.#leaseLostError();
+    this.#notifyHooks({ type: "failed", error, isLastAttempt: this.#isLastAttempt });
+    this.abort(error, outcome);
+  }
+
+  get #isLastAttempt(): boolean {
+    return this.record.attempts >= this.#owner.settings.attempts;
+  }
+
+  /** Only the first call counts. */
+  #notifyHooks(ending: LocalEnding): void {
+    this.#owner.hooks?.onEnded(this.slot.id, this.slot.token, ending);
   }
 
   #abortIfDenied(): void {
@@ -238,6 +318,7 @@ export class Attempt {
 
   #markStopped(outcome: AttemptOutcome | undefined): void {
     if (!this.isOpen) return;
+    this.#notifyHooks(UNCOUNTED);
     this.#owner.onStopped(this, outcome);
     this.isOpen = false;
   }
@@ -245,6 +326,7 @@ export class Attempt {
   #releaseSlot(outcome: AttemptOutcome | undefined): void {
     if (this.#isReleased) return;
     this.forget();
+    this.#notifyHooks(UNCOUNTED);
     this.#owner.onReleased(this, outcome);
     this.isOpen = false;
   }
@@ -256,7 +338,9 @@ export class Attempt {
 
   #doneOutcome(result: unknown): AttemptOutcome {
     try {
-      return { type: "done", result: storedResult("result", result) };
+      const stored = storedResult("result", result);
+      this.#notifyHooks({ type: "done", result });
+      return { type: "done", result: stored };
     } catch (error) {
       return this.#failedOutcome(error, true, "the handler's result cannot be stored: ");
     }
@@ -264,22 +348,22 @@ export class Attempt {
 
   /** During a deploy, a newer process may have added the job, and a newer worker can run it. */
   #undecodableOutcome(cause: unknown): AttemptOutcome {
-    const { attemptFailures, parts } = this.#owner;
+    const { attemptFailures, parts, warnings } = this.#owner;
     const delayMs = attemptFailures.undecodable.nextDelayMs(this.record, this.#queueState());
     if (delayMs === undefined) return this.#failedOutcome(cause, false, "the job's value cannot be decoded: ");
     const message = "a job was postponed, because this worker cannot decode its value: check the queue's `codec`";
-    attemptFailures.warn({ queue: parts.name, id: this.record.id, cause }, message);
+    warnings.warn({ queue: parts.name, id: this.record.id, cause }, message);
     return { type: "postponed", delayMs };
   }
 
   #thrownOutcome(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
-      const { attemptFailures, parts } = this.#owner;
-      const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
+      const { attemptFailures, parts, warnings } = this.#owner;
+      const hasNoRoom = this.#noRoom?.has(error as object) === true;
       const delayMs = hasNoRoom ? attemptFailures.noRoom.nextDelayMs(this.record, this.#queueState()) : undefined;
       if (delayMs === undefined) return this.#failedOutcome(error, isRejection(error));
-      attemptFailures.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
+      warnings.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
       return { type: "postponed", delayMs };
     } catch {
       // A revoked proxy, for example, cannot be examined.
@@ -288,11 +372,12 @@ export class Attempt {
   }
 
   #failedOutcome(error: unknown, isFinal: boolean, prefix?: string): AttemptOutcome & { readonly type: "failed" } {
-    const { parts, settings } = this.#owner;
+    const { parts, warnings } = this.#owner;
     const { id, attempts } = this.record;
-    const isLast = isFinal || attempts >= settings.attempts;
+    const isLast = isFinal || this.#isLastAttempt;
+    this.#notifyHooks({ type: "failed", error, isLastAttempt: isLast });
     const fields = { queue: parts.name, id, attempt: attempts, cause: error };
-    this.#owner.attemptFailures.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
+    warnings.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
     return {
       type: "failed",
       failure: storedFailure(error, prefix),
@@ -302,13 +387,13 @@ export class Attempt {
   }
 
   #backoffMs(error: unknown): number {
-    const { access, parts, settings } = this.#owner;
+    const { access, parts, settings, warnings } = this.#owner;
     const given = settings.backoffMs;
     if (typeof given === "number") return given;
     try {
-      if (given !== undefined) return durationOf("backoffMs", given(this.record.attempts, error));
+      if (given !== undefined) return durationOf("backoffMs", given(this.record.attempts, error, this.#job as RunningJob));
     } catch (cause) {
-      access.queues.o.logger.warn({ queue: parts.name, cause }, "`backoffMs` has failed, so the default is used");
+      warnings.warn({ queue: parts.name, cause }, "`backoffMs` has failed, so the default is used");
     }
     return backoffMs(this.record.attempts, JOB_BACKOFF, access.env.random);
   }
@@ -362,6 +447,12 @@ class RunningJob implements Job<unknown, unknown> {
   get postpone(): Job<unknown, unknown>["postpone"] {
     return postpone;
   }
+}
+
+function writeNothing(): void {}
+
+function alreadyEnded(method: WriteMethod): MosaikError {
+  return wrongCall(method, "this attempt has already ended");
 }
 
 function postpone(givenMs: number): Error {

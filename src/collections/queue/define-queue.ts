@@ -245,10 +245,10 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return this.#access.allowUnhandled(this.#clearJobs(options), options ?? {});
   }
 
-  work(handler: Parameters<Queue<V, Result, Progress>["work"]>[0], options: WorkOptions = NO_OPTIONS): Handle {
+  work(handler: Parameters<Queue<V, Result, Progress>["work"]>[0], options: WorkOptions<V, Result> = NO_OPTIONS): Handle {
     this.#access.assertAlone("work");
     checkFunction("handler", handler);
-    const settings = workSettingsOf(options);
+    const settings = workSettingsOf(options as WorkOptions);
     return new QueueWorker(this.#access, this.#parts, handler as AttemptOwner["handler"], settings).open();
   }
 

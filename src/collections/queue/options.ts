@@ -87,14 +87,19 @@ export interface WorkSettings {
   readonly backoffMs: WorkOptions["backoffMs"];
   readonly attemptTimeoutMs: number | undefined;
   readonly leaseMs: number;
+  readonly onCompleted: WorkOptions["onCompleted"];
+  readonly onFailed: WorkOptions["onFailed"];
 }
 
 export function workSettingsOf(options: WorkOptions): WorkSettings {
-  checkFields(options, "options", ["concurrency", "attempts", "backoffMs", "attemptTimeoutMs", "leaseMs"], {
+  const known = ["concurrency", "attempts", "backoffMs", "attemptTimeoutMs", "leaseMs", "onCompleted", "onFailed"];
+  checkFields(options, "options", known, {
     ...ELSEWHERE,
     timeoutMs: "use `attemptTimeoutMs`",
   });
-  const { concurrency = 1, attempts = 5, backoffMs, attemptTimeoutMs, leaseMs = 15_000 } = options;
+  const { concurrency = 1, attempts = 5, backoffMs, attemptTimeoutMs, leaseMs = 15_000, onCompleted, onFailed } = options;
+  if (onCompleted !== undefined) checkFunction("onCompleted", onCompleted);
+  if (onFailed !== undefined) checkFunction("onFailed", onFailed);
   const timeoutMs = attemptTimeoutMs === undefined ? undefined : durationOf("attemptTimeoutMs", attemptTimeoutMs, 1);
   return {
     concurrency: countOf("concurrency", concurrency, 1, LIMITS.jobConcurrencyMax),
@@ -103,6 +108,8 @@ export function workSettingsOf(options: WorkOptions): WorkSettings {
       backoffMs === undefined || typeof backoffMs === "function" ? backoffMs : durationOf("backoffMs", backoffMs),
     attemptTimeoutMs: timeoutMs !== undefined && timeoutMs <= TIMER_MS_MAX ? timeoutMs : undefined,
     leaseMs: Math.min(leaseMsOf(leaseMs), TIMER_MS_MAX),
+    onCompleted,
+    onFailed,
   };
 }
 

@@ -10,7 +10,7 @@ import type { JobFailure } from "./types.ts";
 export const TIMED_OUT: StoredFailure = { reason: "timeout", detail: "" };
 
 /** The most that each part of a failure takes, in bytes. The stack gets what is left of `LIMITS.jobFailureBytesMax`. */
-const PART_BYTES = { reason: 256, message: 1_024, data: 2_048, fields: 64 } as const;
+const PART_BYTES = { reason: 256, message: 1_024, data: 2_048, fields: 64, label: 64 } as const;
 
 const CAUSES_MAX = 4;
 
@@ -38,16 +38,19 @@ export function resultOf(text: string): unknown {
 /** Describes whatever a handler has thrown. Never throws. @param prefix - goes before the message */
 export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
   const { reason, data, message, stack } = describe(thrown);
+  const labels = labelsOf(thrown);
   const dataBytes = encodedBytes(data);
   const keepsData = dataBytes <= PART_BYTES.data;
   const note = keepsData
     ? ""
     : `(its \`data\` is not plain data of at most ${PART_BYTES.data} bytes, and was left out) `;
   const kept = { reason: cut(reason, PART_BYTES.reason), message: cut(prefix + note + message, PART_BYTES.message) };
-  const usedBytes = PART_BYTES.fields + Buffer.byteLength(kept.reason + kept.message) + (keepsData ? dataBytes : 0);
+  const labelBytes = Object.keys(labels).length * (PART_BYTES.label + 10);
+  const usedBytes = PART_BYTES.fields + labelBytes + Buffer.byteLength(kept.reason + kept.message) + (keepsData ? dataBytes : 0);
   const brief = cut(reason, LIMITS.jobReasonBytesMax);
   const parts = {
     ...kept,
+    ...labels,
     data: keepsData ? data : undefined,
     stack: stack && cut(stack, LIMITS.jobFailureBytesMax - usedBytes),
   };
@@ -63,13 +66,13 @@ export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
 export function failureOf({ reason, detail }: StoredFailure): JobFailure {
   const stored = resultOf(detail) as Partial<JobFailure> | undefined;
   const message = stored?.message ?? MESSAGES.get(reason) ?? "the group had no room for the details of this failure";
-  return { reason: stored?.reason ?? reason, data: stored?.data, message, stack: stored?.stack };
+  return { reason: stored?.reason ?? reason, data: stored?.data, message, stack: stored?.stack, ...validLabels(stored?.code, stored?.status) };
 }
 
 export function jobFailed(queue: string, id: string, failure: StoredFailure): MosaikError {
-  const { reason, data, message, stack } = failureOf(failure);
+  const { reason, data, message, stack, ...labels } = failureOf(failure);
   return mosaikError("job-failed", `job \`${id}\` of \`${queue}\` failed (${reason}): ${message}`, {
-    details: { id, reason, message },
+    details: { id, reason, message, ...labels },
     hidden: { data, stack },
   });
 }
@@ -93,6 +96,31 @@ function describe(thrown: unknown): JobFailure {
   } catch {
     return { reason: "error", data: undefined, message: "the thrown value cannot be read", stack: undefined };
   }
+}
+
+type Labels = Pick<JobFailure, "code" | "status">;
+
+/** `fetch` and most clients wrap the error that has the code, so causes count too. */
+function labelsOf(thrown: unknown): Labels {
+  try {
+    const labels: Labels = {};
+    for (const one of isError(thrown) ? [thrown, ...causesOf(thrown)].reverse() : [thrown ?? {}]) {
+      const { code, status, statusCode } = one as Record<string, unknown>;
+      Object.assign(labels, validLabels(code, status ?? statusCode));
+    }
+    return labels;
+  } catch {
+    return {};
+  }
+}
+
+function validLabels(code: unknown, status: unknown): Labels {
+  const labels: Record<string, string | number> = {};
+  for (const [name, label] of Object.entries({ code, status })) {
+    if (typeof label === "string") labels[name] = cut(label, PART_BYTES.label);
+    else if (Number.isFinite(label)) labels[name] = label as number;
+  }
+  return labels;
 }
 
 function causesOf(error: Error): readonly Error[] {

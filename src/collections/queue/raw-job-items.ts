@@ -54,9 +54,9 @@ export function jobItem(record: JobRecord, isFull: boolean): JobItem {
 
 function failureFields(stored: StoredFailure, isFull: boolean): object {
   try {
-    const { reason, message, stack, data } = failureOf(stored);
-    if (!isFull) return { reason, message };
-    return { reason, message, stack, data: data === undefined ? undefined : base64Of(textOfValue(data)) };
+    const { reason, message, stack, data, code, status } = failureOf(stored);
+    if (!isFull) return { reason, message, code, status };
+    return { reason, message, code, status, stack, data: data === undefined ? undefined : base64Of(textOfValue(data)) };
   } catch (error) {
     // The group stores a worker's report without decoding it.
     if (error instanceof DecodeError) return { reason: stored.reason, message: "the details cannot be decoded" };

@@ -100,7 +100,7 @@ export class QueueSchedule extends QueueTask {
   #warnOfClock(aheadMs: number): void {
     const text =
       "a schedule has already taken a time in this node's future, and waits until then: check the clocks of all nodes";
-    this.host.o.logger.warn({ queue: this.queue, id: this.#job.id, aheadMs }, text);
+    this.warnings.warn({ queue: this.queue, id: this.#job.id, aheadMs }, text);
   }
 
   get #wallMs(): number {

@@ -17,6 +17,7 @@ import {
   type WriteAnswer,
 } from "../state/index.ts";
 import type { HostedTask, QueueTaskHost } from "./task-host.ts";
+import { Warnings } from "./warnings.ts";
 
 const RETRY_MS = { firstMs: 50, maxMs: 1_000 };
 const COMMAND_TIMEOUT_MS = 10_000;
@@ -30,6 +31,7 @@ export abstract class QueueTask implements HostedTask {
   readonly queue: string;
   abstract readonly interest: HostedTask["interest"];
   readonly closed: Promise<MosaikError | undefined>;
+  readonly warnings: Warnings;
   protected readonly host: QueueTaskHost;
   /** Its name in logs. */
   protected abstract readonly role: string;
@@ -47,6 +49,7 @@ export abstract class QueueTask implements HostedTask {
   constructor(host: QueueTaskHost, queue: string) {
     this.host = host;
     this.queue = queue;
+    this.warnings = new Warnings(host.o.env.clock, host.o.logger);
     this.closed = new Promise((resolve) => {
       this.#onClosed = resolve;
     });
@@ -144,7 +147,7 @@ export abstract class QueueTask implements HostedTask {
       this.#retryAtMs = this.nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.o.env.random);
       if (MosaikError.is(error, "group-full", "not-allowed", "overloaded") && error.code !== this.#loggedCode) {
         this.#loggedCode = error.code;
-        this.host.o.logger.warn({ queue: this.queue, cause: error }, `a ${this.role} is waiting, and keeps trying`);
+        this.warnings.warn({ queue: this.queue, cause: error }, `a ${this.role} is waiting, and keeps trying`);
       }
     } finally {
       this.#isBusy = false;

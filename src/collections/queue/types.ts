@@ -47,7 +47,16 @@ export type JobOptions = Options<{
 }>;
 
 /** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or `cancelled`. */
-export type JobFailure = Readonly<{ reason: string; data: unknown; message: string; stack: string | undefined }>;
+export type JobFailure = Readonly<{
+  reason: string;
+  data: unknown;
+  message: string;
+  stack: string | undefined;
+  /** The error's `code`, such as `ECONNREFUSED`, or else that of its cause. */
+  code?: string | number;
+  /** The error's `status` or `statusCode`, such as 503, or else that of its cause. */
+  status?: string | number;
+}>;
 
 /** A copy of a job, as this member knows it. Times are in milliseconds since 1970. */
 export type JobInfo<V, Result, Progress> = Readonly<
@@ -75,17 +84,27 @@ export type JobInfo<V, Result, Progress> = Readonly<
   )
 >;
 
-export type WorkOptions = Options<{
+/** The part of a `Job` that a worker's hooks and `backoffMs` get. `value` is undefined if the worker's `codec` cannot decode it. */
+export type JobAttempt<V> = Omit<Job<V>, "save" | "finish" | "postpone" | "signal" | "isHeld">;
+
+export type WorkOptions<V = unknown, Result = unknown> = Options<{
   /** How many jobs this worker runs at once. Default: 1. */
   concurrency: number;
   /** How often a job is tried. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
   attempts: number;
   /** The wait after a failed attempt. The default, which always applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
-  backoffMs: number | ((attempt: number, error: unknown) => number);
+  backoffMs: number | ((attempt: number, error: unknown, job: JobAttempt<V>) => number);
   /** An attempt fails after this time, and its `signal` aborts. Default: no limit. */
   attemptTimeoutMs: number;
   /** How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000. */
   leaseMs: number;
+  /** Called on this node once the group has recorded that an attempt of this worker is done. It is not awaited, and what it throws is only logged. */
+  onCompleted: (job: JobAttempt<V>, result: Result) => unknown;
+  /**
+   * The same for each failed attempt, with what the handler threw, or the reason of `signal` after a timeout or a lost lease. An attempt that is
+   * postponed, handed back or cancelled has not failed.
+   */
+  onFailed: (job: JobAttempt<V>, error: unknown, outcome: Readonly<{ isLastAttempt: boolean }>) => unknown;
 }>;
 
 /** Prevents an asynchronous function from matching where the result is `void`. */
@@ -116,13 +135,16 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
   /**
    * Stores how far the job has come, so that all members see it and the next attempt can continue from there. `write` is a transaction that commits with it.
    *
+   * It waits for room to send. Without `write` it need not be awaited: a later call may replace it, and its failure does not fail the attempt
+   * unless the handler throws the error. A call after the attempt has ended stores nothing, and is never an unhandled rejection.
+   *
    * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`; `group-full`, as for `finish`
    */
   save(progress: Progress, write?: (on: On) => Synchronous<void>): Promise<void>;
 
   /**
-   * Ends the job with the result of `write`, in one transaction with its writes, so they take effect exactly once. It waits through elections. Once it
-   * has resolved, what the handler returns or throws is ignored.
+   * Ends the job with the result of `write`, in one transaction with its writes, so they take effect exactly once. It waits through elections, and for
+   * room to send. Once it has resolved, what the handler returns or throws is ignored.
    *
    * @throws what `write` throws; `group-full`, which for ten minutes uses no attempt if the handler rethrows it
    * @throws the reason of `signal`. The transaction may still have committed, and then the job does not run again
@@ -191,7 +213,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    *
    * @throws `bad-option`
    */
-  work(handler: (job: Job<V, Result, Progress>) => Result | Promise<Result>, options?: WorkOptions): Handle;
+  work(handler: (job: Job<V, Result, Progress>) => Result | Promise<Result>, options?: WorkOptions<V, Result>): Handle;
 
   /**
    * Adds a job at each time that `next` gives, while such a handle is open on any node. The group takes each time once. A number means its multiples

@@ -25,7 +25,9 @@ import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { AttemptFailures } from "./attempt-failures.ts";
 import { LocalRateLimits } from "./local-rate-limits.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
+import { SendBacklog } from "./send-backlog.ts";
 import { GRACE_MS, QueueTask } from "./task.ts";
+import { WorkerHooks } from "./worker-hooks.ts";
 
 /** How long a `close` whose signal has aborted still waits for the group, which may have lost its quorum. */
 const HAND_BACK_MS = 1_000;
@@ -49,6 +51,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly settings: WorkSettings;
   readonly handler: AttemptOwner["handler"];
   readonly attemptFailures: AttemptFailures;
+  readonly backlog: SendBacklog;
+  readonly hooks: WorkerHooks | undefined;
+  /** Otherwise a handler would run in the context of whichever call happened to wake the worker. */
+  readonly context = new CapturedContext();
   readonly interest = "queue";
   protected readonly role = "worker";
   readonly heartbeat: LeaseHeartbeat;
@@ -79,10 +85,11 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.access = access;
     this.parts = parts;
     this.settings = settings;
-    this.attemptFailures = new AttemptFailures(access.env.clock, access.queues.o.logger);
-    // Otherwise a handler would run in the context of whichever call happened to wake the worker.
-    const context = new CapturedContext();
-    this.handler = (job) => context.run(handler, job);
+    this.attemptFailures = new AttemptFailures(access.env.clock);
+    this.backlog = new SendBacklog(access.env);
+    const hasHooks = settings.onCompleted !== undefined || settings.onFailed !== undefined;
+    this.hooks = hasHooks ? new WorkerHooks(parts.name, settings, this.context, this.warnings) : undefined;
+    this.handler = handler;
     this.#registration = this.#newRegistration();
     this.#rates = LocalRateLimits.of(parts);
     this.#slotsMax = settings.concurrency;
@@ -134,18 +141,22 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     if (attempt.isOpen) this.#untrackAttempt(attempt);
-    if (outcome !== undefined && !this.isHeld()) this.attemptFailures.warn({ queue: this.queue }, ENDED_LATE);
+    if (outcome !== undefined && !this.isHeld()) this.warnings.warn({ queue: this.queue }, ENDED_LATE);
     this.#attempts.delete(attempt);
     this.#enqueueReport(attempt.slot, outcome, false);
     if (this.#isClosing && this.#attempts.size === 0) this.#setFinalReportTimeout(this.settings.leaseMs);
   }
 
-  override onChange({ before }: ItemChange): void {
+  override onChange({ before, after }: ItemChange): void {
     const record = before as QueueRecord | undefined;
-    if (record?.type === "job" && record.state === "running") this.#open.get(record.id)?.verify();
+    if (record?.type !== "job" || record.state !== "running") return;
+    this.hooks?.onChange(record, after as JobRecord | undefined);
+    this.#open.get(record.id)?.verify();
   }
 
   override onReplaced(): void {
+    const state = this.host.o.state();
+    this.hooks?.onReplaced(state && queueIn(state, this.queue));
     for (const attempt of [...this.#open.values()]) attempt.verify();
   }
 
@@ -154,6 +165,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     if (!this.#hasRegistered) return;
     super.onHistoryEnded();
     this.#abandonAllJobs();
+    this.hooks?.flush();
     this.heartbeat.renewed.remove(this.#registration.leaseMs);
     this.#hasRegistered = false;
     this.#registration = this.#newRegistration();
@@ -183,6 +195,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     super.end(failure);
     this.#abortAllAttempts(failure ?? mosaikError("closed", "the worker was closed"), undefined);
     for (const attempt of this.#attempts) attempt.forget();
+    this.hooks?.flush();
     this.heartbeat.stop();
     this.#closeTimer?.timer.cancel();
     this.#onDrained();
