@@ -123,5 +123,14 @@ export {
   type Streams,
   type StreamWhen,
 } from "./streams/index.ts";
-export type { CallTrace, CommandTrace, HandlerTrace, SendTrace, TraceContext, TraceMessage } from "./tracing/index.ts";
+export type {
+  AddTrace,
+  CallTrace,
+  CommandTrace,
+  HandlerTrace,
+  JobTrace,
+  SendTrace,
+  TraceContext,
+  TraceMessage,
+} from "./tracing/index.ts";
 export type { Codec, Schema } from "./wire/index.ts";

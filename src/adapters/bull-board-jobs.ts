@@ -1,6 +1,14 @@
-import type { JobFailure, JobInfo, JobState, Queue } from "../collections/index.ts";
+import {
+  type JobFailure,
+  type JobInfo,
+  type JobState,
+  jobEditorOf,
+  type Queue,
+  type Written,
+} from "../collections/index.ts";
 import { wrongCall } from "../env/index.ts";
-import { toBoardValue } from "./bull-board-values.ts";
+import { toBoardOptions } from "./bull-board-options.ts";
+import { fromBoardValue, toBoardValue } from "./bull-board-values.ts";
 
 /**
  * Bull Board's tabs, in their order, with the states that each one lists. It has no tab for cancelled jobs. They are not listed as failed, because
@@ -87,10 +95,10 @@ export class BoardJob implements BoardRow {
 
   toJSON(): object {
     const job = this.#job;
-    const { id, state, key, priority, failure } = job;
+    const { id, state, priority, failure } = job;
     const delay = state === "delayed" ? job.dueAtMs - job.addedAtMs : undefined;
-    // The board marks every job with a failure as failed, even if a later attempt has succeeded.
-    const shown = state === "done" ? undefined : failure;
+    // The board marks every job with a failure as failed, even if a later attempt has succeeded, and offers to retry it.
+    const shown = state === "done" || state === "cancelled" ? undefined : failure;
     return {
       id,
       name: state === "cancelled" ? `${this.#jobName()} (cancelled)` : this.#jobName(),
@@ -106,7 +114,7 @@ export class BoardJob implements BoardRow {
       finishedOn: job.endedAtMs,
       delay,
       priority,
-      opts: { delay, key, priority: priority === 0 ? undefined : priority },
+      opts: toBoardOptions(job, delay),
     };
   }
 
@@ -126,9 +134,30 @@ export class BoardJob implements BoardRow {
     await this.#queue.delete(this.id);
   }
 
-  /** Without this method, Bull Board would report a success. */
-  async updateData(): Promise<never> {
-    throw wrongCall("updateData", "the board cannot change the value of a job: duplicate the job, and remove this one");
+  // An adapter cannot hide the buttons for the next three actions, so they all work.
+
+  updateData(data: unknown): Promise<void> {
+    return this.#edit("updateData", jobEditorOf(this.#queue).setValue(this.id, fromBoardValue(data)));
+  }
+
+  changeDelay(delayMs: number): Promise<void> {
+    return this.#edit("changeDelay", jobEditorOf(this.#queue).reschedule(this.id, delayMs));
+  }
+
+  removeUnprocessedChildren(): Promise<void> {
+    return this.#edit("removeUnprocessedChildren", jobEditorOf(this.#queue).deleteBlockers(this.id));
+  }
+
+  async getDependenciesCount(): Promise<{ readonly unprocessed: number }> {
+    return { unprocessed: jobEditorOf(this.#queue).countBlockers(this.id) };
+  }
+
+  async #edit(action: string, editing: Written): Promise<void> {
+    if ((await editing).result) return;
+    throw wrongCall(
+      action,
+      `job \`${this.id}\` cannot be changed while it is ${this.#queue.get(this.id)?.state ?? "deleted"}`,
+    );
   }
 
   async #retryIf(expected: JobState, action: string): Promise<void> {
@@ -148,8 +177,10 @@ export class BoardJob implements BoardRow {
 }
 
 /** The error tab shows only the stack trace, so that must include the message and the data of a rejection. */
-function traceOf({ message, data, stack = "" }: JobFailure): string {
+function traceOf({ message, data, code, status, stack = "" }: JobFailure): string {
   const lines = stack.includes(message) ? [] : [message];
+  if (code !== undefined) lines.push(`code: ${code}`);
+  if (status !== undefined) lines.push(`status: ${status}`);
   if (data !== undefined) lines.push(`data: ${JSON.stringify(toBoardValue(data))}`);
   return [...lines, stack].join("\n").trim();
 }

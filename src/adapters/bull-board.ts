@@ -1,4 +1,4 @@
-import type { JobOptions, JobState, Queue } from "../collections/index.ts";
+import type { JobState, Queue } from "../collections/index.ts";
 import { badOption, checkFields, kindOf, LIMITS, MosaikError, type Options, wrongCall } from "../env/index.ts";
 import {
   BoardJob,
@@ -10,6 +10,7 @@ import {
   TABS,
   unreadableJob,
 } from "./bull-board-jobs.ts";
+import { fromBoardOptions } from "./bull-board-options.ts";
 import { fromBoardValue } from "./bull-board-values.ts";
 import { readIfReady } from "./store-options.ts";
 
@@ -17,7 +18,7 @@ import { readIfReady } from "./store-options.ts";
 export type BullBoardOptions<V> = Options<{
   /** Hides the buttons, and rejects the requests that would change the queue. */
   readOnly: boolean;
-  /** Returns the title of a job. Default: the name of the queue. */
+  /** Returns the title of a job, such as its name. Default: the name of the queue. */
   nameOf: (value: V) => string;
 }>;
 
@@ -70,6 +71,14 @@ function queueReads(queue: BoardQueue): object {
       const sumOf = (states: readonly JobState[]) => states.reduce((sum, state) => sum + (counts?.[state] ?? 0), 0);
       return { paused: 0, prioritized: 0, ...Object.fromEntries([...TABS].map(([tab, all]) => [tab, sumOf(all)])) };
     },
+    getJobSchedulersCount: async () => readIfReady(() => queue.schedules().length) ?? 0,
+    getJobSchedulers: async () =>
+      (readIfReady(() => queue.schedules()) ?? []).map(({ id, lastAtMs, nextAtMs }) => ({
+        id,
+        name: id,
+        lastRun: lastAtMs,
+        next: nextAtMs,
+      })),
     getWorkers: async () =>
       readIfReady(() => queue.workers)?.map(({ peer, running, concurrency }, at) => ({
         id: String(at),
@@ -130,6 +139,7 @@ function actions(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): 
   return {
     pause: async () => void (await queue.pause()),
     resume: async () => void (await queue.resume()),
+    removeJobScheduler: async (id: string) => (await queue.unschedule(id)).result,
     promoteAll: () => retryAll(queue, "delayed"),
     async clean(tab: string) {
       const states = TABS.get(tab);
@@ -146,10 +156,7 @@ function actions(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): 
       await clear(["blocked", "delayed", "waiting", "running", "failed", "cancelled", "done"]);
     },
     async addJob(_name: string, data: unknown, options: Record<string, unknown> = {}) {
-      checkFields(options, "options", ["jobId", "delay", "priority", "key"]);
-      const { jobId, delay, priority, key } = options;
-      const settings = { id: typeof jobId === "number" ? String(jobId) : jobId, delayMs: delay, priority, key };
-      const { id, isNew } = (await queue.add(fromBoardValue(data), settings as JobOptions)).result;
+      const { id, isNew } = (await queue.add(fromBoardValue(data), fromBoardOptions(options))).result;
       if (!isNew) throw badOption("jobId", `must be unused, but job \`${id}\` has not ended yet`);
       const job = queue.get(id);
       // It may have ended and been dropped already.
@@ -180,9 +187,6 @@ const unsupported = (method: string, fix: string) => async (): Promise<never> =>
 const MISSING_FEATURES = {
   getJobLogs: async () => [],
   getGlobalConcurrency: async () => null,
-  getJobSchedulers: async () => [],
-  getJobSchedulersCount: async () => 0,
-  removeJobScheduler: async () => false,
   getMetrics: unsupported("getMetrics", "mosaik reports its metrics to Prometheus"),
   getRedisInfo: unsupported("getRedisInfo", "this queue does not use Redis: set `hideRedisDetails` in `uiConfig`"),
   setGlobalConcurrency: unsupported("setGlobalConcurrency", "limits are set in code: pass `limit` to `defineQueue`"),

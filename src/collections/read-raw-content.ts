@@ -2,7 +2,7 @@ import { type Env, tryWithin } from "../env/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
 import { type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
-import { type JobPage, jobItem, jobItems } from "./queue/raw-job-items.ts";
+import { type JobPage, jobItem, jobItems, SCHEDULES, scheduleItems } from "./queue/raw-job-items.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
 
@@ -26,6 +26,8 @@ export interface Content {
   };
   /** Set for a queue, and for any request with a `page`. */
   readonly queue?: QueueNumbers | undefined;
+  /** The number of all schedules, if the `page` asks for them. */
+  readonly schedules?: number;
 }
 
 export interface ContentRequest {
@@ -66,6 +68,7 @@ export async function readContent(
   return {
     ...contentOf(state, collection, key, 0),
     items: queue === undefined ? [] : jobsOf(queue, key, page),
+    ...(page?.state === SCHEDULES && scheduleItems(queue, page, ITEMS_MAX)),
     queue: queueNumbers(collection, queue, env.clock.wallMs()),
     history,
     opened,

@@ -71,6 +71,9 @@ export type SnapshotRefusal =
   | "other-machine"
   | "newer-version";
 
+/** What a job's failure keeps of the error that its handler threw, if that had them. */
+type ErrorLabels = { code?: string | number; status?: string | number };
+
 /**
  * Every `MosaikError` code and its details. `docs/reference/errors.md` is generated from these comments. `@outcome` is
  * the value of `error.outcome`, and is omitted if the call cannot have had an effect.
@@ -107,15 +110,9 @@ export interface ErrorDetails {
    * A job that `run` waited for has failed, or was cancelled or deleted. It is also the reason of a job's `signal` after a cancellation or a timeout.
    * The other fields are those of a `JobFailure`.
    */
-  "job-failed": {
-    readonly id: string;
-    readonly reason: string;
-    readonly data: unknown;
-    readonly message: string;
-    readonly code?: string | number;
-    readonly status?: string | number;
-    readonly stack: string | undefined;
-  };
+  "job-failed": Readonly<
+    { id: string; reason: string; data: unknown; message: string; stack: string | undefined } & ErrorLabels
+  >;
   /**
    * A transaction or an `update` had no effect, because an `ifPosition` did not match or a `defineOnce` value was already
    * set. `name` is the collection.

@@ -351,6 +351,8 @@ export const LIMITS = {
   jobFailureBytesMax: 4 * KiB,
   /** The `reason` of a failure that is kept even in a full group. */
   jobReasonBytesMax: 64,
+  /** The `traceparent` or `tracestate` of a job. A longer one is left out. */
+  jobTraceBytesMax: 512,
   /** The jobs in one `after`. */
   jobAfterMax: 10_000,
   /** The jobs that one worker runs concurrently. */

@@ -8,6 +8,7 @@ import {
   optional,
   optionalBase64,
   optionalFinite,
+  optionalTextOrNumber,
   text,
   texts,
 } from "./schema-builders.ts";
@@ -28,7 +29,16 @@ const sentJob = object({
   startedAtMs: optional(number),
   endedAtMs: optional(number),
   /** `stack`, `data` and the fields below are sent only if the request names the job. */
-  failure: optional(object({ reason: text, message: text, stack: optional(text), data: optionalBase64 })),
+  failure: optional(
+    object({
+      reason: text,
+      message: text,
+      code: optionalTextOrNumber,
+      status: optionalTextOrNumber,
+      stack: optional(text),
+      data: optionalBase64,
+    }),
+  ),
   progress: optionalBase64,
   result: optionalBase64,
 });
@@ -47,6 +57,8 @@ const sentItem = object({
   size: optional(number),
   /** Of a job, whose id is the `key`. */
   job: optional(sentJob),
+  /** Of a schedule, whose id is the `key`. */
+  lastAtMs: optional(number),
 });
 
 function readItem(sent: unknown) {
@@ -76,6 +88,8 @@ export const readCollection = object({
   opened: optional(object({ kind: optional(text), hasCodec: optional(boolean), keepDoneMs: optional(number) })),
   /** Set for a queue, and in the answer to any request for a page of jobs. */
   queue: optional(queueReport),
+  /** The number of all schedules, in the answer to a request for a page of them. Undefined if the member runs 0.3.0. */
+  schedules: optional(number),
 });
 
 /** Decodes a value with the default codec. Undefined if the collection has a custom codec. */

@@ -32,6 +32,11 @@ export const boolean = checked("true or false", (value) => typeof value === "boo
 export const peerId = checked("an id", (value): value is PeerId => UniqueId.is(value));
 /** Any finite number. The field may be missing, but not null. */
 export const optionalFinite = checked("a number", (value) => value === undefined || isFiniteNumber(value));
+/** The field may be missing, but not null. */
+export const optionalTextOrNumber = checked(
+  "short text or a number",
+  (value) => value === undefined || isText(value) || isFiniteNumber(value),
+);
 /** Base64 of any length. The field may be missing, but not null. */
 export const optionalBase64 = checked("base64", (value) => value === undefined || typeof value === "string");
 

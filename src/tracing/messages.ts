@@ -38,6 +38,22 @@ export interface HandlerTrace extends TraceMessage {
   runInContext?: ((handler: () => void) => void) | undefined;
 }
 
+/** The message of the tracing channel `mosaik.add`: one `add`, `addMany` or `run` of a queue. It ends immediately, and `mosaik.command` covers the write. */
+export interface AddTrace extends TraceMessage {
+  readonly queue: string;
+  /** Fill this in `start` to store it with the jobs. Invalid values are not stored. */
+  readonly traceContext: TraceContext;
+}
+
+/** The message of the tracing channel `mosaik.job`: one attempt at a job, on the worker's node. */
+export interface JobTrace extends TraceMessage, Pick<HandlerTrace, "runInContext"> {
+  readonly queue: string;
+  /** Starts at 1. */
+  readonly attempt: number;
+  /** What was stored with the job. It is empty if that was nothing valid. */
+  readonly traceContext: Readonly<TraceContext>;
+}
+
 /** The message of the tracing channel `mosaik.command`: one `execute`, `executeMany`, `feed` or `feedMany`, or one attempt at a collection write. */
 export interface CommandTrace extends TraceMessage {
   readonly group: string;

@@ -1,10 +1,18 @@
 import { queueMicrotask } from "../env/index.ts";
-import type { HandlerTrace } from "./messages.ts";
-import { handlerTracer, type Span } from "./tracer.ts";
+import type { HandlerTrace, TraceMessage } from "./messages.ts";
+import { handlerTracer, type Span, type Tracer } from "./tracer.ts";
+
+export function traceHandler(message: HandlerTrace, invoke: (span: Span<HandlerTrace>) => void): void {
+  traceInContext(handlerTracer, message, invoke);
+}
 
 /** Calls `invoke` exactly once and synchronously, whatever a subscriber's `runInContext` does. */
-export function traceHandler(message: HandlerTrace, invoke: (span: Span<HandlerTrace>) => void): void {
-  handlerTracer.trace(message, (span) => {
+export function traceInContext<M extends TraceMessage & Pick<HandlerTrace, "runInContext">>(
+  tracer: Tracer<M>,
+  message: M,
+  invoke: (span: Span<M>) => void,
+): void {
+  tracer.trace(message, (span) => {
     let hasRun = false;
     const runOnce = (): void => {
       if (hasRun) return;

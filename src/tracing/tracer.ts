@@ -1,6 +1,6 @@
 import { type Channel, channel } from "node:diagnostics_channel";
 import { CapturedContext } from "./captured-context.ts";
-import type { CallTrace, CommandTrace, HandlerTrace, SendTrace, TraceMessage } from "./messages.ts";
+import type { AddTrace, CallTrace, CommandTrace, HandlerTrace, JobTrace, SendTrace, TraceMessage } from "./messages.ts";
 
 /** One traced operation. Only the first call of `succeed` or `fail` counts. */
 export interface Span<M extends TraceMessage> {
@@ -81,5 +81,7 @@ export class Tracer<M extends TraceMessage> {
 
 export const callTracer: Tracer<CallTrace> = new Tracer("mosaik.call");
 export const handlerTracer: Tracer<HandlerTrace> = new Tracer("mosaik.handler");
+export const addTracer: Tracer<AddTrace> = new Tracer("mosaik.add");
+export const jobTracer: Tracer<JobTrace> = new Tracer("mosaik.job");
 export const commandTracer: Tracer<CommandTrace> = new Tracer("mosaik.command");
 export const sendTracer: Tracer<SendTrace> = new Tracer("mosaik.send");

@@ -6,7 +6,7 @@ import { AS_IS, checkUse, openCollections } from "../open-collections.ts";
 
 /** The changes that are in flight together. */
 const BATCH_SIZE = 256;
-const PAST = { retry: "retried", cancel: "cancelled", delete: "deleted" } as const;
+const PAST = { retry: "retried", cancel: "cancelled", delete: "deleted", unschedule: "removed" } as const;
 
 type AnyQueue = Queue<unknown, unknown>;
 
@@ -25,9 +25,9 @@ export function changeJobs(
     await group.sync({ signal: signals.asked });
     // Values are never decoded here, because the application may have a codec.
     const queue = group.collection(defineQueue<unknown, unknown>(collection, { codec: AS_IS, keepDoneMs }));
-    if (!mayBeUsed && Object.values(queue.counts).every((count) => count === 0))
+    if (!mayBeUsed && queue.schedules().length === 0 && Object.values(queue.counts).every((count) => count === 0))
       throw new CliFailure(EXIT.no, "not-there", `\`${name}\` is empty or does not exist`);
-    const summaryOf = (count: number): string => `${PAST[action]} ${count} ${count === 1 ? "job" : "jobs"}`;
+    const summaryOf = (count: number): string => `${PAST[action]} ${count} ${nounOf(action)}${count === 1 ? "" : "s"}`;
     if (action === "delete" && given === undefined) {
       // Deleting by id would also delete a job that another process has retried meanwhile.
       const count = await queue.clear({ state: "failed", signal: signals.asked });
@@ -44,11 +44,18 @@ export function changeJobs(
       output.print({ changed: changed.size }, summary);
       return EXIT.done;
     }
-    const states = unchanged.map((id) => ({ id, state: queue.get(id)?.state ?? null }));
+    const states = unchanged.map((id) => ({
+      id,
+      state: (action === "unschedule" ? undefined : queue.get(id)?.state) ?? null,
+    }));
     const reasons = states.map(({ id, state }) => `\`${id}\` ${state === null ? "was not found" : `is ${state}`}`);
     const fields = { changed: changed.size, unchanged: states };
     throw new CliFailure(EXIT.no, "unchanged", `${summary}, but ${reasons.join(", ")}`, fields);
   });
+}
+
+function nounOf(action: keyof typeof PAST): string {
+  return action === "unschedule" ? "schedule" : "job";
 }
 
 /** @returns the ids of the jobs that were changed @throws `CliFailure`, which says how many were changed before */
@@ -59,7 +66,7 @@ async function changeEach(
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   // This also rejects an invalid id before anything is sent.
-  const known = ids.filter((id) => queue.get(id) !== undefined);
+  const known = action === "unschedule" ? ids : ids.filter((id) => queue.get(id) !== undefined);
   const changed = new Set<string>();
   const failures: CliFailure[] = [];
   const change = async (id: string): Promise<void> => {
@@ -73,6 +80,6 @@ async function changeEach(
     await Promise.all(known.slice(at, at + BATCH_SIZE).map(change));
   const failure = failures.find(({ exitCode }) => exitCode === EXIT.unknown) ?? failures[0];
   if (failure === undefined) return changed;
-  const message = `${PAST[action]} ${changed.size} of ${ids.length} jobs: ${failure.message}`;
+  const message = `${PAST[action]} ${changed.size} of ${ids.length} ${nounOf(action)}s: ${failure.message}`;
   throw new CliFailure(failure.exitCode, failure.code, message, { ...failure.fields, changed: changed.size });
 }

@@ -34,8 +34,8 @@ export async function listJobs(call: JobsCall, group: string, name: string): Pro
   const offset = integerOf("offset", values.offset, 0, 0, 2 ** 32);
   const limit = integerOf("limit", values.limit, state === undefined ? 5 : 20, 1, LIMIT_MAX);
   const request = { key: undefined, page: { state: state ?? "", offset, limit } };
-  const { queue, size, jobs } = await readQueue(call, group, name, request);
-  const total = state === undefined ? size : queue.counts[state as keyof QueueReport["counts"]];
+  const { queue, content, jobs } = await readQueue(call, group, name, request);
+  const total = state === undefined ? content.size : queue.counts[state as keyof QueueReport["counts"]];
   const left = Math.max(0, total - offset - jobs.length);
   const nextOffset = state === undefined || left === 0 ? undefined : offset + jobs.length;
   const tables = [queueTable([{ ...queue, name: `${group}/${name}` }])];
@@ -45,6 +45,27 @@ export async function listJobs(call: JobsCall, group: string, name: string): Pro
   output.print({ ...queue, jobs, nextOffset }, tables.join("\n\n"));
   const next = nextOffset === undefined ? "`--state` to page through one state" : `\`--offset ${nextOffset}\``;
   if (left > 0 && !output.isJson) output.note(`${left} more ${left === 1 ? "job" : "jobs"}: pass ${next}`);
+  return EXIT.done;
+}
+
+export async function listSchedules(call: JobsCall, group: string, name: string): Promise<number> {
+  const { values, output } = call;
+  const offset = integerOf("offset", values.offset, 0, 0, 2 ** 32);
+  const limit = integerOf("limit", values.limit, 20, 1, LIMIT_MAX);
+  const { content } = await readQueue(call, group, name, {
+    key: undefined,
+    page: { state: "schedules", offset, limit },
+  });
+  if (content.schedules === undefined) {
+    const text = "the member that answered cannot list schedules: upgrade all members to mosaik 0.4.0";
+    throw new CliFailure(EXIT.no, "command-unsupported", text);
+  }
+  const schedules = content.items.map(({ key, lastAtMs = 0 }) => ({ id: String(key), lastAtMs }));
+  const left = Math.max(0, content.schedules - offset - schedules.length);
+  const nextOffset = left === 0 ? undefined : offset + schedules.length;
+  const rows = schedules.map(({ id, lastAtMs }) => [id, new Date(lastAtMs).toJSON() ?? String(lastAtMs)]);
+  output.print({ schedules, nextOffset }, rows.length === 0 ? "no schedules" : table([["ID", "LAST TIME"], ...rows]));
+  if (left > 0 && !output.isJson) output.note(`${left} more: pass \`--offset ${nextOffset}\``);
   return EXIT.done;
 }
 
@@ -72,6 +93,8 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
     progress: jsonOf(job.progress),
     result: jsonOf(job.result),
     failure: failure && `${failure.reason}: ${failure.message}`,
+    code: failure?.code,
+    status: failure?.status,
     data: jsonOf(failure?.data),
   };
   const lines = Object.entries(fields).flatMap(([label, text]) =>
@@ -89,7 +112,7 @@ async function readQueue(
   group: string,
   collection: string,
   request: { readonly key: string | undefined; readonly page?: { state: string; offset: number; limit: number } },
-): Promise<{ readonly queue: QueueReport; readonly size: number; readonly jobs: readonly ShownJob[] }> {
+): Promise<{ readonly queue: QueueReport; readonly content: ReadCollection; readonly jobs: readonly ShownJob[] }> {
   const { weak, typed } = call.values;
   const { storedValue } = await import("../../inspection/index.ts");
   const survey = await inspectNetwork(call, GRACE_MS);
@@ -106,7 +129,7 @@ async function readQueue(
     const hasCodec = [content.opened, ...definitions].some((one) => one?.hasCodec === true);
     const reading = { hasCodec, isTyped: typed, decode: storedValue, nameOf: (id: string) => reader.nameOf(id) };
     const jobs = content.items.flatMap((item) => (item.job === undefined ? [] : [shownJob(item, item.job, reading)]));
-    return { queue, size: content.size, jobs };
+    return { queue, content, jobs };
   } catch (error) {
     throw readFailureOf(error, group, weak, survey.adviceIfRefused);
   } finally {

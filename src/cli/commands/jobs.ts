@@ -3,14 +3,14 @@ import { defineCommand } from "../cli-command.ts";
 import { wrongUsage } from "../cli-failure.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
 import { changeJobs } from "./jobs-change.ts";
-import { listJobs, showJob } from "./jobs-read.ts";
+import { listJobs, listSchedules, showJob } from "./jobs-read.ts";
 
 const OPTIONS = {
   state: { type: "string", value: "NAME", help: "list: only jobs in this state, such as failed" },
-  limit: { type: "string", value: "20", help: "list: jobs per state (default without --state: 5)" },
-  offset: { type: "string", value: "N", help: "list: skip this many jobs of the state" },
+  limit: { type: "string", value: "20", help: "list, schedules: rows (list without --state: 5)" },
+  offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
-  weak: { type: "boolean", help: "list, show: read even without a quorum" },
+  weak: { type: "boolean", help: "list, show, schedules: read even without a quorum" },
   typed: TYPED_OPTION,
 } as const;
 export type JobsOptions = typeof OPTIONS;
@@ -21,6 +21,8 @@ const ACTIONS: Readonly<Record<string, readonly (keyof JobsOptions)[]>> = {
   retry: ["failed"],
   cancel: [],
   delete: ["failed"],
+  schedules: ["limit", "offset", "weak"],
+  unschedule: [],
 };
 
 export const jobs = defineCommand({
@@ -31,7 +33,8 @@ export const jobs = defineCommand({
   details: `
 \`list\` prints a queue's counts and jobs, and \`show\` one job with its failure. \`retry\`
 restarts failed or cancelled jobs, and makes delayed ones due. \`cancel\` ends jobs, even
-running ones, and \`delete\` also removes them. These three replicate the group.
+running ones, and \`delete\` also removes them. \`schedules\` lists the queue's schedules,
+and \`unschedule\` removes some. Each action that changes a queue replicates the group.
 
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 a
 change was sent but its outcome is unknown.`,
@@ -41,7 +44,8 @@ change was sent but its outcome is unknown.`,
   async run(call) {
     const [action = "", name = "", ...ids] = call.arguments;
     const allowed = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
-    if (allowed === undefined) throw wrongUsage("ACTION must be `list`, `show`, `retry`, `cancel` or `delete`");
+    if (allowed === undefined)
+      throw wrongUsage("ACTION must be `list`, `show`, `retry`, `cancel`, `delete`, `schedules` or `unschedule`");
     const given = (Object.keys(OPTIONS) as (keyof JobsOptions)[]).filter(
       (one) => (call.values[one] ?? false) !== false,
     );
@@ -59,13 +63,22 @@ change was sent but its outcome is unknown.`,
       if (id !== undefined) throw wrongUsage("`list` takes no ID: use `mosaik jobs show` for one job");
       return listJobs(call, group, queue);
     }
+    if (action === "schedules") {
+      if (id !== undefined) throw wrongUsage("`schedules` takes no ID");
+      return listSchedules(call, group, queue);
+    }
     if (action === "show") {
       if (id === undefined || ids.length > 1) throw wrongUsage("`show` takes exactly one ID");
       return showJob(call, group, queue, id);
     }
     if (allowed.includes("failed") && call.values.failed === (id !== undefined))
       throw wrongUsage(`\`${action}\` takes either IDs or \`--failed\``);
-    if (action === "cancel" && id === undefined) throw wrongUsage("`cancel` takes at least one ID");
-    return changeJobs(call, action as "retry" | "cancel" | "delete", name, id === undefined ? undefined : ids);
+    if (!allowed.includes("failed") && id === undefined) throw wrongUsage(`\`${action}\` takes at least one ID`);
+    return changeJobs(
+      call,
+      action as "retry" | "cancel" | "delete" | "unschedule",
+      name,
+      id === undefined ? undefined : ids,
+    );
   },
 });

@@ -25,6 +25,7 @@ export type {
   Limit,
   Queue,
   QueueOptions,
+  ScheduleInfo,
   WorkOptions,
 } from "../queue/types.ts";
 export type { ReadsOf } from "../read-only.ts";

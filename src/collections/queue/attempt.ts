@@ -10,10 +10,18 @@ import {
   type Timer,
   wrongCall,
 } from "../../env/index.ts";
-import type { CapturedContext } from "../../tracing/index.ts";
+import {
+  type CapturedContext,
+  type JobTrace,
+  jobTracer,
+  type Span,
+  traceInContext,
+  validTraceContext,
+} from "../../tracing/index.ts";
 import type { Access } from "../member/access-types.ts";
 import {
   type AttemptOutcome,
+  attemptsMax,
   CANCELLED,
   finishJob,
   JOB_BACKOFF,
@@ -104,8 +112,8 @@ export class Attempt {
     return !this.#wasDenied;
   }
 
-  async run(): Promise<void> {
-    const { access, parts, settings, handler, context, attemptFailures } = this.#owner;
+  run(): void {
+    const { access, parts, settings, context, attemptFailures } = this.#owner;
     attemptFailures.onStart(this.record);
     let value: unknown;
     try {
@@ -116,17 +124,31 @@ export class Attempt {
     }
     if (settings.attemptTimeoutMs !== undefined)
       this.#timer = access.env.after(settings.attemptTimeoutMs, () => this.#timeOut());
+    const job = this.#openJob(value);
+    if (!jobTracer.isActive) return void context.run(() => this.#runHandler(job));
+    const traceContext = validTraceContext(this.record.extras ?? {});
+    if (traceContext.tracestate === "") delete traceContext.tracestate;
+    const message: JobTrace = { queue: parts.name, attempt: job.attempt, traceContext };
+    context.run(() => traceInContext(jobTracer, message, (span) => void this.#runHandler(job, span)));
+  }
+
+  async #runHandler(job: RunningJob, span?: Span<JobTrace>): Promise<void> {
+    const { handler } = this.#owner;
     try {
-      const result = await context.run(handler, this.#openJob(value));
+      const result = await handler(job);
       this.#hasReturned = true;
       // A `finish` that the handler did not await still decides the outcome.
       if (this.#writes !== undefined) await this.#writes.confirm();
       this.#abortIfDenied();
+      if (this.isAborted && !this.#isFinished) span?.fail(this.signal.reason);
+      else span?.succeed();
       this.#releaseSlot(this.isOpen ? this.#doneOutcome(result) : undefined);
     } catch (error) {
       this.#hasReturned = true;
       if (this.#writes !== undefined) await this.#writes.settle();
       this.#abortIfDenied();
+      if (this.#isFinished) span?.succeed();
+      else span?.fail(error);
       this.#releaseSlot(this.isOpen ? this.#thrownOutcome(error) : undefined);
     }
   }
@@ -190,7 +212,10 @@ export class Attempt {
       if (isClosedOrAborted(cause, signal)) return true;
       const isLate = wasLate || this.#isFinished;
       if (isLate && write !== undefined)
-        warnings.warn({ queue: parts.name, id, cause }, "a `save` came after its attempt had ended, so its writes were not applied");
+        warnings.warn(
+          { queue: parts.name, id, cause },
+          "a `save` came after its attempt had ended, so its writes were not applied",
+        );
       else if (!isLate && write === undefined)
         warnings.warn({ queue: parts.name, id, cause }, "the progress of a job was not saved");
       return isLate || write === undefined;
@@ -294,7 +319,7 @@ export class Attempt {
   }
 
   get #isLastAttempt(): boolean {
-    return this.record.attempts >= this.#owner.settings.attempts;
+    return this.record.attempts >= attemptsMax(this.record, this.#owner.settings);
   }
 
   /** Only the first call counts. */
@@ -388,10 +413,11 @@ export class Attempt {
 
   #backoffMs(error: unknown): number {
     const { access, parts, settings, warnings } = this.#owner;
-    const given = settings.backoffMs;
+    const given = this.record.extras?.backoffMs ?? settings.backoffMs;
     if (typeof given === "number") return given;
     try {
-      if (given !== undefined) return durationOf("backoffMs", given(this.record.attempts, error, this.#job as RunningJob));
+      if (given !== undefined)
+        return durationOf("backoffMs", given(this.record.attempts, error, this.#job as RunningJob));
     } catch (cause) {
       warnings.warn({ queue: parts.name, cause }, "`backoffMs` has failed, so the default is used");
     }

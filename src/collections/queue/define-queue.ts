@@ -26,25 +26,34 @@ import {
   clearMarks,
   clearQueue,
   deleteInQueue,
+  editInQueue,
   JOB_STATES,
+  type JobEdit,
   type JobName,
   type JobRecord,
   type JobState,
   type NewJob,
   pauseQueue,
+  pauseQueueFor,
   type QueueCollection,
   type QueueRecord,
   recordBytes,
+  removeSchedule,
   retryInQueue,
+  retryOptionOf,
+  scheduleMarks,
 } from "../state/queue/index.ts";
 import { Values } from "../values.ts";
 import { changeBytes, type EntryChange, EntryChangeBuffer } from "../views/entry-change-buffer.ts";
 import { jobBatchSender } from "./add-many.ts";
 import type { AttemptOwner } from "./attempt.ts";
+import { JOB_EDITOR, type JobEditor } from "./job-editor.ts";
+import { traceAdd } from "./job-tracing.ts";
 import { type FollowSettings, ListFollower } from "./list-follower.ts";
 import {
   checkFunction,
   countOf,
+  durationOf,
   ELSEWHERE,
   JOB_FIELDS,
   newJobOf,
@@ -57,7 +66,7 @@ import {
 import { failureOf, resultOf } from "./outcome-codec.ts";
 import { QueueRunCalls } from "./run-calls.ts";
 import { nextTimeOf, QueueSchedule } from "./schedule.ts";
-import type { JobChange, JobInfo, JobOptions, Queue, QueueOptions, WorkOptions } from "./types.ts";
+import type { JobChange, JobInfo, JobOptions, Queue, QueueOptions, ScheduleInfo, WorkOptions } from "./types.ts";
 import { QueueWorker } from "./worker.ts";
 
 /**
@@ -74,7 +83,7 @@ export function defineQueue<V, Result = void, Progress = unknown, In = V>(
   const parts = { ...settings, name, codec, values: new Values(name, schema, codec) };
   return defineCollection<Queue<V, Result, Progress, In>>(name, {
     kind: KIND.queue,
-    writes: WRITES,
+    writes: { ...WRITES, names: [...WRITES.names, JOB_EDITOR] },
     hasCodec: codec !== undefined,
     keepDoneMs: settings.keepDoneMs,
     view: (access) => new QueueView(access, parts),
@@ -93,6 +102,7 @@ const WRITES = writeMethods<Queue<unknown>>({
   resume: true,
   work: true,
   schedule: true,
+  unschedule: true,
   follow: true,
 });
 
@@ -100,6 +110,8 @@ const FIELDS = {
   add: [...JOB_FIELDS, ...DEADLINE],
   item: [...JOB_FIELDS, "value"],
   run: [...JOB_FIELDS.filter((field) => field !== "replace"), "signal"],
+  pause: [...DEADLINE, "forMs"],
+  schedule: ["key", "priority", "attempts", "backoffMs"],
 };
 
 /** Queues are new, so unlike other collections they reject every unknown option. @throws `bad-option` */
@@ -153,6 +165,13 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return { [Symbol.iterator]: () => this.#iterateJobs(state, offset) };
   }
 
+  schedules(): readonly ScheduleInfo[] {
+    return scheduleMarks(this.#readQueue()).map(({ name: id, timeMs }) => {
+      const [open] = QueueSchedule.openOn(this.#access.queues, this.name, id);
+      return { id, lastAtMs: timeMs, nextAtMs: open?.timeAfter(timeMs) };
+    });
+  }
+
   watch(options: WatchOptions<string> = NO_OPTIONS): Subscription<JobChange<V, Result, Progress>> {
     checkStrictly(options, ["signal", "initial", "where"]);
     const { initial = false, where = () => true, signal } = options;
@@ -177,7 +196,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     const request = (): Request<JobName & { readonly isNew: boolean }> => {
       if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
       checkStrictly(options, FIELDS.add);
-      const operation = this.#makeAddOperation(this.#newJob(value, options), "");
+      const operation = this.#makeAddOperation(traceAdd(this.name)(this.#newJob(value, options)), "");
       const { collection: queue, job } = operation;
       return {
         operations: [operation],
@@ -191,9 +210,10 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   addMany(jobs: Parameters<Queue<V, Result, Progress, In>["addMany"]>[0], options: Wait = NO_OPTIONS): Written<number> {
     const prepare = () => {
       checkStrictly(options, ["signal"]);
+      const traced = traceAdd(this.name);
       return (item: { readonly value: In } & JobOptions): AddJob => {
         checkFields(item, "each of `jobs`", FIELDS.item, ELSEWHERE);
-        return this.#makeAddOperation(this.#newJob(item.value, item), "");
+        return this.#makeAddOperation(traced(this.#newJob(item.value, item)), "");
       };
     };
     const method = { name: "addMany", takes: ["signal"] };
@@ -206,7 +226,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     access.assertAlone("run");
     const work = async (): Promise<unknown> => {
       checkStrictly(options, FIELDS.run);
-      const added = this.#newJob(value, options);
+      const added = traceAdd(this.name)(this.#newJob(value, options));
       const { signal } = options;
       return QueueRunCalls.of(access.queues, this.name).wait(added.job.id, signal, (caller) =>
         access.write(
@@ -232,8 +252,12 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return this.#writeOperation(options, () => deleteInQueue(this.name, textOf("id", id)));
   }
 
-  pause(options: Deadline = NO_OPTIONS): Written {
-    return this.#writeOperation(options, () => pauseQueue(this.name, true));
+  pause(options: Deadline & Options<{ forMs: number }> = NO_OPTIONS): Written {
+    const build = (): Operation =>
+      options.forMs === undefined
+        ? pauseQueue(this.name, true)
+        : pauseQueueFor(this.name, durationOf("forMs", options.forMs));
+    return this.#writeOperation(options, build, FIELDS.pause);
   }
 
   resume(options: Deadline = NO_OPTIONS): Written {
@@ -245,18 +269,42 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return this.#access.allowUnhandled(this.#clearJobs(options), options ?? {});
   }
 
-  work(handler: Parameters<Queue<V, Result, Progress>["work"]>[0], options: WorkOptions<V, Result> = NO_OPTIONS): Handle {
+  work(
+    handler: Parameters<Queue<V, Result, Progress>["work"]>[0],
+    options: WorkOptions<V, Result> = NO_OPTIONS,
+  ): Handle {
     this.#access.assertAlone("work");
     checkFunction("handler", handler);
     const settings = workSettingsOf(options as WorkOptions);
     return new QueueWorker(this.#access, this.#parts, handler as AttemptOwner["handler"], settings).open();
   }
 
-  schedule(id: string, next: unknown, value: In, options: Pick<JobOptions, "key" | "priority"> = NO_OPTIONS): Handle {
+  schedule(id: string, next: unknown, value: In, options: Parameters<Queue<V>["schedule"]>[3] = NO_OPTIONS): Handle {
     this.#access.assertAlone("schedule");
-    checkStrictly(options, ["key", "priority"]);
+    checkStrictly(options, FIELDS.schedule);
     const { job } = this.#newJob(value, { ...options, id: textOf("id", id) });
     return new QueueSchedule(this.#access.queues, this.name, job, nextTimeOf(next)).open();
+  }
+
+  unschedule(id: string, options: Deadline = NO_OPTIONS): Written {
+    return this.#writeOperation(options, () => {
+      const operation = removeSchedule(this.name, textOf("id", id));
+      if (this.#access.isDraft !== true)
+        for (const open of QueueSchedule.openOn(this.#access.queues, this.name, id)) open.endIfUnannounced();
+      return operation;
+    });
+  }
+
+  [JOB_EDITOR](): JobEditor {
+    const edit = (id: string, change: () => JobEdit): Written =>
+      this.#writeOperation(NO_OPTIONS, () => editInQueue(this.name, id, change(), this.#parts.bytesMax));
+    return {
+      setValue: (id, value) => edit(id, () => ({ type: "value", value: this.#newJob(value as In, { id }).job.value })),
+      reschedule: (id, delayMs) =>
+        edit(id, () => ({ type: "time", atMs: durationOf("runAt", this.#wallMs() + delayMs) })),
+      deleteBlockers: (id) => edit(id, () => ({ type: "unblock" })),
+      countBlockers: (id) => this.#readQueue(id)?.entries.get(id)?.blockers ?? 0,
+    };
   }
 
   follow(list: object, options: NonNullable<Parameters<Queue<V>["follow"]>[1]> = NO_OPTIONS): Handle {
@@ -282,9 +330,9 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return addToQueue(this.name, job, caller, this.#parts.bytesMax);
   }
 
-  #writeOperation(options: Deadline, build: () => Operation): Written {
+  #writeOperation(options: Deadline, build: () => Operation, known: readonly string[] = DEADLINE): Written {
     const request = (): Request<boolean> => {
-      checkStrictly(options, DEADLINE);
+      checkStrictly(options, known);
       return { operations: [build()], resultOf: asBoolean };
     };
     return this.#access.write(request, options ?? {});
@@ -335,6 +383,10 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       startedAtMs: attempt?.startedAtMs,
       endedAtMs,
     };
+    if (retryOptionOf(job) !== undefined)
+      Object.assign(info, {
+        retries: { attempts: job.extras?.attempts || undefined, backoffMs: job.extras?.backoffMs },
+      });
     return (state === "done" ? Object.assign(info, { result: resultOf(job.result) }) : info) as JobInfo<
       V,
       Result,

@@ -3,9 +3,11 @@ import { leaseMsOf } from "../options.ts";
 import { LIFETIME_MS_MAX } from "../state/index.ts";
 import {
   JOB_STATES,
+  type JobExtras,
   type JobName,
   type JobState,
   type NewJob,
+  NO_EXTRAS,
   NO_JOBS,
   type Retention,
   type StoredLimit,
@@ -28,7 +30,7 @@ export interface QueueParts<V = unknown, In = never> extends Retention {
   readonly limitPerKey: StoredLimit;
 }
 
-export const JOB_FIELDS = ["id", "replace", "key", "priority", "delayMs", "at", "after"];
+export const JOB_FIELDS = ["id", "replace", "key", "priority", "delayMs", "at", "after", "attempts", "backoffMs"];
 
 /** Where the options of BullMQ, and of the other calls, are here. */
 export const ELSEWHERE = {
@@ -36,9 +38,9 @@ export const ELSEWHERE = {
   data: "use `value`",
   jobId: "use `id`",
   delay: "use `delayMs`",
-  attempts: "pass it to `work`",
-  backoff: "pass `backoffMs` to `work`",
-  backoffMs: "pass it to `work`",
+  attempts: "pass it to `add` or `work`",
+  backoff: "pass `backoffMs` to `add` or `work`",
+  backoffMs: "pass it to `add` or `work`",
   concurrency: "pass it to `work`",
   attemptTimeoutMs: "pass it to `work`",
   timeout: "pass `attemptTimeoutMs` to `work`",
@@ -97,13 +99,21 @@ export function workSettingsOf(options: WorkOptions): WorkSettings {
     ...ELSEWHERE,
     timeoutMs: "use `attemptTimeoutMs`",
   });
-  const { concurrency = 1, attempts = 5, backoffMs, attemptTimeoutMs, leaseMs = 15_000, onCompleted, onFailed } = options;
+  const {
+    concurrency = 1,
+    attempts = 5,
+    backoffMs,
+    attemptTimeoutMs,
+    leaseMs = 15_000,
+    onCompleted,
+    onFailed,
+  } = options;
   if (onCompleted !== undefined) checkFunction("onCompleted", onCompleted);
   if (onFailed !== undefined) checkFunction("onFailed", onFailed);
   const timeoutMs = attemptTimeoutMs === undefined ? undefined : durationOf("attemptTimeoutMs", attemptTimeoutMs, 1);
   return {
     concurrency: countOf("concurrency", concurrency, 1, LIMITS.jobConcurrencyMax),
-    attempts: attempts === Number.POSITIVE_INFINITY ? Number.MAX_SAFE_INTEGER : countOf("attempts", attempts, 1),
+    attempts: attemptsOf(attempts),
     backoffMs:
       backoffMs === undefined || typeof backoffMs === "function" ? backoffMs : durationOf("backoffMs", backoffMs),
     attemptTimeoutMs: timeoutMs !== undefined && timeoutMs <= TIMER_MS_MAX ? timeoutMs : undefined,
@@ -130,8 +140,27 @@ export function newJobOf(id: string, value: string, options: JobOptions, wallMs:
     priority: priority === 0 ? 0 : priority,
     dueAtMs: Math.min(dueAtMs, LIFETIME_MS_MAX),
     after: after === undefined ? NO_JOBS : namesOf(after),
+    extras: extrasOf(options),
   };
   return { job, replaces: replace };
+}
+
+function extrasOf({ attempts, backoffMs }: JobOptions): JobExtras | undefined {
+  if (attempts === undefined && backoffMs === undefined) return undefined;
+  if (typeof backoffMs === "function")
+    throw badOption(
+      "backoffMs",
+      "must be a number, because a function cannot be stored with a job: pass the function to `work`",
+    );
+  return {
+    ...NO_EXTRAS,
+    attempts: attempts === undefined ? 0 : attemptsOf(attempts),
+    backoffMs: backoffMs === undefined ? undefined : durationOf("backoffMs", backoffMs),
+  };
+}
+
+function attemptsOf(attempts: number): number {
+  return attempts === Number.POSITIVE_INFINITY ? Number.MAX_SAFE_INTEGER : countOf("attempts", attempts, 1);
 }
 
 function namesOf(after: readonly JobName[]): readonly JobName[] {

@@ -46,7 +46,8 @@ export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
     : `(its \`data\` is not plain data of at most ${PART_BYTES.data} bytes, and was left out) `;
   const kept = { reason: cut(reason, PART_BYTES.reason), message: cut(prefix + note + message, PART_BYTES.message) };
   const labelBytes = Object.keys(labels).length * (PART_BYTES.label + 10);
-  const usedBytes = PART_BYTES.fields + labelBytes + Buffer.byteLength(kept.reason + kept.message) + (keepsData ? dataBytes : 0);
+  const usedBytes =
+    PART_BYTES.fields + labelBytes + Buffer.byteLength(kept.reason + kept.message) + (keepsData ? dataBytes : 0);
   const brief = cut(reason, LIMITS.jobReasonBytesMax);
   const parts = {
     ...kept,
@@ -66,7 +67,13 @@ export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
 export function failureOf({ reason, detail }: StoredFailure): JobFailure {
   const stored = resultOf(detail) as Partial<JobFailure> | undefined;
   const message = stored?.message ?? MESSAGES.get(reason) ?? "the group had no room for the details of this failure";
-  return { reason: stored?.reason ?? reason, data: stored?.data, message, stack: stored?.stack, ...validLabels(stored?.code, stored?.status) };
+  return {
+    reason: stored?.reason ?? reason,
+    data: stored?.data,
+    message,
+    stack: stored?.stack,
+    ...validLabels(stored?.code, stored?.status),
+  };
 }
 
 export function jobFailed(queue: string, id: string, failure: StoredFailure): MosaikError {

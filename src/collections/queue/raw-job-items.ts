@@ -1,6 +1,12 @@
 import { DecodeError } from "../../wire/index.ts";
 import type { ContentItem } from "../state/index.ts";
-import { JOB_STATES, type JobRecord, type QueueCollection, type StoredFailure } from "../state/queue/index.ts";
+import {
+  JOB_STATES,
+  type JobRecord,
+  type QueueCollection,
+  type StoredFailure,
+  scheduleMarks,
+} from "../state/queue/index.ts";
 import { bytesOf, textOfValue } from "../values.ts";
 import { failureOf } from "./outcome-codec.ts";
 
@@ -12,11 +18,28 @@ export interface JobItem extends ContentItem {
 
 /** Selects jobs by state. */
 export interface JobPage {
-  /** Empty: each state. */
+  /** Empty: each state. See also `SCHEDULES`. */
   readonly state: string;
   /** These two apply to each state separately. */
   readonly offset: number;
   readonly limit: number;
+}
+
+/** The `state` of a page that lists schedules instead of jobs. */
+export const SCHEDULES = "schedules";
+
+/** A page of schedules, whose ids are the keys, and the number of all. */
+export function scheduleItems(
+  queue: QueueCollection | undefined,
+  { offset, limit }: JobPage,
+  max: number,
+): { readonly schedules: number; readonly items: readonly (ContentItem & { readonly lastAtMs: number })[] } {
+  const marks = scheduleMarks(queue);
+  const page = marks.slice(offset, offset + Math.min(limit, max));
+  return {
+    schedules: marks.length,
+    items: page.map(({ name, timeMs }) => ({ key: name, position: 0, lastAtMs: timeMs })),
+  };
 }
 
 /** The first `max` jobs of the page, in the order of `Queue.jobs`. */

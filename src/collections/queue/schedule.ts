@@ -1,9 +1,9 @@
-import { badOption, kindOf } from "../../env/index.ts";
-import type { CollectionsState } from "../state/index.ts";
-import { type JobSpec, queueIn, takeTime } from "../state/queue/index.ts";
+import { badOption, kindOf, mosaikError } from "../../env/index.ts";
+import type { CollectionsState, ItemChange } from "../state/index.ts";
+import { type JobSpec, queueIn, retryOptionOf, takeTime } from "../state/queue/index.ts";
 import { durationOf, timeOf } from "./options.ts";
 import { QueueTask } from "./task.ts";
-import type { QueueTaskHost } from "./task-host.ts";
+import { needsVersion3Text, type QueueTaskHost } from "./task-host.ts";
 
 /** The first time after the given one. Infinity if there is none. */
 type NextTime = (afterMs: number) => number;
@@ -12,6 +12,8 @@ type NextTime = (afterMs: number) => number;
 const PROBE_MS = { step: 300_000, max: 7_200_000 } as const;
 /** A mark this far in the future was set by a node with a wrong clock. */
 const AHEAD_MS = 60_000;
+/** How often a schedule that needs a later version checks whether the group has agreed on it. */
+const VERSION_CHECK_MS = 1_000;
 
 /** @throws `bad-option` */
 export function nextTimeOf(next: unknown): NextTime {
@@ -68,6 +70,14 @@ export class QueueSchedule extends QueueTask {
   #openedMs: number | undefined;
   #planned: { readonly afterMs: number; readonly dueMs: number } | undefined;
 
+  #isAnnounced = false;
+  #hasLoggedVersion = false;
+
+  /** The schedules with this id that are open on this node. */
+  static openOn(host: QueueTaskHost, queue: string, id: string): readonly QueueSchedule[] {
+    return [...host.tasksOf(queue, { mark: id })].filter((task) => task instanceof QueueSchedule);
+  }
+
   /** @throws what `next` throws */
   constructor(host: QueueTaskHost, queue: string, job: JobSpec, next: NextTime) {
     super(host, queue);
@@ -78,7 +88,30 @@ export class QueueSchedule extends QueueTask {
     next(this.#openedMs);
   }
 
+  /** Undefined if there is none. */
+  timeAfter(afterMs: number): number | undefined {
+    try {
+      const timeMs = this.#next(afterMs);
+      return Number.isFinite(timeMs) ? timeMs : undefined;
+    } catch {
+      // `step` reports it.
+      return undefined;
+    }
+  }
+
+  /** Called before `unschedule` is sent. A schedule that has sent nothing yet would otherwise create itself after its removal. */
+  endIfUnannounced(): void {
+    if (!this.#isAnnounced) this.end();
+  }
+
+  override onChange({ isExpired }: ItemChange): void {
+    if (isExpired) this.end();
+  }
+
   protected step(state: CollectionsState): Promise<unknown> | undefined {
+    const option = this.host.o.version() < 3 ? retryOptionOf(this.#job) : undefined;
+    if (option !== undefined) return this.#waitForVersion3(option);
+    this.#isAnnounced = true;
     const mark = queueIn(state, this.queue)?.mark(false, this.#job.id);
     const nowMs = this.#wallMs;
     if (mark === undefined) return this.#claimDueTime(this.#openedMs ?? nowMs, true);
@@ -95,6 +128,18 @@ export class QueueSchedule extends QueueTask {
 
   #claimDueTime(dueAtMs: number, isFirst: boolean): Promise<unknown> {
     return this.send([takeTime(this.queue, { ...this.#job, dueAtMs }, isFirst, this.host.owner)]);
+  }
+
+  /** It stays open, because otherwise it would not run after the upgrade either. */
+  #waitForVersion3(option: string): undefined {
+    if (!this.#hasLoggedVersion) {
+      const text = needsVersion3Text(option, this.host.o.version());
+      const init = { outcome: "not-applied", details: { members: [] }, hidden: { rejected: [] } } as const;
+      const fields = { queue: this.queue, id: this.#job.id, cause: mosaikError("command-unsupported", text, init) };
+      this.host.o.logger.error(fields, `a schedule adds no jobs yet: ${text}`);
+    }
+    this.#hasLoggedVersion = true;
+    return this.wakeIn(VERSION_CHECK_MS);
   }
 
   #warnOfClock(aheadMs: number): void {

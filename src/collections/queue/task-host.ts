@@ -178,9 +178,9 @@ export class QueueTaskHost {
     if (this.#passes.isAwaited) this.#scheduleTaskRun();
   }
 
-  /** The tasks that listen to all changes of a queue. */
-  tasksOf(queue: string): Iterable<HostedTask> {
-    return this.#listeners.get(queue) ?? [];
+  /** The tasks of a queue that have this interest. */
+  tasksOf(queue: string, interest: HostedTask["interest"] = "queue"): Iterable<HostedTask> {
+    return this.#listeners.get(topicOf(queue, interest)) ?? [];
   }
 
   /** Runs a task at the end of this turn, so that it sends one command for all that has happened. */
@@ -327,3 +327,7 @@ function topicOf(queue: string, interest: HostedTask["interest"]): string {
 
 export const NEEDS_VERSION_2 =
   "this group is still at version 1 of collections, which has none. Upgrade all members to mosaik 0.3.0, and wait ten minutes";
+
+export function needsVersion3Text(feature: string, version: number): string {
+  return `${feature} needs version 3 of collections, but this group is at version ${version}: upgrade all members to mosaik 0.4.0, and wait ten minutes`;
+}

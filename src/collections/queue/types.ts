@@ -44,6 +44,19 @@ export type JobOptions = Options<{
    * are kept until this one has ended, so its handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
    */
   after: readonly JobName[];
+  /** How often this job is tried. Default: the worker's `attempts`. */
+  attempts: number;
+  /** The wait after each failed attempt of this job. Default: the worker's `backoffMs`. */
+  backoffMs: number;
+}>;
+
+/** A schedule that the group remembers. Times are in milliseconds since 1970. */
+export type ScheduleInfo = Readonly<{
+  id: string;
+  /** The last time that it has taken, or when it was created if it has not taken one yet. */
+  lastAtMs: number;
+  /** Known only on a node that has this schedule open. */
+  nextAtMs: number | undefined;
 }>;
 
 /** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or `cancelled`. */
@@ -67,6 +80,8 @@ export type JobInfo<V, Result, Progress> = Readonly<
     priority: number;
     /** The attempts that have started, except for those that were postponed or handed back. */
     attempts: number;
+    /** The `attempts` and `backoffMs` that it was added with. Absent if it has neither. */
+    retries?: Pick<JobOptions, "attempts" | "backoffMs">;
     progress: Progress | undefined;
     /** Why the last failed attempt failed. */
     failure: JobFailure | undefined;
@@ -84,15 +99,15 @@ export type JobInfo<V, Result, Progress> = Readonly<
   )
 >;
 
-/** The part of a `Job` that a worker's hooks and `backoffMs` get. `value` is undefined if the worker's `codec` cannot decode it. */
+/** What a worker's hooks and `backoffMs` get of a `Job`. `value` is undefined if the `codec` cannot decode it. */
 export type JobAttempt<V> = Omit<Job<V>, "save" | "finish" | "postpone" | "signal" | "isHeld">;
 
 export type WorkOptions<V = unknown, Result = unknown> = Options<{
   /** How many jobs this worker runs at once. Default: 1. */
   concurrency: number;
-  /** How often a job is tried. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
+  /** How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
   attempts: number;
-  /** The wait after a failed attempt. The default, which always applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
+  /** The wait after a failed attempt, unless the job has its own. The default, which also applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
   backoffMs: number | ((attempt: number, error: unknown, job: JobAttempt<V>) => number);
   /** An attempt fails after this time, and its `signal` aborts. Default: no limit. */
   attemptTimeoutMs: number;
@@ -163,7 +178,7 @@ export type JobChange<V, Result, Progress> = Readonly<{
 }>;
 
 /**
- * A replicated job queue. Reads are local. `add`, `cancel`, `retry`, `delete`, `pause` and `resume` can be part of a transaction.
+ * A replicated job queue. Reads are local. `add`, `cancel`, `retry`, `delete`, `pause`, `resume` and `unschedule` can be part of a transaction.
  *
  * `work`, `schedule` and `follow` return immediately, and their handles keep working through elections. If one cannot continue, its `closed` gives the error.
  */
@@ -175,6 +190,8 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   get(id: string): JobInfo<V, Result, Progress> | undefined;
   /** Returns the jobs in one state, as they were when the loop started. The oldest comes first, or the next due if delayed, or the latest if ended. */
   jobs(state: JobState, options?: Options<{ offset: number }>): Iterable<JobInfo<V, Result, Progress>>;
+  /** Returns the schedules that the group remembers, by id, even those that no node has open. */
+  schedules(): readonly ScheduleInfo[];
   /** Subscribes to changes of state and progress. As with a map, a slow reader may get only the last change of a job. */
   watch(options?: WatchOptions<string>): Subscription<JobChange<V, Result, Progress>>;
 
@@ -201,8 +218,11 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   delete(id: string, options?: Deadline): Written;
   /** Deletes the jobs in one state, in batches, and returns their number. Without `state`, it deletes all jobs and resets schedules and followed lists. */
   clear(options?: Wait & Options<{ state: JobState }>): Promise<number>;
-  /** Stops all workers from taking jobs. Running jobs continue. */
-  pause(options?: Deadline): Written;
+  /**
+   * Stops all workers from taking jobs. Running jobs continue. With `forMs`, the queue resumes automatically after that time, unless it is already
+   * paused for longer. The result is whether it changed anything.
+   */
+  pause(options?: Deadline & Options<{ forMs: number }>): Written;
   resume(options?: Deadline): Written;
 
   /**
@@ -228,8 +248,13 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
     id: string,
     next: number | ((after: Date) => Date | null | undefined),
     value: In,
-    options?: Pick<JobOptions, "key" | "priority">,
+    options?: Pick<JobOptions, "key" | "priority" | "attempts" | "backoffMs">,
   ): Handle;
+  /**
+   * Removes a schedule, and closes its handles on all nodes. A job that it has already added stays, and a later call of `schedule` creates it again.
+   * The result is `false` if the group had no such schedule.
+   */
+  unschedule(id: string, options?: Deadline): Written;
 
   /**
    * Makes this queue a consumer group of a list in the same group: while such a handle is open on any node, each appended item becomes one job, in order.

@@ -102,7 +102,10 @@ export class WorkerHooks {
         else if (ending.type === "failed") await onFailed?.(job, ending.error, { isLastAttempt: ending.isLastAttempt });
       } catch (cause) {
         const hook = ending.type === "done" ? "onCompleted" : "onFailed";
-        this.#warnings.warn({ queue: this.#queue, id: job.id, cause }, `\`${hook}\` has thrown, which does not affect the job`);
+        this.#warnings.warn(
+          { queue: this.#queue, id: job.id, cause },
+          `\`${hook}\` has thrown, which does not affect the job`,
+        );
       }
     };
     queueMicrotask(() => void this.#context.run(call));

@@ -334,7 +334,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.#attempts.add(attempt);
     this.#open.set(slot.id, attempt);
     this.heartbeat.held.add(this.#registration.leaseMs);
-    void attempt.run();
+    attempt.run();
   }
 
   #untrackAttempt(attempt: Attempt): void {

@@ -14,6 +14,7 @@ import type { OperationType } from "./operation-type.ts";
 import { QueueCollection } from "./queue/collection.ts";
 import { JOB_OPERATIONS } from "./queue/job-operations.ts";
 import { QUEUE_BYTES } from "./queue/memory-budget.ts";
+import { OPERATOR_OPERATIONS } from "./queue/operator-operations.ts";
 import { SOURCE_OPERATIONS } from "./queue/schedule-and-follow-operations.ts";
 import { WORKER_OPERATIONS } from "./queue/worker-operations.ts";
 import { RankingCollection } from "./ranking-collection.ts";
@@ -68,7 +69,7 @@ export const KINDS: Readonly<Record<Kind, KindType>> = {
     name: "queue",
     text: "a job queue",
     create: (name) => new QueueCollection(name),
-    operations: [...JOB_OPERATIONS, ...WORKER_OPERATIONS, ...SOURCE_OPERATIONS],
+    operations: [...JOB_OPERATIONS, ...WORKER_OPERATIONS, ...SOURCE_OPERATIONS, ...OPERATOR_OPERATIONS],
     emptyBytes: QUEUE_BYTES,
     // Each of its operations has its own bound.
     itemBytesMax: 0,

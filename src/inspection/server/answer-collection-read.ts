@@ -24,6 +24,7 @@ export interface ReadContent {
   readonly size: number;
   readonly opened?: object;
   readonly queue?: object | undefined;
+  readonly schedules?: number | undefined;
   readonly items: readonly {
     readonly key: string | number | bigint | undefined;
     readonly position: number;
@@ -102,8 +103,17 @@ async function checkAdmitted(joined: JoinedMember, shown: Credentials, node: Rea
 }
 
 /** Items that do not fit are left out. The reader knows them by `size`. */
-function* textOf({ kind, position, history, size, opened, queue, items }: ReadContent): Generator<string, void, void> {
-  let part = `${JSON.stringify({ version: 1, kind, position, history, size, opened, queue }).slice(0, -1)},"items":[`;
+function* textOf({
+  kind,
+  position,
+  history,
+  size,
+  opened,
+  queue,
+  schedules,
+  items,
+}: ReadContent): Generator<string, void, void> {
+  let part = `${JSON.stringify({ version: 1, kind, position, history, size, opened, queue, schedules }).slice(0, -1)},"items":[`;
   let bytes = part.length;
   let isFirst = true;
   for (const { key, value, ...others } of items) {

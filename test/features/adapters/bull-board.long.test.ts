@@ -1,10 +1,14 @@
 // `bullBoardAdapter`, through the HTTP routes of Bull Board.
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { BaseAdapter } from "@bull-board/api/dist/queueAdapters/base.js";
+import { transformSync } from "esbuild";
 import { bullBoardAdapter } from "../../../src/adapters/index.ts";
 import { defineQueue, Network, Rejection } from "../../../src/index.ts";
 import { type LocalCollections, localCollections } from "../../../src/testing/index.ts";
+import { ROOT } from "../../support/root.ts";
 import { type Board, jobInEachState, type Mails, openBoard } from "./board.ts";
 
 const MAILS = defineQueue<unknown, unknown>("mails");
@@ -46,9 +50,10 @@ local("each state has a tab, and a job shows its details", async (shop) => {
   deepEqual([latest.counts, latest.hasWorkers], [{ ...counts, paused: 0, prioritized: 0 }, true]);
   const [running, waiting, , done, cancelled, failed, delayed] = latest.jobs;
   deepEqual([running.name, running.data, running.progress], ["running@example.com", { to: "running@example.com" }, 40]);
-  deepEqual(waiting.opts, { key: "ada", priority: 2 });
+  deepEqual(waiting.opts, { debounce: { id: "key:ada" }, priority: 2 });
   deepEqual([done.returnValue, done.isFailed], [{ bytes: { $bigint: "5" } }, false]);
-  equal(cancelled.name, "eve@example.com (cancelled)");
+  // The board offers "Retry" for every job that counts as failed.
+  deepEqual([cancelled.name, cancelled.isFailed], ["eve@example.com (cancelled)", false]);
   match(failed.stacktrace[0], /^data: {"code":550}\nRejection: the handler rejected the job: no-mailbox\n +at /);
   deepEqual([delayed.attempts, delayed.failedReason, delayed.delay], [1, "the mail server is down", 60_000]);
   match(delayed.stacktrace[0], /^Error: the mail server is down\n {4}at /);
@@ -98,9 +103,10 @@ local("what the board cannot do fails with a reason, and `readOnly` rejects chan
     ["PUT", "queues/mails/concurrency", { concurrency: 2 }, /pass `limit`/],
     ["PUT", "queues/mails/rate-limit", { max: 1, duration: 1 }, /NOT_SUPPORTED/],
     ["PUT", "queues/mails/clean/paused", {}, /must be one of active/],
-    ["PATCH", "queues/mails/waiting/update-data", { jobData: 1 }, /duplicate the job/],
-    ["PATCH", "queues/mails/delayed/delay", { runAt: 1 }, /NOT_SUPPORTED/],
-    ["POST", "queues/mails/add", { data: 1, options: { attempts: 3 } }, /`attempts` is unknown/],
+    ["PATCH", "queues/mails/running/update-data", { jobData: 1 }, /cannot be changed while it is running/],
+    ["PATCH", "queues/mails/waiting/delay", { runAt: 1 }, /NOT_DELAYED/],
+    ["POST", "queues/mails/add", { data: 1, options: { lifo: true } }, /`lifo` is unknown/],
+    ["POST", "queues/mails/add", { data: 1, options: { debounce: { id: "x" } } }, /only carries the key/],
     ["POST", "queues/mails/add", { data: 1, options: { jobId: "waiting" } }, /has not ended/],
   ] as const) {
     const response = await board.ask(method, path, body);
@@ -118,6 +124,66 @@ local("what the board cannot do fails with a reason, and `readOnly` rejects chan
   throws(() => bullBoardAdapter(BaseAdapter, mails, { readOnlyMode: true } as never), /use `readOnly`/);
 });
 
+local("the buttons that an adapter cannot hide change a job's value, time and blockers", async (shop) => {
+  const mails = await jobInEachState(shop);
+  await using board = await openBoard(mails);
+  for (const id of ["waiting", "blocked", "delayed", "failed"]) {
+    const before = mails.get(id);
+    equal((await board.ask("PATCH", `queues/mails/${id}/update-data`, { jobData: { $bigint: "7" } })).status, 200);
+    deepEqual(mails.get(id), { ...before, value: 7n });
+  }
+  await board.ask("PATCH", "queues/mails/delayed/delay", { runAt: Date.now() + 3_600_000 });
+  await shop.advance(3_000_000);
+  deepEqual([mails.get("delayed")?.state, mails.get("delayed")?.attempts], ["delayed", 1]);
+  await shop.advance(600_000);
+  equal(mails.get("delayed")?.state, "waiting");
+  await press(board, "blocked/remove-unprocessed-children");
+  deepEqual([mails.get("blocked")?.state, mails.get("waiting")], ["waiting", undefined]);
+});
+
+local("a new value must fit into the queue", async (shop) => {
+  const mails = shop.collection(defineQueue<unknown, unknown>("mails", { maxBytes: 2_000 }));
+  await mails.add("small", { id: "x" });
+  await using board = await openBoard(mails);
+  const { body } = await board.ask("PATCH", "queues/mails/x/update-data", { jobData: "x".repeat(2_000) });
+  deepEqual([/group-full/.test(body.message), mails.get("x")?.value], [true, "small"]);
+});
+
+local("schedules are listed and removed", async (shop) => {
+  const mails = shop.collection(MAILS);
+  const { closed } = mails.schedule("digest", 60_000, null);
+  await shop.advance(60_000);
+  await using board = await openBoard(mails);
+  const lastRun = mails.get("digest")?.dueAtMs ?? 0;
+  deepEqual((await board.ask("GET", "job-schedulers")).body.schedulers, [
+    { id: "digest", name: "digest", queueName: "mails", lastRun, next: lastRun + 60_000 },
+  ]);
+  equal((await listed(board, "latest")).jobSchedulerCount, 1);
+  await press(board, "job-schedulers/digest/remove");
+  deepEqual([await closed, mails.schedules()], [undefined, []]);
+  equal((await board.ask("PUT", "queues/mails/job-schedulers/digest/remove")).status, 404);
+});
+
+local("the guide's recipe for job names picks the handler, and gives the board its titles", async (shop) => {
+  const guide = readFileSync(join(ROOT, "docs/guides/jobs.md"), "utf8");
+  const [, source = ""] = /^## Job names$.*?^```ts\n(.*?)^```$/ms.exec(guide) ?? [];
+  const recipe = { exports: {} as { Mails: typeof MAILS; send: () => unknown; nameOf: () => string } };
+  const { code } = transformSync(source, { loader: "ts", format: "cjs" });
+  new Function("module", "require", code)(recipe, () => ({ defineQueue, Rejection }));
+  const { Mails, send, nameOf } = recipe.exports;
+  const mails = shop.collection(Mails);
+  mails.work(send);
+  equal(await mails.run({ name: "welcome", to: "ada" }), "welcomed ada");
+  equal(await mails.run({ name: "invoice", to: "bob", cents: 5 }), "billed bob 5 cents");
+  await mails.add({ name: "newer" }, { id: "newer" });
+  await shop.when.matches(() => mails.get("newer")?.state === "delayed");
+  await using board = await openBoard(mails, { nameOf });
+  deepEqual(
+    (await listed(board, "latest")).jobs.map(({ name }: { name: string }) => name),
+    ["invoice", "welcome", "newer"],
+  );
+});
+
 local("a duplicate keeps the values that JSON cannot hold", async (shop) => {
   const mails = shop.collection(MAILS);
   const value = {
@@ -128,7 +194,7 @@ local("a duplicate keeps the values that JSON cannot hold", async (shop) => {
     nan: Number.NaN,
     lookalikes: [{ $date: "2020-01-01" }, { $set: { at: new Date(5) } }, { $$map: 1 }, { $set: 1, $inc: 2 }],
   };
-  await mails.add(value, { id: "first", key: "ada", delayMs: 500 });
+  await mails.add(value, { id: "first", key: "ada", delayMs: 500, attempts: 2, backoffMs: 0 });
   await using board = await openBoard(mails);
   const { data, opts } = await jobOf(board, "first");
   const { body } = await board.ask("POST", "queues/mails/add", { name: "", data, options: opts });

@@ -166,6 +166,29 @@ describe("mosaik jobs", () => {
     deepEqual([old.counts.failed, old.get("x"), old.get("y")?.state], [0, undefined, "waiting"]);
   });
 
+  it("shows the code and status of a failure", async () => {
+    const error = Object.assign(new Error("down"), { code: "E_BUSY", status: 503 });
+    await fail(group.collection(defineQueue<number>("calls")), 1, ["a"], error);
+    match((await mosaik("jobs", "show", "shop/calls", "a")).stdout, /^code +E_BUSY\nstatus +503$/m);
+  });
+
+  it("lists and removes schedules", async () => {
+    const reports = group.collection(defineQueue<number>("reports"));
+    const [daily] = ["daily", "weekly"].map((id) => reports.schedule(id, 1e13, 1));
+    await group.when.matches(() => reports.schedules().length === 2);
+    match((await mosaik("jobs", "schedules", "shop/reports")).stdout, /^ID +LAST TIME\ndaily +20\S+Z\nweekly /);
+    deepEqual(await json("jobs", "schedules", "shop/reports", "--limit", "1"), {
+      schedules: [{ id: "daily", lastAtMs: reports.schedules()[0]?.lastAtMs }],
+      nextOffset: 1,
+      version: 1,
+    });
+    equal((await mosaik("jobs", "unschedule", "shop/reports", "daily")).stdout, "removed 1 schedule\n");
+    await daily?.closed;
+    const { exitCode, stderr } = await mosaik("jobs", "unschedule", "shop/reports", "daily", "weekly");
+    deepEqual([exitCode, /removed 1 schedule, but `daily` was not found/.test(stderr)], [1, true]);
+    equal((await mosaik("jobs", "schedules", "shop/reports")).stdout, "no schedules\n");
+  });
+
   it("says what is wrong with an id", async () => {
     match((await mosaik("jobs", "retry", "shop/mail", "\ufeffb")).stderr, /`\\ufeffb` was not found/);
     match((await mosaik("jobs", "show", "shop/mail", "x".repeat(1_100))).stderr, /an ID must .* got 1100/);
@@ -190,6 +213,8 @@ describe("mosaik jobs", () => {
       "delete shop/mail": 2,
       "delete shop/mail b --failed": 2,
       "drop shop/mail": 2,
+      "unschedule shop/mail": 2,
+      "schedules shop/mail a": 2,
     };
     for (const [line, exitCode] of Object.entries(rows))
       equal((await mosaik("jobs", ...line.split(" "))).exitCode, exitCode, line);

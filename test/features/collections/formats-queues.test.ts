@@ -7,6 +7,7 @@ import {
   type CollectionsState,
   collectionsMachine,
   KIND,
+  OPERATION_TYPES,
   OPERATIONS,
   type Operation,
 } from "../../../src/collections/state/index.ts";
@@ -100,6 +101,17 @@ const COMMANDS: readonly (readonly Operation[])[] = [
   [q.pauseQueue("jobs", true)],
 ];
 
+const EXTRAS = { attempts: 3, backoffMs: 0, traceparent: "p", tracestate: "s" };
+/** What version 3 adds, and the bytes that follow each operation's collection. */
+const OF_VERSION_3: readonly (readonly [Operation, string])[] = [
+  [q.addToQueue("jobs", job("a", { extras: EXTRAS }), "", 0), "00000010016104a3746561030101700173"],
+  [q.pauseQueueFor("jobs", 1_000), "e807"],
+  [q.removeSchedule("jobs", "a"), "0161"],
+  [q.editInQueue("jobs", "a", { type: "value", value: VALUE }, 5), "01610004a374656105"],
+  [q.editInQueue("jobs", "a", { type: "time", atMs: 9 }, 0), "0161010900"],
+  [q.editInQueue("jobs", "a", { type: "unblock" }, 0), "01610200"],
+];
+
 const runtime = runtimeOf(collectionsMachine());
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
@@ -146,8 +158,17 @@ test("the commands and snapshots of job queues keep the bytes that 0.3.0 gave th
   deepEqual([...(state.find("jobs")?.items() ?? [])], [...(expected.find("jobs")?.items() ?? [])]);
 });
 
+test("the operations of version 3 keep their bytes", () => {
+  for (const [operation, hex] of OF_VERSION_3) {
+    const [type, writer] = [OPERATION_TYPES.of(operation), new ByteWriter()];
+    type.write(writer, operation);
+    equal(hexOf(writer.finish()), hex);
+    deepEqual(type.read(new ByteReader(bytesOf(hex)), operation), operation);
+  }
+});
+
 test("the recorded bytes cover every operation, record and state of job queues", () => {
-  const codes = new Set(COMMANDS.flat().map(({ code }) => code));
+  const codes = new Set([...COMMANDS.flat(), ...OF_VERSION_3.map(([operation]) => operation)].map(({ code }) => code));
   deepEqual(
     OPERATIONS.filter(({ kinds, code }) => kinds.length === 1 && kinds[0] === KIND.queue && !codes.has(code)),
     [],

@@ -93,7 +93,7 @@ local("a schedule adds one job for each time", async (shop) => {
 local("the options of BullMQ are rejected with their names here", async (shop) => {
   const queue = shop.collection(defineQueue<string>("q"));
   await rejects(queue.add("x", { delay: 5 } as never), /`delay` is unknown; .*`delayMs`/);
-  await rejects(queue.add("x", { attempts: 5 } as never), /pass it to `work`/);
+  await rejects(queue.add("x", { backoff: 5 } as never), /`backoff` is unknown; .*`backoffMs`/);
   await rejects(Reflect.apply(queue.add, queue, ["name", { id: "7" }, { delay: 5 }]), /jobs have no name/);
   throws(() => queue.work(() => {}, { limiter: {} } as never), /pass `limit` to `defineQueue`/);
 });

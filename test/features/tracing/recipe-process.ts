@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
-import { defineMap, defineService, defineStream, Network } from "../../../src/index.ts";
+import { defineMap, defineQueue, defineService, defineStream, Network } from "../../../src/index.ts";
 
 const [recipe = "", bootstrap] = process.argv.slice(2);
 const exporter = new InMemorySpanExporter();
@@ -15,11 +15,15 @@ const Price = defineService<string, number>("price");
 const network = await Network.create("shop", { listen: "127.0.0.1:0", bootstrap, logger: false });
 
 if (bootstrap === undefined) {
-  const orders = network.collections.join("shop", { expect: 1 }).collection(defineMap<string, number>("orders"));
+  const shop = network.collections.join("shop", { expect: 1 });
+  const orders = shop.collection(defineMap<string, number>("orders"));
+  const mails = shop.collection(defineQueue<string>("mails"));
+  mails.work(() => trace.getTracer("shop").startSpan("send mail").end());
   const prices = network.services.connect(Price);
   const events = network.streams.produce(defineStream<string>("events"));
   network.services.serve(Checkout, async (item) => {
     await orders.set(item, 1);
+    await mails.run(item);
     events.trySend(item);
     return prices.call(item);
   });
@@ -44,7 +48,7 @@ if (bootstrap === undefined) {
 await network.close();
 await provider.forceFlush();
 const spans = exporter.getFinishedSpans().map((span) => ({
-  name: `${span.name} ${["internal", "server", "client"][span.kind]}${span.status.code === 2 ? " failed" : ""}`,
+  name: `${span.name} ${["internal", "server", "client", "producer", "consumer"][span.kind]}${span.status.code === 2 ? " failed" : ""}`,
   trace: span.spanContext().traceId,
   id: span.spanContext().spanId,
   parent: span.parentSpanContext?.spanId,

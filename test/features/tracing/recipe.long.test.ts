@@ -53,11 +53,15 @@ test("the OpenTelemetry recipe gives each of two concurrent requests one trace a
     `A: order ${item} internal`,
     `  A: checkout client${failed}`,
     `    B: checkout server${failed}`,
+    "      B: add mails producer",
+    "        B: mails consumer",
+    "          B: send mail internal",
     `      B: price client${failed}`,
     `        A: price server${failed}`,
     "      B: send events internal",
+    "      B: shop mails internal",
     "      B: shop orders internal",
   ];
   deepEqual(below(undefined), [...expected("apple", ""), ...expected("pear", " failed")]);
-  equal(spans.length, 14);
+  equal(spans.length, 22);
 });

@@ -12,7 +12,7 @@ const PICTURES = process.env["MOSAIK_SCREENSHOTS"];
 /** The page links to web fonts. No host name resolves, so the browser's own requests cannot leave this host either. */
 const LOOPBACK_ONLY = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server"];
 
-test("Bull Board shows the jobs, and its retry, pause and clean buttons work", async (t) => {
+test("Bull Board shows the jobs, and its retry, duplicate, pause and clean buttons work", async (t) => {
   const shop = localCollections();
   t.after(() => shop.close());
   const mails = await jobInEachState(shop);
@@ -39,6 +39,18 @@ test("Bull Board shows the jobs, and its retry, pause and clean buttons work", a
   await page.locator("[class^=jobActions] button").first().click();
   await confirm(() => mails.get("failed")?.state === "waiting");
 
+  // The form rejects options that Bull does not have, such as `key`.
+  await page.goto(`${board.url}/queue/mails/waiting`);
+  await page.locator("[class^=jobActions] button").first().click();
+  await page.getByText("key:ada").last().waitFor();
+  await page.locator("form .cm-editor").nth(1).click();
+  // The form validates its editors after a pause.
+  await page.waitForTimeout(1_500);
+  await page.getByRole("button", { name: "Duplicate" }).click();
+  const withKey = (): number => [...mails.jobs("waiting")].filter(({ key }) => key === "ada").length;
+  await shop.when.matches(() => withKey() === 2, { signal: AbortSignal.timeout(30_000) });
+
+  await page.goto(`${board.url}/queue/mails`);
   await page.getByRole("link", { name: "Completed" }).click();
   await page.getByText("to eve@example.com (cancelled)").waitFor();
   await page.getByRole("button", { name: "Clean all" }).click();

@@ -95,6 +95,11 @@ export function releaseSlot(edit: QueueEdit, slot: SlotRecord): void {
   if (slot.lane !== undefined) edit.updateLane(slot.lane, { running: -1, isFull: false });
 }
 
+/** The job's own setting wins over the worker's. */
+export function attemptsMax({ extras }: JobRecord, worker: Pick<Registration, "attempts">): number {
+  return extras?.attempts || worker.attempts;
+}
+
 /** Records the outcome of a running job. It needs no room: what does not fit is left out. */
 export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, registration: Registration): void {
   const { store, queue } = edit;
@@ -113,7 +118,7 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
   const { reason, detail } = outcome.failure;
   const fits = copies * detail.length <= backlogBytesLeft(store);
   const failure = fits ? outcome.failure : { reason, detail: "" };
-  if (outcome.isFinal || job.attempts >= registration.attempts)
+  if (outcome.isFinal || job.attempts >= attemptsMax(job, registration))
     endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure);
 }
@@ -154,9 +159,10 @@ export const HANDED_BACK: AttemptOutcome = { type: "returned" };
 
 /** The jitter must be the same on all members, so it comes from the job's order. */
 export function lossOf(
-  { attempts, order }: Pick<JobRecord, "attempts" | "order">,
+  { attempts, order, extras }: Pick<JobRecord, "attempts" | "order" | "extras">,
   failure = WORKER_LOST,
 ): AttemptOutcome {
   const below = (bound: number): number => (Math.imul(order, 0x9e3779b1) >>> 0) % bound;
-  return { type: "failed", failure, delayMs: backoffMs(attempts, JOB_BACKOFF, { below }), isFinal: false };
+  const delayMs = extras?.backoffMs ?? backoffMs(attempts, JOB_BACKOFF, { below });
+  return { type: "failed", failure, delayMs, isFinal: false };
 }

@@ -39,6 +39,8 @@ export class QueueCollection implements Collection {
   readonly indexes: QueueIndexes;
   changedAt = 0;
   isPaused = false;
+  /** See `QueueFacts`. */
+  pausedUntilMs = 0;
   lastOrder = 0;
   starts = NO_STARTS;
   /** The memory of all records. */
@@ -74,6 +76,12 @@ export class QueueCollection implements Collection {
   get needsVersion3(): boolean {
     for (const record of this.items()) if (needsVersion3(record)) return true;
     return false;
+  }
+
+  setPaused(isPaused: boolean, position: number, untilMs = 0): void {
+    this.isPaused = isPaused;
+    this.pausedUntilMs = untilMs;
+    this.changedAt = position;
   }
 
   lane(key: string): LaneRecord | undefined {
@@ -157,7 +165,7 @@ export class QueueCollection implements Collection {
     const laneMs = timedLanes.first === undefined ? NEVER : laneDueMs(timedLanes.first);
     // Only a queue that is otherwise empty needs to forget its starts.
     const startsMs = (this.bytes === 0 && this.starts.endsMs) || NEVER;
-    const dueMs = Math.min(laneMs, outcomes.first?.dueMs ?? NEVER, startsMs);
+    const dueMs = Math.min(laneMs, outcomes.first?.dueMs ?? NEVER, startsMs, this.pausedUntilMs || NEVER);
     if (hasAlarmFired || dueMs !== (this.#groupAlarm?.dueMs ?? NEVER)) {
       if (this.#groupAlarm !== undefined) store.onUntimed(this.name, this.#groupAlarm);
       this.#groupAlarm = dueMs === NEVER ? undefined : { dueMs };
@@ -182,17 +190,17 @@ export class QueueCollection implements Collection {
 
   fork(): QueueCollection {
     const copy = new QueueCollection(this.name, new LayeredMap(this.entries), forkIndexes(this.indexes));
-    const { changedAt, isPaused, lastOrder, starts, bytes, finishedBytes } = this;
-    return Object.assign(copy, { changedAt, isPaused, lastOrder, starts, bytes, finishedBytes });
+    const { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes } = this;
+    return Object.assign(copy, { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes });
   }
 
   items(): Iterable<SnapshotRecord> {
-    const { isPaused, lastOrder, starts, indexes } = this;
+    const { isPaused, pausedUntilMs, lastOrder, starts, indexes } = this;
     const tables = [...JOB_STATES, "lanes", "workers", "slots", "waiters", "edges", "marks"] as const;
     const captured: Iterable<QueueRecord>[] = tables.map((name) => indexes[name].capture());
     return {
       *[Symbol.iterator](): Generator<SnapshotRecord, void, void> {
-        yield { type: "facts", isPaused, lastOrder, starts };
+        yield { type: "facts", isPaused, pausedUntilMs, lastOrder, starts };
         for (const records of captured) yield* records;
       },
     };
@@ -205,7 +213,12 @@ export class QueueCollection implements Collection {
   readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): SnapshotRecord {
     const record = readRecord(reader);
     if (record.type === "facts") {
-      ({ isPaused: this.isPaused, lastOrder: this.lastOrder, starts: this.starts } = record);
+      ({
+        isPaused: this.isPaused,
+        pausedUntilMs: this.pausedUntilMs,
+        lastOrder: this.lastOrder,
+        starts: this.starts,
+      } = record);
       return record;
     }
     if (record.type === "job" && this.entries.get(record.id) !== undefined)

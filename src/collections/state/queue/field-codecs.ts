@@ -4,6 +4,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/ind
 import { LIFETIME_MS_MAX } from "../lifetime-codec.ts";
 import { readPriority } from "../ranking-collection.ts";
 import {
+  type JobExtras,
   type JobName,
   type JobSpec,
   NO_JOBS,
@@ -15,7 +16,7 @@ import {
 
 // The parts that operations and snapshots share. Every function that reads throws `DecodeError`.
 
-const SPEC = { lane: 1, priority: 2, due: 4, after: 8 } as const;
+const SPEC = { lane: 1, priority: 2, due: 4, after: 8, extras: 16 } as const;
 
 export function readId(reader: ByteReader): string {
   const length = reader.varint(LIMITS.collectionKeyBytesMax);
@@ -44,23 +45,32 @@ export function readName(reader: ByteReader): JobName {
   return { queue: reader.text(LIMITS.nameBytesMax), id: readId(reader) };
 }
 
-export function writeSpec(writer: ByteWriter, { id, value, lane, priority, dueAtMs, after }: JobSpec): void {
+export function writeSpec(writer: ByteWriter, spec: JobSpec): void {
+  const { id, value, lane, priority, dueAtMs, after, extras } = spec;
   const flags =
     (lane === undefined ? 0 : SPEC.lane) |
     (priority === 0 ? 0 : SPEC.priority) |
     (dueAtMs === 0 ? 0 : SPEC.due) |
-    (after.length === 0 ? 0 : SPEC.after);
+    (after.length === 0 ? 0 : SPEC.after) |
+    (extras === undefined ? 0 : SPEC.extras);
   writer.u8(flags).text(id).latin1(value);
   if (lane !== undefined) writer.text(lane);
   if (priority !== 0) writer.float64(priority);
   if (dueAtMs !== 0) writer.varint(dueAtMs);
   if (after.length > 0) writer.varint(after.length);
   for (const name of after) writeName(writer, name);
+  if (extras === undefined) return;
+  const { attempts, backoffMs = -1, traceparent, tracestate } = extras;
+  writer
+    .varint(attempts)
+    .varint(backoffMs + 1)
+    .latin1(traceparent)
+    .latin1(tracestate);
 }
 
 export function readSpec(reader: ByteReader): JobSpec {
   const flags = reader.u8();
-  if (flags >= 2 * SPEC.after) throw new DecodeError("unknown job flag");
+  if (flags >= 2 * SPEC.extras) throw new DecodeError("unknown job flag");
   return {
     id: readId(reader),
     value: reader.latin1(LIMITS.commandBytesMax),
@@ -68,12 +78,20 @@ export function readSpec(reader: ByteReader): JobSpec {
     priority: flags & SPEC.priority ? readPriority(reader) : 0,
     dueAtMs: flags & SPEC.due ? readMs(reader) : 0,
     after: flags & SPEC.after ? readMany(reader, LIMITS.jobAfterMax, readName) : NO_JOBS,
+    extras: flags & SPEC.extras ? readExtras(reader) : undefined,
   };
 }
 
+function readExtras(reader: ByteReader): JobExtras {
+  const [attempts, backoff] = [reader.varint(), reader.varint(LIFETIME_MS_MAX + 1)];
+  const [traceparent, tracestate] = [reader.latin1(LIMITS.jobTraceBytesMax), reader.latin1(LIMITS.jobTraceBytesMax)];
+  return { attempts, backoffMs: backoff === 0 ? undefined : backoff - 1, traceparent, tracestate };
+}
+
 /** An upper bound of what `writeSpec` writes. */
-export function encodedSpecBytesMax({ id, value, lane = "", after }: JobSpec): number {
+export function encodedSpecBytesMax({ id, value, lane = "", after, extras }: JobSpec): number {
   let bytes = 32 + 3 * (id.length + lane.length) + value.length;
+  if (extras !== undefined) bytes += 20 + extras.traceparent.length + extras.tracestate.length;
   for (const name of after) bytes += 4 + Buffer.byteLength(name.queue) + Buffer.byteLength(name.id);
   return bytes;
 }

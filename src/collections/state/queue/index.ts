@@ -1,6 +1,7 @@
 /** The replicated part of job queues. docs/internals/queues.md explains the design. */
 export {
   type AttemptOutcome,
+  attemptsMax,
   HANDED_BACK,
   JOB_BACKOFF,
   lossOf,
@@ -20,6 +21,7 @@ export {
   QUEUE_BYTES,
   recordBytes,
 } from "./memory-budget.ts";
+export * from "./operator-operations.ts";
 export { NO_STARTS, nextStartMs, type Rate, type RateWindow, withStarts } from "./rate-limit.ts";
 export * from "./records.ts";
 export * from "./schedule-and-follow-operations.ts";

@@ -38,9 +38,9 @@ export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): vo
 
 /** Restarts a job that failed or was cancelled, with its progress. */
 export function restartJob(edit: QueueEdit, known: JobRecord): void {
-  const { id, value, lane, priority, after, progress, serial } = known;
+  const { id, value, lane, priority, after, progress, serial, extras } = known;
   const dueAtMs = dueAtOnRetry(edit, known);
-  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs, serial }));
+  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs, serial, extras }));
 }
 
 /** Ends the delay of a job. */
@@ -74,7 +74,7 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
   job.next = undefined;
   if (ending.state === "cancelled" && known.next !== undefined) {
     // A later `retry` must run the latest value, with its own idempotency key.
-    ({ value: job.value, lane: job.lane, priority: job.priority } = known.next);
+    ({ value: job.value, lane: job.lane, priority: job.priority, extras: job.extras } = known.next);
     job.dueAtMs = Math.min(known.next.dueAtMs || store.nowMs, store.nowMs);
     job.progress = "";
     job.serial = serialOf(edit);

@@ -110,6 +110,7 @@ export function backlogRoom(store: Store, name: string, bytesMax: number): numbe
 const add = operationType<AddJob>({
   ...COMMON,
   code: 40,
+  version3Feature: ({ job }) => retryOptionOf(job),
   keyOf: ({ job }) => job.id,
   write: (writer, { job, replaces, caller, bytesMax }) =>
     writeSpec(writer.bool(replaces).text(caller).varint(bytesMax), job),
@@ -137,6 +138,7 @@ const add = operationType<AddJob>({
 const addMany = operationType<AddJobs>({
   ...COMMON,
   code: 41,
+  version3Feature: ({ jobs }) => jobs.map(({ job }) => retryOptionOf(job)).find(Boolean),
   keyOf: () => undefined,
   write(writer, { jobs, bytesMax }) {
     writer.varint(bytesMax).varint(jobs.length);
@@ -245,9 +247,8 @@ const pause = operationType<PauseQueue>({
   growthOf: () => 0,
   apply: (store, { collection, isPaused }) =>
     QueueEdit.run(store, collection, ({ queue }) => {
-      if (queue.isPaused === isPaused) return false;
-      queue.isPaused = isPaused;
-      queue.changedAt = store.position;
+      if (queue.isPaused === isPaused && queue.pausedUntilMs === 0) return false;
+      queue.setPaused(isPaused, store.position);
       return true;
     }),
 });
@@ -281,6 +282,25 @@ const unmark = operationType<ClearMarks>({
 });
 
 export const JOB_OPERATIONS = [add, addMany, cancel, retry, remove, clear, pause, unwait, unmark];
+
+/** The option of a job that needs version 3, if it has one. */
+export function retryOptionOf({ extras }: JobSpec): string | undefined {
+  if (extras === undefined) return undefined;
+  return extras.attempts > 0
+    ? "a job's `attempts`"
+    : extras.backoffMs === undefined
+      ? undefined
+      : "a job's `backoffMs`";
+}
+
+/** The operation without the trace context of its jobs, which version 2 cannot hold. Their other extras must have been rejected. */
+export function withoutTraceContext(operation: Operation): Operation {
+  const strip = <J extends NewJob>(one: J): J => ({ ...one, job: { ...one.job, extras: undefined } });
+  if (isAddJob(operation)) return strip(operation);
+  if (operation.code !== addMany.code) return operation;
+  const { collection, jobs, bytesMax } = operation as AddJobs;
+  return addManyToQueue(collection, jobs.map(strip), bytesMax);
+}
 
 export function isAddJob(operation: Operation): operation is AddJob {
   return operation.code === add.code;

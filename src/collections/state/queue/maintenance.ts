@@ -42,6 +42,7 @@ function onGroupTime(edit: QueueEdit): void {
   for (const waiter of outcomes.leading(({ dueMs }) => dueMs <= store.timeMs, LIMITS.jobsPerCommandMax))
     edit.put(waiter, undefined);
   if (queue.starts.endsMs <= store.timeMs) queue.starts = NO_STARTS;
+  if (queue.pausedUntilMs > 0 && queue.pausedUntilMs <= store.timeMs) queue.setPaused(false, store.position);
 }
 
 /** Drops the oldest done and cancelled jobs while they take more than their share of the queue's or the group's memory. */

@@ -6,6 +6,7 @@ import type { JobRecord, JobSpec, QueueRecord } from "./records.ts";
 // Workers and their slots have limits instead, so that they can start in a full group.
 
 const JOB_BYTES = 290;
+const EXTRAS_BYTES = 140;
 const LANE_BYTES = 220;
 const WAITER_BYTES = 200;
 const EDGE_BYTES = 200;
@@ -79,9 +80,10 @@ function jobBytes(job: JobRecord): number {
 }
 
 /** A job pays for its edges, even though they are in the queues of the jobs that it waits for. */
-function specBytes({ id, value, lane, after }: JobSpec): number {
+function specBytes({ id, value, lane, after, extras }: JobSpec): number {
   const ofEdges = after.length === 0 ? 0 : edgeBytes(after);
-  return JOB_BYTES + textBytes(id) + value.length + (lane === undefined ? 0 : textBytes(lane)) + ofEdges;
+  const ofExtras = extras === undefined ? 0 : EXTRAS_BYTES + extras.traceparent.length + extras.tracestate.length;
+  return JOB_BYTES + textBytes(id) + value.length + (lane === undefined ? 0 : textBytes(lane)) + ofEdges + ofExtras;
 }
 
 /** A job is counted again whenever one of the jobs in its `after` ends. */

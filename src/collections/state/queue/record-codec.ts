@@ -28,12 +28,19 @@ interface RecordFormat<R extends SnapshotRecord> {
   read(reader: ByteReader): R;
 }
 
+/** Takes the place of the boolean `isPaused`, and is followed by the time. Since version 3. */
+const PAUSED_UNTIL = 2;
+
 const FORMATS: { readonly [T in SnapshotRecord["type"]]: RecordFormat<Extract<SnapshotRecord, { type: T }>> } = {
   facts: {
-    write: (writer, { isPaused, lastOrder, starts }) => writeStarts(writer.bool(isPaused).varint(lastOrder), starts),
+    write(writer, { isPaused, pausedUntilMs, lastOrder, starts }) {
+      if (pausedUntilMs > 0) writer.u8(PAUSED_UNTIL).varint(pausedUntilMs);
+      else writer.bool(isPaused);
+      writeStarts(writer.varint(lastOrder), starts);
+    },
     read: (reader) => ({
       type: "facts",
-      isPaused: reader.bool(),
+      ...readPause(reader),
       lastOrder: reader.varint(),
       starts: readStarts(reader),
     }),
@@ -127,7 +134,9 @@ export function readRecord(reader: ByteReader): SnapshotRecord {
 
 /** Whether members of version 2 could not read the record. */
 export function needsVersion3(record: SnapshotRecord): boolean {
-  return record.type === "job" && record.serial > 0;
+  if (record.type === "facts") return record.pausedUntilMs > 0;
+  // A job with extras has a serial, but it may be the replacement of one that has none.
+  return record.type === "job" && (record.serial > 0 || record.next?.extras !== undefined);
 }
 
 /** A flag in the byte of a job's state. Since version 3. */
@@ -178,6 +187,12 @@ function readJob(reader: ByteReader): JobRecord {
 }
 
 let latestPeer = "" as PeerId;
+
+function readPause(reader: ByteReader): Pick<QueueFacts, "isPaused" | "pausedUntilMs"> {
+  const tag = reader.u8();
+  if (tag > PAUSED_UNTIL) throw new DecodeError("unknown kind of pause");
+  return { isPaused: tag > 0, pausedUntilMs: tag === PAUSED_UNTIL ? reader.varint() : 0 };
+}
 
 function writeStarts(writer: ByteWriter, { buckets, endsMs }: RateWindow): void {
   writer.varint(endsMs).varint(buckets.length);

@@ -14,6 +14,19 @@ export type JobName = Readonly<{ queue: string; id: string }>;
 
 export const NO_JOBS: readonly JobName[] = [];
 
+/** What few jobs have, so the others do not pay for it. Since version 3. */
+export interface JobExtras {
+  /** 0: as many as the worker allows. */
+  readonly attempts: number;
+  /** Undefined: the worker decides. */
+  readonly backoffMs: number | undefined;
+  /** Both are empty if there is none. */
+  readonly traceparent: string;
+  readonly tracestate: string;
+}
+
+export const NO_EXTRAS: JobExtras = { attempts: 0, backoffMs: undefined, traceparent: "", tracestate: "" };
+
 /** What `add` says about a job. */
 export interface JobSpec {
   readonly id: string;
@@ -24,6 +37,7 @@ export interface JobSpec {
   /** 0: now. */
   readonly dueAtMs: number;
   readonly after: readonly JobName[];
+  readonly extras?: JobExtras | undefined;
 }
 
 export interface StoredFailure {
@@ -69,6 +83,8 @@ export class JobDraft implements JobSpec {
   endedAtMs: number | undefined;
   /** The replacement that starts after the running attempt. */
   next: JobSpec | undefined;
+  /** Only declared, so that a job without it has no slot for it. */
+  declare extras?: JobExtras | undefined;
 
   constructor(from: JobSpec & Partial<JobRecord>) {
     this.id = from.id;
@@ -91,6 +107,7 @@ export class JobDraft implements JobSpec {
     this.result = from.result ?? "";
     this.endedAtMs = from.endedAtMs;
     this.next = from.next;
+    if (from.extras !== undefined) this.extras = from.extras;
   }
 
   get type(): "job" {
@@ -222,6 +239,8 @@ export type QueueRecord = JobRecord | LaneRecord | WorkerRecord | SlotRecord | W
 export interface QueueFacts {
   readonly type: "facts";
   readonly isPaused: boolean;
+  /** The group's time at which the pause ends. 0: only `resume` ends it. Since version 3. */
+  readonly pausedUntilMs: number;
   readonly lastOrder: number;
   readonly starts: RateWindow;
 }

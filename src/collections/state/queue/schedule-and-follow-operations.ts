@@ -92,6 +92,11 @@ export function followerRoom(store: Store, queue: QueueCollection, bytesMax: num
   return bytesMax === 0 || isIdle ? inGroup : Math.min(inGroup, bulkQueueBytesMax(bytesMax) - queue.backlogBytes);
 }
 
+/** By id. */
+export function scheduleMarks(queue: QueueCollection | undefined): readonly MarkRecord[] {
+  return queue?.indexes.marks.leading(({ isList }) => !isList) ?? [];
+}
+
 export function removeMark(edit: QueueEdit, mark: MarkRecord): void {
   const { store, queue } = edit;
   edit.put(mark, undefined);

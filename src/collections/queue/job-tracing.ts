@@ -1,0 +1,22 @@
+import { LIMITS } from "../../env/index.ts";
+import { addTracer, validTraceContext } from "../../tracing/index.ts";
+import { type NewJob, NO_EXTRAS } from "../state/queue/index.ts";
+
+/** Publishes a call that adds jobs. @returns a function that attaches the subscribers' trace context to each of its jobs */
+export function traceAdd(queue: string): (added: NewJob) => NewJob {
+  if (!addTracer.isActive) return unchanged;
+  const message = { queue, traceContext: {} };
+  addTracer.trace(message, (span) => span.succeed());
+  const { traceparent, tracestate } = validTraceContext(message.traceContext);
+  if (!isStorable(traceparent)) return unchanged;
+  const context = { traceparent, tracestate: isStorable(tracestate) ? tracestate : "" };
+  return ({ job, replaces }) => ({ job: { ...job, extras: { ...(job.extras ?? NO_EXTRAS), ...context } }, replaces });
+}
+
+function unchanged(added: NewJob): NewJob {
+  return added;
+}
+
+function isStorable(text: string | undefined): text is string {
+  return text !== undefined && text.length <= LIMITS.jobTraceBytesMax && /^[\t -~]+$/.test(text);
+}
