@@ -11,6 +11,7 @@ export const LEASE_MS = 5_000;
 export const TICK_MS = 1_500;
 /** How often `finish` has committed for each job. */
 export const Finishes = defineMap<string, number>("finishes");
+export const Noise = defineMap<number, number>("noise");
 
 export const keyOf = (value: number): string => `key ${value % 3}`;
 /** The follower skips these items. */

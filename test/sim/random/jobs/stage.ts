@@ -9,4 +9,6 @@ export interface JobsStage {
   readonly plan: JobsPlan;
   readonly ledger: Ledger;
   readonly handlers: Handlers;
+  /** How often a handler may still overload its node before it calls `finish`. */
+  floodsLeft: number;
 }

@@ -1,3 +1,4 @@
+import { LIMITS } from "../../../../src/env/index.ts";
 import { type Handle, MosaikError, Rejection } from "../../../../src/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type Client, isAlive, pause, untilClosed } from "../collections/client.ts";
@@ -10,6 +11,7 @@ import {
   keyOf,
   LEASE_MS,
   listOf,
+  Noise,
   nameOf,
   queueOf,
   type TestJob,
@@ -112,6 +114,7 @@ export class Workers {
     if (random.chance(1, 16)) this.#cancel(start);
     // Once `finish` has committed, the schedule's next job may start under the same id, before this node has the answer.
     if (queue === "ticks") this.#stage.handlers.remove(start);
+    if (this.#stage.floodsLeft > 0 && !context.isCalm && random.chance(1, 20)) this.#flood();
     const finishing = job.finish((on) => {
       on(home.group.collection(Finishes)).increment(name);
       return ledger.offer(start, "finished");
@@ -119,6 +122,13 @@ export class Workers {
     const result = await context.waits.watch(home.node, "finish", finishing);
     ledger.onFinished(start);
     return result;
+  }
+
+  /** Fills this node's window with other writes, so that the next `finish` has to wait for room. */
+  #flood(): void {
+    this.#stage.floodsLeft--;
+    const noise = this.#client.home.group.collection(Noise);
+    for (let count = 0; count < LIMITS.windowEntriesMax; count++) noise.set(0, count).catch(() => {});
   }
 
   /** Races with the handler's `finish`, which a producer's `cancel` rarely does. */
