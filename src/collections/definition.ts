@@ -24,6 +24,8 @@ interface Parts<Collection> {
   readonly hasCodec?: boolean;
   /** Set for a queue. */
   readonly keepDoneMs?: number;
+  /** Set for a queue: its memory limit, or 0. */
+  readonly bytesMax?: number;
   /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
   readonly ignored?: readonly string[];
   /** Set for a list. */

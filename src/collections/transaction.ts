@@ -69,13 +69,13 @@ export function transact<R extends NotAsync>(
         }
       });
       latest = draft;
-      const expired = draft.expiredPreconditions(access.env.clock.wallMs());
-      if (expired.length > 0) return failing([...preconditionsWithin(draft, expired), ...expired], undefined);
+      const { notes: expired, mustRepeat } = draft.expiredPreconditions;
+      if (mustRepeat) return failing(preconditionsWithin(draft, expired, []), undefined);
       const ending = draft.failure ?? outcome;
-      if ("error" in ending) return failing(preconditionsWithin(draft, []), ending.error);
+      if ("error" in ending) return failing(preconditionsWithin(draft, expired, []), ending.error);
       const { operations } = draft;
       if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
-      return { operations, notes: preconditionsWithin(draft, operations), resultOf: () => ending.result };
+      return { operations, notes: preconditionsWithin(draft, expired, operations), resultOf: () => ending.result };
     };
   });
   const attempts = startedNow(request);
@@ -119,20 +119,21 @@ function writeWithin<R>(
 const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
 
 /**
- * The draft's notes. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That
+ * The draft's notes, followed by `expired`. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That
  * can only cause more retries.
  */
 function preconditionsWithin(
   draft: TransactionDraft,
-  others: readonly (Operation | Precondition)[],
+  expired: readonly Precondition[],
+  operations: readonly Operation[],
 ): readonly Precondition[] {
   const { notes } = draft;
   if (notes.length === 0) return notes;
   let bytes = ENVELOPE_BYTES;
-  for (const steps of [notes, others]) for (const step of steps) bytes += encodedBytesMax(step);
-  if (bytes <= LIMITS.commandBytesMax) return notes;
+  for (const steps of [notes, expired, operations]) for (const step of steps) bytes += encodedBytesMax(step);
+  if (bytes <= LIMITS.commandBytesMax) return expired.length === 0 ? notes : [...notes, ...expired];
   for (const { type, collection } of notes) if (type === "key") draft.record(collection, undefined);
-  return draft.notes;
+  return [...draft.notes, ...expired];
 }
 
 function tooManyWrites(count: number): MosaikError {

@@ -56,7 +56,9 @@ export interface Access {
   readonly isDraft?: true;
   readonly logger: Logger;
   /** Records how the application has defined a collection. */
-  onOpened?(name: string, definition: Opened): void;
+  onOpened?(name: string, definition: Opened & { readonly bytesMax?: number }): void;
+  /** The wall clock that reads compare with `expiresAt`. It stands still during a transaction. */
+  readWallMs(): number;
   /** This member has been online, so it can serve reads. */
   readonly isReady: boolean;
   /**

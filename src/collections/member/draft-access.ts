@@ -45,6 +45,7 @@ export class DraftAccess implements Access {
   read: Access["read"] = (name, kind, key) => this.#access.read(name, kind, key);
   peek: Access["peek"] = (name) => this.#draft.find(name);
   isWriting: Access["isWriting"] = () => false;
+  readWallMs: Access["readWallMs"] = () => this.#access.readWallMs();
   leftMs: Access["leftMs"] = (lifetime) => this.#access.leftMs(lifetime);
 
   write<R>(request: () => Request<R>, { signal, timeoutMs }: Deadline): Promise<Positioned<R>> {

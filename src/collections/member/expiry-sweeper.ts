@@ -5,9 +5,11 @@ import {
   type ExpirySchedule,
   expire,
   forgetClient,
+  KIND,
   type Operation,
 } from "../state/index.ts";
 import { piecesOf } from "./command-batches.ts";
+import { TurnYield } from "./turn-yield.ts";
 
 /** A failed removal, for example after a loss of leadership, is retried after this time. */
 const AGAIN_AFTER_MS = 2_000;
@@ -47,6 +49,9 @@ export class ExpirySweeper {
   #keysMax = EXPIRED_KEYS_MAX;
   /** Since when this member has been leading and receiving renewals, by the schedule's clock. */
   #hearsSinceMs: number | undefined;
+  /** By collection, the removals that wait for a queued call. The schedule offers them again if this member loses its leadership meanwhile. */
+  readonly #held = new Map<string, { readonly turn: TurnYield; readonly operations: Operation[] }>();
+  #heldTimer: Timer | undefined;
 
   constructor(options: ExpirySweeperOptions) {
     this.#o = options;
@@ -56,6 +61,7 @@ export class ExpirySweeper {
   refresh(): void {
     const state = this.#o.led();
     this.#hearsSinceMs = state && (this.#hearsSinceMs ?? this.#o.timeMs());
+    if (this.#held.size > 0) this.#sendHeld(state);
     const nextMs = state && this.#o.scheduleOf(state).nextMs;
     if (nextMs === undefined || this.#isSending) return;
     if (this.#timer !== undefined && this.#atMs <= nextMs) return;
@@ -69,7 +75,37 @@ export class ExpirySweeper {
 
   stop(): void {
     this.#timer?.cancel();
+    this.#heldTimer?.cancel();
+    this.#held.clear();
     this.#isSending = true;
+  }
+
+  /** @returns false if the removal can be sent now. That of a lock's holder is a release, which never waits */
+  #hold({ line }: CollectionsState, operation: Operation): boolean {
+    const { collection, kind } = operation;
+    if (!this.#held.has(collection)) {
+      if (kind === KIND.locks || line.turnIn(collection) === undefined) return false;
+      this.#held.set(collection, { turn: new TurnYield(), operations: [] });
+    }
+    this.#held.get(collection)?.operations.push(operation);
+    return true;
+  }
+
+  #sendHeld(state: CollectionsState | undefined): void {
+    const { env, led, send } = this.#o;
+    if (state === undefined) return this.#held.clear();
+    for (const [collection, { turn, operations }] of this.#held) {
+      const waitMs = turn.waitMs(state.line, [collection], env.clock.monotonicMs());
+      if (waitMs > 0) {
+        this.#heldTimer ??= env.after(waitMs, () => {
+          this.#heldTimer = undefined;
+          this.#sendHeld(led());
+        });
+        continue;
+      }
+      this.#held.delete(collection);
+      void Promise.allSettled(Array.from(piecesOf<Operation>(operations), (piece) => send(piece)));
+    }
   }
 
   #removeDueEntries(): void {
@@ -85,10 +121,11 @@ export class ExpirySweeper {
       .filter(({ subject }) => !isEarly || !("leaseMs" in subject || "leaseMsMax" in subject));
     if (due.length === 0) return this.refresh();
     this.#isSending = true;
-    const operations = due.map(({ collection, key }) => {
+    const removals = due.map(({ collection, key }) => {
       const kind = state.find(collection)?.kind;
       return kind === undefined ? forgetClient(key as number) : expire(collection, kind, key);
     });
+    const operations = removals.filter((operation) => !this.#hold(state, operation));
     const proceed = (): void => {
       const factor = Math.floor((this.#o.timeMs() - nowMs) / ROUND.ms);
       this.#keysMax = EXPIRED_KEYS_MAX * Math.max(1, Math.min(ROUND.factorMax, factor));

@@ -11,11 +11,14 @@ import {
   type Store,
 } from "../state/index.ts";
 import { withRefusalErrors } from "./rejection-errors.ts";
+import { encodedBytesMax } from "./write-helpers.ts";
 
 /** Reading more keys than this counts as reading the whole collection. */
 const RECORDED_KEYS_MAX = 4_096;
-/** How many expired entries one attempt has the group check. */
+/** How many expired entries an attempt that is repeated anyway has the group check. */
 const EXPIRED_PRECONDITIONS_MAX = 64;
+/** How much of its command any other attempt spends on them. */
+const EXPIRED_BYTES_MAX = 256 * 1_024;
 
 /**
  * A transaction's reads and writes before they are sent. It is layered over the applied state, which cannot change meanwhile because a transaction runs
@@ -82,21 +85,37 @@ export class TransactionDraft extends LayeredStore {
 
   /**
    * Notes for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have renewed one without changing its
-   * position. The first two notes contradict each other, so the group removes what has really expired, and the transaction runs again.
+   * position, so the group removes what has really expired, and checks that they are gone.
+   *
+   * From version 3, that is no conflict for a collection that was read whole, or a transaction could never commit while entries keep expiring. Otherwise
+   * `mustRepeat` is set: two notes contradict each other, and the transaction runs again.
    */
-  expiredPreconditions(wallMs: number): readonly Precondition[] {
+  get expiredPreconditions(): { readonly notes: readonly Precondition[]; readonly mustRepeat: boolean } {
     const notes: Precondition[] = [];
+    let contradiction: Precondition | undefined;
+    let bytes = 0;
+    for (const { name, key, position, isWhole } of this.#skippedEntries()) {
+      notes.push({ type: "key", collection: name, key, position: 0 });
+      bytes += encodedBytesMax(notes.at(-1) as Precondition);
+      if (!isWhole || this.version < 3 || bytes > EXPIRED_BYTES_MAX)
+        contradiction ??= { type: "key", collection: name, key, position };
+      if (contradiction !== undefined && notes.length >= EXPIRED_PRECONDITIONS_MAX) break;
+    }
+    return contradiction === undefined
+      ? { notes, mustRepeat: false }
+      : { notes: [contradiction, ...notes], mustRepeat: true };
+  }
+
+  *#skippedEntries(): Generator<{ name: string; key: Key; position: number; isWhole: boolean }, void, void> {
     for (const [name, keys] of this.#read) {
       const collection = this.#state.find(name);
-      if (!(collection instanceof KeyedCollection) || wallMs < collection.earliestExpiresAt) continue;
+      if (!(collection instanceof KeyedCollection) || this.#wallMs < collection.earliestExpiresAt) continue;
       for (const key of keys === "all" ? collection.entries.keys() : keys) {
         const entry = collection.entries.get(key);
-        if (entry === undefined || expiresAtOf(entry.lifetime) > wallMs) continue;
-        if (notes.length === 0) notes.push({ type: "key", collection: name, key, position: entry.position });
-        if (notes.push({ type: "key", collection: name, key, position: 0 }) > EXPIRED_PRECONDITIONS_MAX) return notes;
+        if (entry !== undefined && expiresAtOf(entry.lifetime) <= this.#wallMs)
+          yield { name, key, position: entry.position, isWhole: keys === "all" };
       }
     }
-    return notes;
   }
 
   /** Applies an operation locally, and records it for the group. @throws `definition-conflict` */

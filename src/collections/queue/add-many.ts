@@ -48,7 +48,7 @@ export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, {
           access.queues.o.logger.warn({ queue: name }, STUCK);
         }
         // An idle queue frees no more room.
-        const isIdle = (queue?.indexes.ready.size ?? 0) === 0;
+        const isIdle = (queue?.readyCount ?? 0) === 0;
         return free >= Math.max(firstBytes, isIdle ? 0 : Math.min(allBytes, limit * REFILL_SHARE)) ? free : undefined;
       },
       { signal },

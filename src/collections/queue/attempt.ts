@@ -37,6 +37,7 @@ import {
 import { type On, transact } from "../transaction.ts";
 import type { AttemptFailures } from "./attempt-failures.ts";
 import { AttemptWrites } from "./attempt-writes.ts";
+import { idempotencyKeyOf } from "./idempotency-key.ts";
 import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
 import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcome-codec.ts";
 import { NOT_SENT, type SendBacklog } from "./send-backlog.ts";
@@ -110,6 +111,10 @@ export class Attempt {
     const isHeld = this.isOpen && this.#owner.isHeld();
     this.#wasDenied ||= !isHeld;
     return !this.#wasDenied;
+  }
+  get idempotencyKey(): string {
+    const { access, parts } = this.#owner;
+    return idempotencyKeyOf(access.queues.o.group, parts.name, this.record);
   }
 
   run(): void {
@@ -457,6 +462,9 @@ class RunningJob implements Job<unknown, unknown> {
   }
   get isHeld(): boolean {
     return this.#attempt.isHeld;
+  }
+  get idempotencyKey(): string {
+    return this.#attempt.idempotencyKey;
   }
   get after(): readonly JobName[] {
     return this.#attempt.record.after.map(({ queue, id }) => ({ queue, id }));

@@ -47,6 +47,7 @@ import { Values } from "../values.ts";
 import { changeBytes, type EntryChange, EntryChangeBuffer } from "../views/entry-change-buffer.ts";
 import { jobBatchSender } from "./add-many.ts";
 import type { AttemptOwner } from "./attempt.ts";
+import { clearOlderJobs } from "./clear-older.ts";
 import { JOB_EDITOR, type JobEditor } from "./job-editor.ts";
 import { traceAdd } from "./job-tracing.ts";
 import { type FollowSettings, ListFollower } from "./list-follower.ts";
@@ -58,6 +59,7 @@ import {
   JOB_FIELDS,
   newJobOf,
   type QueueParts,
+  retentionAt,
   settingsOf,
   stateOf,
   textOf,
@@ -86,6 +88,7 @@ export function defineQueue<V, Result = void, Progress = unknown, In = V>(
     writes: { ...WRITES, names: [...WRITES.names, JOB_EDITOR] },
     hasCodec: codec !== undefined,
     keepDoneMs: settings.keepDoneMs,
+    bytesMax: settings.bytesMax,
     view: (access) => new QueueView(access, parts),
   });
 }
@@ -105,6 +108,8 @@ const WRITES = writeMethods<Queue<unknown>>({
   unschedule: true,
   follow: true,
 });
+
+type ClearOptions = NonNullable<Parameters<Queue<unknown>["clear"]>[0]>;
 
 const FIELDS = {
   add: [...JOB_FIELDS, ...DEADLINE],
@@ -241,7 +246,8 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   cancel(id: string, options: Deadline = NO_OPTIONS): Written {
-    return this.#writeOperation(options, () => cancelInQueue(this.name, textOf("id", id), this.#parts));
+    const keep = (): QueueParts<V, In> => retentionAt(this.#access.queues.o.version(), this.#parts);
+    return this.#writeOperation(options, () => cancelInQueue(this.name, textOf("id", id), keep()));
   }
 
   retry(id: string, options: Deadline = NO_OPTIONS): Written {
@@ -264,7 +270,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return this.#writeOperation(options, () => pauseQueue(this.name, false));
   }
 
-  clear(options: Wait & Options<{ state: JobState }> = NO_OPTIONS): Promise<number> {
+  clear(options: ClearOptions = NO_OPTIONS): Promise<number> {
     this.#access.assertAlone("clear");
     return this.#access.allowUnhandled(this.#clearJobs(options), options ?? {});
   }
@@ -339,10 +345,13 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   /** Stops after as many jobs as there were at first, so that a busy producer cannot keep it going. */
-  async #clearJobs(options: Wait & Options<{ state: JobState }>): Promise<number> {
-    checkStrictly(options, ["signal", "state"]);
-    const { signal } = options;
-    const operations = [clearQueue(this.name, options.state === undefined ? undefined : stateOf(options.state))];
+  async #clearJobs(options: ClearOptions): Promise<number> {
+    checkStrictly(options, ["signal", "state", "olderThanMs"]);
+    const { signal, olderThanMs } = options;
+    const state = options.state === undefined ? undefined : stateOf(options.state);
+    if (olderThanMs !== undefined)
+      return clearOlderJobs(this.#access, this, state, durationOf("olderThanMs", olderThanMs), signal);
+    const operations = [clearQueue(this.name, state)];
     const request = { operations, resultOf: (answer: unknown) => answer as [number, number] };
     let [count, left] = (await this.#access.write(() => request, { signal })).result;
     const goal = count + left;

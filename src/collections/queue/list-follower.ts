@@ -11,10 +11,13 @@ import {
   takeItems,
 } from "../state/queue/index.ts";
 import { SLICE_US } from "./handler-pacer.ts";
-import { type QueueParts, textOf } from "./options.ts";
+import { type QueueParts, retentionAt, textOf } from "./options.ts";
 import { storedFailure } from "./outcome-codec.ts";
 import { QueueTask } from "./task.ts";
 import type { QueueTaskHost } from "./task-host.ts";
+
+/** A follower keeps to the limits of this version even while the group is at version 2, which would let it take all memory. */
+const ROOM_VERSION = 3;
 
 export interface FollowSettings {
   readonly list: string;
@@ -49,12 +52,13 @@ export class ListFollower extends QueueTask {
     const [queue, cursor] = [queueIn(state, this.queue), list?.cursors.get(this.queue)];
     if (list === undefined || queue === undefined || cursor === undefined)
       return this.send([startFollowing(this.queue, name, since, this.host.owner)]);
-    const room = followerRoom(state, queue, this.#parts.bytesMax);
+    const room = followerRoom(state, queue, this.#parts.bytesMax, ROOM_VERSION);
     const next = list.sequence.at(cursor.taken);
     const isBlocked =
       next !== undefined && next === this.#blocked?.item && this.#jobBytesOf(next, this.#blocked.pick, 0) > room;
     if (next === undefined || isBlocked) return void this.hasWaitedFor(undefined);
     if (queue.mark(true, name)?.owner !== this.host.owner && !this.hasWaitedFor(cursor.version)) return undefined;
+    if (this.mustYield(state, [this.queue, name])) return undefined;
     const picks = this.#selectNextItems(list, cursor.taken, room);
     if (picks.length === 0) return undefined;
     const items = {
@@ -66,7 +70,7 @@ export class ListFollower extends QueueTask {
       picks,
     };
     this.#prefix = this.host.newId();
-    return this.send([takeItems(this.queue, { ...items, keep: this.#parts })]);
+    return this.send([takeItems(this.queue, { ...items, keep: retentionAt(this.host.o.version(), this.#parts) })]);
   }
 
   /** Decides on the next items, as far as they fit into the queue and into one command, and until `where` and `key` have used up a slice. */

@@ -47,8 +47,8 @@ export const ELSEWHERE = {
   repeat: "use `schedule`",
   parent: "use `after`",
   deduplication: "use `id`, and `replace` to debounce",
-  removeOnComplete: "pass `keepDoneMs` to `defineQueue`",
-  removeOnFail: "pass `keepFailedMs` to `defineQueue`",
+  removeOnComplete: "pass `keepDoneMs` or `keepDoneCount` to `defineQueue`",
+  removeOnFail: "pass `keepFailedMs` or `keepFailedCount` to `defineQueue`",
   limiter: "pass `limit` to `defineQueue`",
   limit: "pass it to `defineQueue`",
   lockDuration: "pass `leaseMs` to `work`",
@@ -56,7 +56,17 @@ export const ELSEWHERE = {
 } as const;
 
 export function settingsOf(options: QueueOptions): Omit<QueueParts, "name" | "values" | "codec"> {
-  const known = ["schema", "codec", "limit", "limitPerKey", "maxBytes", "keepDoneMs", "keepFailedMs"];
+  const known = [
+    "schema",
+    "codec",
+    "limit",
+    "limitPerKey",
+    "maxBytes",
+    "keepDoneMs",
+    "keepFailedMs",
+    "keepDoneCount",
+    "keepFailedCount",
+  ];
   checkFields(options, "options", known, ELSEWHERE);
   const { limit, limitPerKey, maxBytes, keepDoneMs = DAY_MS / 24, keepFailedMs = 14 * DAY_MS } = options;
   return {
@@ -65,7 +75,21 @@ export function settingsOf(options: QueueOptions): Omit<QueueParts, "name" | "va
     bytesMax: maxBytes === undefined ? 0 : countOf("maxBytes", maxBytes, 1_024),
     keepDoneMs: durationOf("keepDoneMs", keepDoneMs),
     keepFailedMs: durationOf("keepFailedMs", keepFailedMs),
+    keepCounts: keepCountsOf(options),
   };
+}
+
+function keepCountsOf({ keepDoneCount, keepFailedCount }: QueueOptions): Retention["keepCounts"] {
+  const all = Number.MAX_SAFE_INTEGER;
+  const maxOf = (option: string, count = all): number =>
+    count === Number.POSITIVE_INFINITY ? all : countOf(option, count, 0);
+  const [done, failed] = [maxOf("keepDoneCount", keepDoneCount), maxOf("keepFailedCount", keepFailedCount)];
+  return done === all && failed === all ? undefined : { done, failed };
+}
+
+/** The settings that a group at this version can decode. The counts wait for version 3, so that they can be deployed together with the upgrade. */
+export function retentionAt<R extends Retention>(version: number, retention: R): R {
+  return version >= 3 || retention.keepCounts === undefined ? retention : { ...retention, keepCounts: undefined };
 }
 
 function limitOf(option: string, limit: Limit = {}, defaultRunning: number): StoredLimit {

@@ -123,6 +123,7 @@ export class QueueSchedule extends QueueTask {
     const { dueMs } = this.#planned;
     if (dueMs > nowMs) return dueMs === Number.POSITIVE_INFINITY ? undefined : this.wakeIn(dueMs - nowMs);
     if (mark.owner !== this.host.owner && !this.hasWaitedFor(mark.timeMs)) return undefined;
+    if (this.mustYield(state)) return undefined;
     return this.#claimDueTime(latestTime(this.#next, dueMs, nowMs), false);
   }
 

@@ -23,6 +23,8 @@ export interface QueueTaskHostOptions {
   readonly env: Env;
   readonly logger: Logger;
   readonly peer: PeerId;
+  /** The group's name. */
+  readonly group: string;
   /** No other process uses the group, so workers need not renew their leases. That keeps unit tests fast that skip days. */
   readonly isSoleProcess: boolean;
   readonly send: (operations: readonly Operation[], options: Deadline) => Promise<WriteAnswer>;
@@ -70,11 +72,15 @@ export interface HostedTask {
   end(failure?: MosaikError): void;
 }
 
+export type StoppedSchedule = Readonly<{ task: HostedTask; id: string }>;
+
 /** Runs the tasks of one member's job queues. */
 export class QueueTaskHost {
   readonly o: QueueTaskHostOptions;
   /** How this node's attempts have ended, by queue. Queues beyond the limit share the empty name. */
   readonly attempts = new Map<string, { done: number; failed: number }>();
+  /** This node's schedules that an error has stopped, until they are closed or opened again. */
+  readonly stoppedSchedules = new Map<string, StoppedSchedule>();
   readonly pacer: HandlerPacer;
   /** Resumes the calls of `locks.run` that wait for the pacer. */
   readonly #waitingRuns: (() => void)[] = [];
@@ -88,6 +94,8 @@ export class QueueTaskHost {
   /** By `topicOf`, so that a change costs nothing for the tasks that it does not concern. */
   readonly #listeners = new Map<string, Set<HostedTask>>();
   readonly #woken = new Set<HostedTask>();
+  /** The tasks that the next change of the group wakes, whatever their interest. */
+  readonly #yielding = new Set<HostedTask>();
   #wasServing = false;
   #idPrefix: string | undefined;
   #ids = 0;
@@ -163,6 +171,7 @@ export class QueueTaskHost {
     if (this.#isClosed || (isHandle && this.#draining !== undefined))
       throw mosaikError("closed", "the group is closed");
     const topic = topicOf(task.queue, task.interest);
+    this.stoppedSchedules.delete(topic);
     this.#tasks.add(task);
     this.#listeners.set(topic, (this.#listeners.get(topic) ?? new Set()).add(task));
     this.o.onWatch();
@@ -174,8 +183,21 @@ export class QueueTaskHost {
     const listeners = this.#listeners.get(topic);
     this.#tasks.delete(task);
     this.#woken.delete(task);
+    this.#yielding.delete(task);
     if (listeners?.delete(task) === true && listeners.size === 0) this.#listeners.delete(topic);
     if (this.#passes.isAwaited) this.#scheduleTaskRun();
+  }
+
+  onFailed(task: HostedTask): void {
+    const { queue, interest } = task;
+    if (typeof interest === "object" && this.stoppedSchedules.size < LIMITS.problemsMax)
+      this.stoppedSchedules.set(topicOf(queue, interest), { task, id: interest.mark });
+  }
+
+  /** Called when the application closes a handle. */
+  forgetFailure(task: HostedTask): void {
+    const topic = topicOf(task.queue, task.interest);
+    if (this.stoppedSchedules.get(topic)?.task === task) this.stoppedSchedules.delete(topic);
   }
 
   /** The tasks of a queue that have this interest. */
@@ -189,6 +211,10 @@ export class QueueTaskHost {
     this.#scheduleTaskRun();
   }
 
+  wakeOnChange(task: HostedTask): void {
+    this.#yielding.add(task);
+  }
+
   /** Undefined if a callback of `locks.run` may start now. Otherwise it resolves when the caller is to ask again. */
   paceLockRun(): Promise<void> | undefined {
     this.#scheduleTaskRun();
@@ -199,6 +225,10 @@ export class QueueTaskHost {
   refresh(): void {
     if (this.#tasks.size === 0) return;
     for (const task of this.#listeners.get(ANY_CHANGE) ?? []) this.#woken.add(task);
+    if (this.#yielding.size > 0) {
+      for (const task of this.#yielding) this.#woken.add(task);
+      this.#yielding.clear();
+    }
     this.#scheduleTaskRun();
   }
 

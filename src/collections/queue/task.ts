@@ -8,6 +8,7 @@ import {
   type Timer,
   type Wait,
 } from "../../env/index.ts";
+import { TurnYield } from "../member/turn-yield.ts";
 import {
   assertKind,
   type CollectionsState,
@@ -45,6 +46,7 @@ export abstract class QueueTask implements HostedTask {
   #timer: { readonly timer: Timer; readonly atMs: number } | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #grace: { readonly stamp: unknown; readonly endsMs: number } | undefined;
+  readonly #turn = new TurnYield();
 
   constructor(host: QueueTaskHost, queue: string) {
     this.host = host;
@@ -68,6 +70,7 @@ export abstract class QueueTask implements HostedTask {
     this.host.add(this, true);
     const close = async (options: Wait = {}): Promise<void> => {
       checkWait(options, { method: `${this.role}.close`, logger: this.host.o.logger });
+      this.host.forgetFailure(this);
       await this.drain(options?.signal);
     };
     const handle = { closed: this.closed, close, [Symbol.asyncDispose]: () => close() };
@@ -126,6 +129,15 @@ export abstract class QueueTask implements HostedTask {
     this.#timer = { timer, atMs };
   }
 
+  /** True while the command that is due has to wait for a queued transaction. @param collections - those that the command changes */
+  protected mustYield({ line }: CollectionsState, collections: readonly string[] = [this.queue]): boolean {
+    const waitMs = this.#turn.waitMs(line, collections, this.nowMs);
+    if (waitMs === 0) return false;
+    this.host.wakeOnChange(this);
+    this.wakeIn(waitMs);
+    return true;
+  }
+
   /** True once this task has waited long enough for another node. @param stamp - changes when that node acts. Undefined if there is nothing to do */
   protected hasWaitedFor(stamp: unknown, graceMs = GRACE_MS): boolean {
     if (stamp === undefined) this.#grace = undefined;
@@ -161,6 +173,7 @@ export abstract class QueueTask implements HostedTask {
     const failure = this.host.o.failure() ?? (MosaikError.is(cause) ? cause : mosaikError("closed", text, { cause }));
     // Few applications read `closed`.
     if (this.host.o.failure() === undefined) this.host.o.logger.error({ queue: this.queue, cause }, text);
+    this.host.onFailed(this);
     this.end(failure);
   }
 

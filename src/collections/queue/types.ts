@@ -15,12 +15,19 @@ export type QueueOptions = Options<{
   limit: Limit;
   /** Applies to the jobs of each `key`. `running` defaults to 1. */
   limitPerKey: Limit;
-  /** The memory beyond which the queue takes no new jobs. Done and cancelled ones get a sixteenth on top. In any case, `add` leaves a quarter of the group's `maxBytes` free. */
+  /**
+   * The memory beyond which the queue takes no new jobs. With failures, progress and results, it stays within twice this. In any case, `add` leaves a
+   * quarter of the group's `maxBytes` free.
+   */
   maxBytes: number;
   /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
   keepDoneMs: number;
   /** How long a failed job is kept. It is never dropped for room, but a new job with its id replaces it. Default: 14 days. */
   keepFailedMs: number;
+  /** How many done and cancelled jobs are kept at most. The oldest are dropped first, and those that another job needs for its `after` do not count. Default: no maximum. */
+  keepDoneCount: number;
+  /** The same for failed jobs. Default: no maximum. */
+  keepFailedCount: number;
 }>;
 
 export type JobOptions = Options<{
@@ -133,10 +140,12 @@ export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
  * The handler's result is then ignored, as it is once `isHeld` was false. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
  *
  * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. Jobs that start together
- * share a token. As an idempotency key, use `id`, with `dueAtMs` if ids are reused, as in a schedule.
+ * share a token.
  */
 export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
   readonly id: string;
+  /** 32 hex digits that are the same for all attempts at this job, even after `retry`, and different for every other job, even one with this `id`. */
+  readonly idempotencyKey: string;
   readonly value: V;
   readonly key: string | undefined;
   /** Starts at 1. */
@@ -216,8 +225,11 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   retry(id: string, options?: Deadline): Written;
   /** Cancels the job if it has not ended, and forgets it. */
   delete(id: string, options?: Deadline): Written;
-  /** Deletes the jobs in one state, in batches, and returns their number. Without `state`, it deletes all jobs and resets schedules and followed lists. */
-  clear(options?: Wait & Options<{ state: JobState }>): Promise<number>;
+  /**
+   * Deletes the jobs in one state, or in all, in batches, and returns their number. With `olderThanMs`, it deletes only those that ended at least that
+   * long ago, or were added that long ago if they have not ended. Without either option, it also resets schedules and followed lists.
+   */
+  clear(options?: Wait & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**
    * Stops all workers from taking jobs. Running jobs continue. With `forMs`, the queue resumes automatically after that time, unless it is already
    * paused for longer. The result is whether it changed anything.

@@ -6,6 +6,7 @@ import { BATCH_BYTES_MAX } from "../member/send-many.ts";
 import type { CollectionsState, ItemChange, Operation } from "../state/index.ts";
 import {
   type AttemptOutcome,
+  exceedsCounts,
   HANDED_BACK,
   type JobRecord,
   nextStartMs,
@@ -19,12 +20,15 @@ import {
   startsAllowed,
   type Work,
   type WorkerRecord,
+  wakeLanes,
   workInQueue,
 } from "../state/queue/index.ts";
 import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { AttemptFailures } from "./attempt-failures.ts";
+import { mayShareKeyWithNext } from "./idempotency-key.ts";
+import { LaneReview } from "./lane-review.ts";
 import { LocalRateLimits } from "./local-rate-limits.ts";
-import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
+import { type QueueParts, retentionAt, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
 import { SendBacklog } from "./send-backlog.ts";
 import { GRACE_MS, QueueTask } from "./task.ts";
 import { WorkerHooks } from "./worker-hooks.ts";
@@ -60,6 +64,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly heartbeat: LeaseHeartbeat;
   quickStarts = 0;
   readonly #rates: LocalRateLimits | undefined;
+  readonly #laneReview: LaneReview;
   #registration: Registration;
   #hasRegistered = false;
   /** The handlers that are running, even if they no longer count. */
@@ -92,6 +97,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.handler = handler;
     this.#registration = this.#newRegistration();
     this.#rates = LocalRateLimits.of(parts);
+    this.#laneReview = new LaneReview(parts.limitPerKey, (delayMs) => this.wakeIn(delayMs));
     this.#slotsMax = settings.concurrency;
     this.heartbeat = new LeaseHeartbeat({
       env: access.env,
@@ -220,10 +226,27 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
         return this.hasReports && this.host.pacer.isCatchingUp ? this.#reportAndTakeJobs(record, "renew") : undefined;
     }
     if (this.#isStopping) return this.#stepToClose(record);
+    return this.#stepToTake(state, queue, record);
+  }
+
+  #stepToTake(state: CollectionsState, queue: QueueCollection, record: WorkerRecord): Promise<unknown> | undefined {
+    const isVersion3 = this.host.o.version() >= 3;
+    const { keepCounts } = record.enlistment;
+    // It has registered without them while the group was at version 2.
+    if (isVersion3 && keepCounts === undefined && this.parts.keepCounts !== undefined)
+      return this.send([registerWorker(this.queue, this.#registration)]);
+    const keys = isVersion3 && this.#freeSlots > 0 ? this.#laneReview.keysToWake(queue, this.nowMs) : [];
     // After a suspension, the others must learn that this worker has free slots again.
     const isResuming = record.slotsMax === 0 && this.#freeSlots > 0;
-    if (this.hasReports || isResuming || this.#shouldTakeJob(queue)) return this.#reportAndTakeJobs(record, "take");
-    return undefined;
+    const isDue =
+      this.hasReports ||
+      isResuming ||
+      keys.length > 0 ||
+      exceedsCounts(queue, keepCounts) ||
+      this.#shouldTakeJob(queue);
+    if (!isDue || this.mustYield(state)) return undefined;
+    // In one command with the take, or a worker with the former limits could set the lanes aside again first.
+    return this.#reportAndTakeJobs(record, "take", keys.length === 0 ? undefined : wakeLanes(this.queue, keys));
   }
 
   #stepToClose(record: WorkerRecord): Promise<unknown> | undefined {
@@ -242,24 +265,24 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     if (this.host.isSuspended) return undefined;
     if (!this.#hasRegistered) this.heartbeat.renewed.add(this.#registration.leaseMs);
     this.#hasRegistered = true;
-    return this.send([registerWorker(this.queue, this.#registration)]).then((isRegistered) => {
+    const registration = retentionAt(this.host.o.version(), this.#registration);
+    return this.send([registerWorker(this.queue, registration)]).then((isRegistered) => {
       if (isRegistered) return;
       const text = `\`${this.queue}\` already has ${LIMITS.workersPerQueueMax} workers: use fewer, with a higher \`concurrency\``;
       throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
     });
   }
 
-  async #reportAndTakeJobs(record: WorkerRecord, wanted: Work["step"]): Promise<void> {
+  async #reportAndTakeJobs(record: WorkerRecord, wanted: Work["step"], first?: Operation): Promise<void> {
     const { concurrency } = this.settings;
     const pending = this.#reports;
-    const reports = pending.slice(0, fittingReports(pending));
+    const reports = pending.slice(0, fittingReports(pending, this.parts.bytesMax));
     const step = wanted === "leave" && reports.length < pending.length ? "renew" : wanted;
     const keptSlots = record.running - reports.filter(({ keepsSlot }) => !keepsSlot).length;
     this.#slotsMax = this.#isStopping ? 0 : Math.max(0, Math.min(concurrency, keptSlots + this.#freeSlots));
     if (step === "take") this.#takeSentMs = this.nowMs;
-    await this.#sendWorkCommand(
-      workInQueue(this.queue, { worker: this.#registration.id, reports, step, slotsMax: this.#slotsMax }),
-    );
+    const work = workInQueue(this.queue, { worker: this.#registration.id, reports, step, slotsMax: this.#slotsMax });
+    await this.#sendWorkCommand(first === undefined ? [work] : [first, work]);
     pending.splice(0, reports.length);
     if (step === "leave" && this.#isClosing) this.end();
   }
@@ -267,12 +290,12 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   /** A separate command, because the loop may be waiting for one that is lost. */
   async #renewLease(timeoutMs: number): Promise<boolean> {
     const work = { worker: this.#registration.id, reports: [], step: "renew", slotsMax: this.#slotsMax } as const;
-    return this.#sendWorkCommand(workInQueue(this.queue, work), timeoutMs).catch(() => false);
+    return this.#sendWorkCommand([workInQueue(this.queue, work)], timeoutMs).catch(() => false);
   }
 
-  async #sendWorkCommand(work: Operation, timeoutMs?: number): Promise<boolean> {
+  async #sendWorkCommand(operations: readonly Operation[], timeoutMs?: number): Promise<boolean> {
     const sent = readClocks(this.access.env);
-    const isKnown = (await this.send([work], timeoutMs)) === true;
+    const isKnown = (await this.send(operations, timeoutMs)) === true;
     if (isKnown) this.heartbeat.record(sent);
     return isKnown;
   }
@@ -280,7 +303,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   /** Leaves a job to the worker whose turn it is, so that one command takes it, and work spreads evenly. */
   #shouldTakeJob(queue: QueueCollection): boolean {
     const timeMs = this.host.o.timeMs();
-    const ready = this.#freeSlots > 0 && !queue.isPaused ? queue.indexes.ready.size : 0;
+    const ready = this.#freeSlots > 0 && !queue.isPaused ? queue.readyCount : 0;
     const available = ready === 0 ? 0 : Math.min(ready, startsAllowed(queue, this.#registration, timeMs));
     if (available === 0) {
       const rateMs = ready === 0 ? 0 : nextStartMs(queue.starts, this.parts.limit.rate) - timeMs;
@@ -295,7 +318,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   #isNextJobUndecodable(queue: QueueCollection): boolean {
-    const next = queue.indexes.ready.first;
+    const next = queue.nextReady(this.host.o.version());
     const job = next?.type === "lane" ? queue.headOf(next.key) : next;
     return job !== undefined && this.attemptFailures.undecodable.has(job);
   }
@@ -316,7 +339,8 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       else if (isUnwanted || rates?.isLate(slot.token, slot.lane, nowMs - takenMs))
         this.#enqueueReport(slot, HANDED_BACK, false);
       else {
-        const waitMs = (rates?.nextStartMs(slot.lane) ?? 0) - nowMs;
+        const isTooNew = mayShareKeyWithNext(job, takenMs, this.access.env.clock);
+        const waitMs = Math.max((rates?.nextStartMs(slot.lane) ?? 0) - nowMs, Number(isTooNew));
         if (waitMs > 0) this.wakeIn(waitMs);
         else isAdmitted &&= this.host.pacer.admit(this);
         if (waitMs > 0 || !isAdmitted) waiting.push(taken);
@@ -370,11 +394,23 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   #newRegistration(): Registration {
-    const { limit, limitPerKey, keepDoneMs, keepFailedMs, bytesMax } = this.parts;
+    const { limit, limitPerKey, keepDoneMs, keepFailedMs, keepCounts, bytesMax } = this.parts;
     const { concurrency, attempts } = this.settings;
     const leaseMs = this.host.o.isSoleProcess ? TIMER_MS_MAX : this.settings.leaseMs;
     const [id, peer] = [this.host.newNumber(), this.host.o.peer];
-    return { id, peer, leaseMs, concurrency, attempts, limit, limitPerKey, keepDoneMs, keepFailedMs, bytesMax };
+    return {
+      id,
+      peer,
+      leaseMs,
+      concurrency,
+      attempts,
+      limit,
+      limitPerKey,
+      keepDoneMs,
+      keepFailedMs,
+      keepCounts,
+      bytesMax,
+    };
   }
 }
 
@@ -389,13 +425,14 @@ function nextWorker({ indexes }: QueueCollection, timeMs: number): WorkerRecord 
   return first;
 }
 
-/** How many of the reports fit into one command. */
-function fittingReports(reports: readonly SlotReport[]): number {
+/** How many of the reports fit into one command. A queue keeps the results for `run` until they are confirmed, so its limit counts too. */
+function fittingReports(reports: readonly SlotReport[], queueBytesMax: number): number {
+  const bytesMax = Math.min(BATCH_BYTES_MAX, queueBytesMax / 4 || BATCH_BYTES_MAX);
   let bytes = 0;
   const count = reports.findIndex(({ outcome }, at) => {
     bytes +=
       outcome?.type === "done" ? outcome.result.length : outcome?.type === "failed" ? outcome.failure.detail.length : 0;
-    return bytes > BATCH_BYTES_MAX || at === LIMITS.jobsPerCommandMax;
+    return (bytes > bytesMax && at > 0) || at === LIMITS.jobsPerCommandMax;
   });
   return count < 0 ? reports.length : count;
 }

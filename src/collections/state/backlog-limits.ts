@@ -1,11 +1,19 @@
 import type { Operation } from "./command-types.ts";
 import { KIND } from "./kind-codes.ts";
+import { LayeredStore } from "./layered-store.ts";
 import { outrunsFollower } from "./list-operations.ts";
 import { fits } from "./memory-growth-check.ts";
 import { queueIn } from "./queue/collection.ts";
 import { type AddJob, isAddJob } from "./queue/job-operations.ts";
-import { backlogBytesLeft, backlogBytesMax, type FullBacklog, overdraftBytesMax } from "./queue/memory-budget.ts";
-import { isWriteAttempt } from "./queue/worker-operations.ts";
+import {
+  backlogBytesLeft,
+  backlogBytesMax,
+  ceilingBytesMax,
+  drainRoom,
+  type FullBacklog,
+  overdraftBytesMax,
+} from "./queue/memory-budget.ts";
+import { isWriteAttempt, type WriteAttempt } from "./queue/worker-operations.ts";
 import { refuse, type Store } from "./store.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
@@ -31,6 +39,44 @@ export function checkBacklog(store: Store, types: OperationTypes, operations: re
     const usedBytes = queueIn(store, name)?.backlogBytes ?? -store.kinds[KIND.queue].emptyBytes;
     if (!fits(store, types, adds, queueMax - usedBytes)) refuseBacklog({ name, bytesMax: queueMax, of: "queue" });
   }
+}
+
+/**
+ * Rejects a command that would grow a queue beyond `drainRoom`, whether by progress, a result, a retry or a schedule. An `add` has lower limits, so it
+ * matters here only together with those. Since version 3.
+ */
+export function checkCeiling(store: Store, types: OperationTypes, operations: readonly Operation[]): void {
+  if (operations.every(isAddJob)) return;
+  let growthMax = 0;
+  for (const operation of operations)
+    if (operation.kind === KIND.queue) growthMax += types.of(operation).growthOf?.(store, operation) ?? 0;
+  if (growthMax === 0) return;
+  let trial: LayeredStore | undefined;
+  for (const operation of operations) {
+    const { collection: name, kind } = operation;
+    if (kind !== KIND.queue || isAddJob(operation)) continue;
+    const [queue, bytesMax] = [queueIn(store, name), queueBytesMaxFor(store, operation)];
+    const room = Math.max(0, drainRoom(store, queue, bytesMax));
+    if (growthMax <= room) continue;
+    trial ??= tryQueueOperations(store, types, operations);
+    const backlogBytes = queueIn(trial, name)?.backlogBytes ?? 0;
+    if (backlogBytes - (queue?.backlogBytes ?? 0) <= room) continue;
+    if (bytesMax > 0 && backlogBytes > 2 * bytesMax) refuseBacklog({ name, bytesMax: 2 * bytesMax, of: "queue" });
+    refuseBacklog({ name, bytesMax: ceilingBytesMax(store.bytesMax), of: "group" });
+  }
+}
+
+/** The queue's limit, as the worker of the attempt has defined it, or else any worker. */
+function queueBytesMaxFor(store: Store, operation: Operation): number {
+  const queue = queueIn(store, operation.collection);
+  const attempt = isWriteAttempt(operation) ? queue?.entries.get((operation as WriteAttempt).key)?.attempt : undefined;
+  return (attempt && queue?.worker(attempt.worker)?.enlistment.bytesMax) ?? queue?.workersBytesMax ?? 0;
+}
+
+function tryQueueOperations(store: Store, types: OperationTypes, operations: readonly Operation[]): LayeredStore {
+  const trial = new LayeredStore(store, store.client.id);
+  for (const operation of operations) if (operation.kind === KIND.queue) types.of(operation).apply(trial, operation);
+  return trial;
 }
 
 function refuseBacklog(data: FullBacklog): never {

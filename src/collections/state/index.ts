@@ -13,7 +13,7 @@ export type { Collection, ContentItem } from "./collection.ts";
 export type { LeasePrecondition, Operation, Precondition, Write, WriteAnswer } from "./command-types.ts";
 export type { ExpirySchedule } from "./expiry-schedule.ts";
 export { textOfKey } from "./key-map.ts";
-export { type Needs, SILENT_MS } from "./key-wait-queue.ts";
+export { type KeyWaitQueue, type Needs, type QueuedCall, SILENT_MS, TURN_MS } from "./key-wait-queue.ts";
 export { KeyedCollection } from "./keyed-collection.ts";
 export {
   type Add,

@@ -9,7 +9,7 @@ export type Needs = ReadonlyMap<string, ReadonlySet<Key> | "all">;
 
 // All members must agree on whose turn it is, so these two times never change.
 /** How long the call whose turn it is may block others. */
-const TURN_MS = 1_000;
+export const TURN_MS = 1_000;
 /** Queued calls send a keep-alive once per second. After this long without one, the process is considered dead or unreachable. */
 export const SILENT_MS = 3_000;
 
@@ -121,6 +121,12 @@ export class KeyWaitQueue {
   placesAt(collection: string, key: Key | undefined): Iterable<QueuedCall> {
     const waiting = this.#waiting.get(collection);
     return (key === undefined ? waiting?.any : waiting?.byKey.get(textOfKey(key))) ?? [];
+  }
+
+  /** The oldest call that needs something of this collection, unless it is waiting for another one. */
+  turnIn(collection: string): QueuedCall | undefined {
+    const place = this.#waiting.get(collection)?.any.values().next().value;
+    return place !== undefined && this.isFirst(place.client, place.number) ? place : undefined;
   }
 
   /** The position at which the call took its place. Undefined if it has none. */

@@ -120,7 +120,7 @@ export function isMaintenance({ notes, operations }: Write): boolean {
 }
 
 /** Release, the end of a leased key, writing it again, the commands of a worker, and upkeep. */
-const LEASE_CODES: readonly number[] = [31, 32, 33, 34, 50, 51, expireType.code, forget.code, bound.code];
+const LEASE_CODES: readonly number[] = [31, 32, 33, 34, 50, 51, 58, expireType.code, forget.code, bound.code];
 
 /** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
 export function isUrgent({ notes, operations }: Write): boolean {

@@ -2,7 +2,7 @@ import { Rejection } from "../../env/index.ts";
 import type { ApplyContext } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
-import { checkBacklog } from "./backlog-limits.ts";
+import { checkBacklog, checkCeiling } from "./backlog-limits.ts";
 import {
   type CachePut,
   cacheBytesMax,
@@ -32,6 +32,7 @@ import type { OperationType } from "./operation-type.ts";
 import { QueueCollection } from "./queue/collection.ts";
 import { expireInQueue } from "./queue/maintenance.ts";
 import { isStartFollowing } from "./queue/schedule-and-follow-operations.ts";
+import { isWriteAttempt } from "./queue/worker-operations.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 import type { Timed } from "./timed-queue.ts";
@@ -159,18 +160,26 @@ export class CollectionsState extends Store {
 
   #applyWrite(write: Write): WriteAnswer {
     const { notes, operations } = write;
+    const isVersion3 = this.version >= 3;
+    // A write that has to wait must not remove an expired entry, because the call that has the turn may have read it.
+    if (isVersion3 && this.line.size > 0) this.#rejectIfContended(write);
+    const unchanged = isVersion3 && notes.length > 1 ? this.#unchangedCollections(notes) : undefined;
     for (const note of notes) if (note.type === "key") this.#removeExpired(note.collection, note.key);
     this.#checkCollectionKinds(operations);
     let mayAddBacklog = false;
     for (const operation of operations) {
       const key = this.#types.of(operation).keyOf(operation);
-      if (key !== undefined) this.#removeExpired(operation.collection, key);
+      if (key !== undefined && this.#removeExpired(operation.collection, key)) unchanged?.delete(operation.collection);
       if (operation.kind !== KIND.map && operation.kind !== KIND.set) this.awaitedPosition = this.position;
       mayAddBacklog ||= operation.kind === KIND.queue || operation.kind === KIND.list;
     }
-    if (this.line.size > 0) this.#rejectIfContended(write);
-    for (const note of notes) if (!this.#preconditionHolds(note)) this.#rejectFailedPrecondition(write, note);
+    if (!isVersion3 && this.line.size > 0) this.#rejectIfContended(write);
+    for (const note of notes) {
+      if (note.type === "whole" && unchanged?.has(note.collection) === true) continue;
+      if (!this.#preconditionHolds(note)) this.#rejectFailedPrecondition(write, note);
+    }
     if (mayAddBacklog) checkBacklog(this, this.#types, operations);
+    if (mayAddBacklog && isVersion3) checkCeiling(this, this.#types, operations);
     if (isCacheWrite(operations)) this.#checkHeadroom(operations);
     else if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
     if (this.version >= 2 && operations.length > 1) checkSums(this, operations);
@@ -207,12 +216,25 @@ export class CollectionsState extends Store {
   /**
    * Removes an entry whose `ttlMs` or `expiresAt` has passed. Leased entries are left to the leader, which after an outage first lets all processes renew,
    * so that no live process loses a lease.
+   *
+   * @returns whether it removed one
    */
-  #removeExpired(name: string, key: Key): void {
+  #removeExpired(name: string, key: Key): boolean {
     const collection = this.find(name);
-    if (!(collection instanceof KeyedCollection)) return;
+    if (!(collection instanceof KeyedCollection)) return false;
     const lifetime = collection.entries.get(key)?.lifetime;
-    if (lifetime !== undefined && !("client" in lifetime)) removeIfDue(this, collection, key);
+    if (lifetime === undefined || "client" in lifetime || !this.isDue(lifetime)) return false;
+    removeIfDue(this, collection, key);
+    return true;
+  }
+
+  /** The collections that the caller has read whole, and that are still as it read them. Removing the entries that it has skipped as expired is no conflict. */
+  #unchangedCollections(notes: readonly Precondition[]): Set<string> | undefined {
+    let names: Set<string> | undefined;
+    for (const note of notes)
+      if (note.type === "whole" && this.#preconditionHolds(note))
+        names = (names ?? new Set<string>()).add(note.collection);
+    return names;
   }
 
   lapseOf(collection: string, key: Key): ExpiredLease | undefined {
@@ -350,7 +372,9 @@ export class CollectionsState extends Store {
 
   /** Rejects a write to keys for which it is another call's turn. */
   #rejectIfContended(write: Write): void {
-    if (write.operations.every((operation) => this.#types.of(operation).isDuty === true)) return;
+    const isExempt = (operation: Operation): boolean =>
+      this.#types.of(operation).isDuty === true && !(this.version >= 3 && isWriteAttempt(operation));
+    if (write.operations.every(isExempt)) return;
     const needs = this.#keysNeededBy(write);
     if (!this.line.isBehind(write.client, write.first, needs, this.timeMs)) return;
     refuse(this.line.join(write, needs, this) ? "in-line" : "overloaded");

@@ -85,7 +85,7 @@ export class Entries<K extends Key, V, In> {
     const collection = this.#readCollection();
     if (collection === undefined) return 0;
     const hasDeadlines = collection.earliestExpiresAt !== Number.POSITIVE_INFINITY;
-    return hasDeadlines ? collection.sizeAt(this.#access.env.clock.wallMs()) : collection.size;
+    return hasDeadlines ? collection.sizeAt(this.#access.readWallMs()) : collection.size;
   }
 
   /** All entries, in order of insertion. */
@@ -262,7 +262,7 @@ export class Entries<K extends Key, V, In> {
   /** Reads skip an entry past its `expiresAt`, because there may be no leader to remove it, or one that has only just started. */
   #isUnexpired({ lifetime }: StoredEntry): boolean {
     const expiresAt = expiresAtOf(lifetime);
-    return expiresAt === Number.POSITIVE_INFINITY || this.#access.env.clock.wallMs() < expiresAt;
+    return expiresAt === Number.POSITIVE_INFINITY || this.#access.readWallMs() < expiresAt;
   }
 
   #checkAddend(by: number): number {

@@ -112,12 +112,21 @@ const OF_VERSION_3: readonly (readonly [Operation, string])[] = [
   [q.editInQueue("jobs", "a", { type: "unblock" }, 0), "01610200"],
 ];
 
+const COUNTED = { ...WORKER, keepCounts: { done: 10, failed: 0 } };
+/** One command of version 3, which leaves jobs with a serial, a parked lane and a worker with counts. */
+const RETENTION_AND_LANES: readonly Operation[] = [
+  ...[job("a"), job("b"), job("c", { lane: "k" })].map((one) => add(one)),
+  q.registerWorker("jobs", COUNTED),
+  q.wakeLanes("jobs", ["k"]),
+  q.workInQueue("jobs", { worker: WORKER.id, step: "take", slotsMax: 1, reports: [] }),
+];
+
 const runtime = runtimeOf(collectionsMachine());
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 
-function encoded(): readonly string[] {
-  return COMMANDS.map((operations, at) => {
+function encoded(commands = COMMANDS): readonly string[] {
+  return commands.map((operations, at) => {
     const writer = new ByteWriter();
     const call = { client: 77, call: at + 1, settled: at, doubtful: [], first: at + 1, isRepeated: false };
     runtime.writeCommand(writer, { ...call, notes: [], operations });
@@ -125,11 +134,11 @@ function encoded(): readonly string[] {
   });
 }
 
-function applied(commands: readonly string[]): ReturnType<typeof runtime.create> {
+function applied(commands: readonly string[], version = 2): ReturnType<typeof runtime.create> {
   const machine = runtime.create();
   for (const [at, bytes] of commands.map(bytesOf).entries()) {
     const place = { position: at + 1, index: at + 1, term: 1, timeMs: NOW_MS + at };
-    const context = { ...place, version: 2, groupId: ID, networkId: ID, random: () => 0 };
+    const context = { ...place, version, groupId: ID, networkId: ID, random: () => 0 };
     equal(machine.apply(runtime.readCommand(new ByteReader(bytes), bytes.length), context).type, "applied");
   }
   return machine;
@@ -168,7 +177,11 @@ test("the operations of version 3 keep their bytes", () => {
 });
 
 test("the recorded bytes cover every operation, record and state of job queues", () => {
-  const codes = new Set([...COMMANDS.flat(), ...OF_VERSION_3.map(([operation]) => operation)].map(({ code }) => code));
+  const codes = new Set(
+    [...COMMANDS.flat(), ...RETENTION_AND_LANES, ...OF_VERSION_3.map(([operation]) => operation)].map(
+      ({ code }) => code,
+    ),
+  );
   deepEqual(
     OPERATIONS.filter(({ kinds, code }) => kinds.length === 1 && kinds[0] === KIND.queue && !codes.has(code)),
     [],
@@ -180,4 +193,47 @@ test("the recorded bytes cover every operation, record and state of job queues",
     ["facts", ...q.JOB_STATES, "lane", "worker", "slot", "waiter", "edge", "mark"],
   );
   equal(q.queueIn(state, "jobs")?.entries.get("item-2")?.state, "failed");
+});
+
+test("serials, parked lanes and retention by count keep the bytes of version 3", () => {
+  const file = join(import.meta.dirname, "formats-queues-3.json");
+  if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") {
+    const commands = encoded([RETENTION_AND_LANES]);
+    writeFileSync(file, `${JSON.stringify({ commands, snapshot: snapshotOf(applied(commands, 3)) }, undefined, 2)}\n`);
+  }
+  const recorded = JSON.parse(readFileSync(file, "utf8")) as Record<"commands" | "snapshot", readonly string[]>;
+  deepEqual(encoded([RETENTION_AND_LANES]), recorded.commands);
+  deepEqual(snapshotOf(applied(recorded.commands, 3)), recorded.snapshot);
+  const restored = runtime.create();
+  restored.restore?.(recorded.snapshot.map(bytesOf), 3);
+  const queue = q.queueIn(restored.query("state") as CollectionsState, "jobs");
+  deepEqual(
+    [queue?.entries.get("b")?.serial, queue?.lane("k")?.isParked, queue?.worker(WORKER.id)?.enlistment],
+    [1, true, COUNTED],
+  );
+  equal(restored.downgrade(), 3);
+});
+
+test("a queue of 0.3.0 moves to version 3 whole, and is still exported in the bytes of version 2", () => {
+  const recorded = JSON.parse(readFileSync(FILE, "utf8")) as Record<"commands" | "snapshot", readonly string[]>;
+  const [older, newer] = [2, 3].map((version) => {
+    const machine = runtime.create();
+    machine.restore?.(recorded.snapshot.map(bytesOf), 2);
+    const bytes = bytesOf(encoded([[q.pauseQueue("jobs", false)]])[0] as string);
+    const context = {
+      position: 99,
+      index: 99,
+      term: 1,
+      timeMs: NOW_MS,
+      version,
+      groupId: ID,
+      networkId: ID,
+      random: () => 0,
+    };
+    machine.apply(runtime.readCommand(new ByteReader(bytes), bytes.length), context);
+    return machine;
+  }) as [ReturnType<typeof runtime.create>, ReturnType<typeof runtime.create>];
+  deepEqual(snapshotOf(newer), snapshotOf(older).toSpliced(1, 0, "0503"));
+  equal(newer.downgrade(), 2);
+  deepEqual(snapshotOf(newer), snapshotOf(older));
 });

@@ -72,6 +72,11 @@ function checkJobs(queue: QueueCollection, jobs: readonly JobRecord[]): void {
   checkIndex(queue, "failures", failures);
   checkIndex(queue, "finished", finished);
   equal(queue.finishedBytes, sum(finished.map(recordBytes)), "the memory of finished jobs");
+  equal(
+    queue.failedBytes,
+    sum(jobs.filter(({ state }) => state === "failed").map(recordBytes)),
+    "the memory of failed jobs",
+  );
   const waiters = [...queue.indexes.waiters.capture()];
   for (const { id, dueMs } of waiters)
     ok(dueMs > 0 || queue.entries.get(id)?.hasEnded === false, "a `run` has an outcome or a job that can end");
@@ -93,12 +98,18 @@ function checkLanes(queue: QueueCollection, jobs: readonly JobRecord[]): void {
     const head = laned.find((job) => job.lane === lane.key);
     const canStart = head?.state === "waiting" && !lane.isFull && lane.restsUntilMs === 0;
     equal(lane.order > 0, canStart, "a lane is ready if its first job can start");
+    if (lane.isParked) equal(lane.order, head?.order, "a parked lane has the order of its first job");
     if (canStart) equal(lane.priority, head.priority, "a lane has the priority of its first job");
   }
   const keyless = open.filter((job) => job.lane === undefined && job.state === "waiting");
   const timed = lanes.filter((lane) => lane.restsUntilMs > 0 || lane.open + lane.running === 0);
   checkIndex(queue, "laned", laned);
-  checkIndex(queue, "ready", [...keyless, ...lanes.filter(({ order }) => order > 0)]);
+  checkIndex(queue, "ready", [...keyless, ...lanes.filter(({ isParked }) => isParked)]);
+  checkIndex(
+    queue,
+    "turns",
+    lanes.filter(({ order, isParked }) => order > 0 && !isParked),
+  );
   checkIndex(queue, "timedLanes", timed);
 }
 

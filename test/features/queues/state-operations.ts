@@ -26,10 +26,12 @@ export class RandomOperations {
   wallMs = 1_000_000;
   readonly #chance: FuzzRandom;
   readonly #state: CollectionsState;
+  readonly #version: number;
   readonly #makers: readonly ((name: string) => Operation)[];
 
   /** @param state - only read, so that most operations name workers, slots and cursors that exist */
-  constructor(chance: FuzzRandom, state: CollectionsState) {
+  constructor(chance: FuzzRandom, state: CollectionsState, version: number) {
+    this.#version = version;
     this.#chance = chance;
     this.#state = state;
     // Each run has different weights, so that some build up a backlog and others stay nearly empty.
@@ -68,6 +70,16 @@ export class RandomOperations {
     return [
       [6, (name) => q.registerWorker(name, this.#enlistment())],
       [30, (name) => this.#work(name)],
+      [
+        2,
+        (name) =>
+          this.#version < 3
+            ? this.#work(name)
+            : q.wakeLanes(
+                name,
+                chance.list(2, () => this.#lane() ?? "none"),
+              ),
+      ],
       [3, (name) => write(name, q.saveJob)],
       [4, (name) => write(name, q.finishJob)],
     ];
@@ -159,7 +171,10 @@ export class RandomOperations {
   }
 
   #retention(): q.Retention {
-    return { keepDoneMs: this.#duration(), keepFailedMs: this.#duration(), bytesMax: this.#bytesMax() };
+    const chance = this.#chance;
+    const keepCounts =
+      this.#version >= 3 && chance.isOneIn(3) ? { done: chance.below(3), failed: chance.below(3) } : undefined;
+    return { keepCounts, keepDoneMs: this.#duration(), keepFailedMs: this.#duration(), bytesMax: this.#bytesMax() };
   }
   #failure(): q.StoredFailure {
     return { reason: "error", detail: this.#value() };

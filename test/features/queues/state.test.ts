@@ -1,4 +1,4 @@
-// Random commands for the replicated state of queues, sent through the real codec. To repeat a failure, call `play` with only its seed.
+// Random commands for the replicated state of queues, sent through the real codec. To repeat a failure, call `play` with only its seed and version.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
@@ -49,13 +49,15 @@ class Run {
   readonly history: unknown[] = [];
   readonly #chance: FuzzRandom;
   readonly #random: RandomOperations;
+  readonly #version: number;
   #copy = new CollectionsState(OPERATION_TYPES);
   #snapshot = [...captureState(this.state)];
   #timeMs = 1;
 
-  constructor(seed: number) {
+  constructor(seed: number, version: number) {
+    this.#version = version;
     this.#chance = new FuzzRandom(seed);
-    this.#random = new RandomOperations(this.#chance, this.state);
+    this.#random = new RandomOperations(this.#chance, this.state, version);
     this.#setLimit();
   }
 
@@ -139,7 +141,7 @@ class Run {
     const [outcome, ofCopy] = [state, this.#copy].map((one) => {
       try {
         const write = CODEC.read(new ByteReader(bytes), bytes.length);
-        return { answer: one.apply(write, { position: call, timeMs: this.#timeMs, version: 2 }) };
+        return { answer: one.apply(write, { position: call, timeMs: this.#timeMs, version: this.#version }) };
       } catch (error) {
         // Any other error would stop the group.
         if (!(error instanceof Rejection)) throw error;
@@ -158,20 +160,20 @@ class Run {
   }
 }
 
-function play(seed: number): void {
-  const run = new Run(seed);
+function play(seed: number, version: number): void {
+  const run = new Run(seed, version);
   try {
     for (let step = 0; step < 120; step++) run.step();
     if (seed % 2 === 0) run.runAllJobs();
     run.deleteEverything();
   } catch (cause) {
     const last = inspect(run.history.slice(-2), { depth: 7, maxStringLength: 12, breakLength: 150, compact: 6 });
-    throw new Error(`seed ${seed} failed after ${last}`, { cause });
+    throw new Error(`seed ${seed} at version ${version} failed after ${last}`, { cause });
   }
 }
 
 test("the state of queues stays consistent under random commands", () => {
-  for (let seed = 0; seed < 10 * SEEDS.length ** 3; seed++) play(seed);
+  for (let seed = 0; seed < 10 * SEEDS.length ** 3; seed++) for (const version of [2, 3]) play(seed, version);
 });
 
 // Few seeds reach the following cases.

@@ -34,7 +34,7 @@ export const collectionTargets: readonly FuzzTarget[] = [
   {
     name: "queue-command",
     make(chance) {
-      const random = new RandomOperations(chance, new CollectionsState(OPERATION_TYPES));
+      const random = new RandomOperations(chance, new CollectionsState(OPERATION_TYPES), 3);
       return encodeWrite({
         ...write(chance),
         wallMs: chance.number(),
@@ -43,7 +43,7 @@ export const collectionTargets: readonly FuzzTarget[] = [
     },
     decode(bytes) {
       const command = CODEC.read(new ByteReader(bytes), bytes.length);
-      applyInVersion2(new CollectionsState(OPERATION_TYPES), command);
+      applyInVersion3(new CollectionsState(OPERATION_TYPES), command);
       return command;
     },
   },
@@ -66,9 +66,9 @@ function decodeSnapshot(bytes: Uint8Array): number {
 }
 
 /** Any error but a `Rejection` would stop the group. */
-function applyInVersion2(target: CollectionsState, command: Write): void {
+function applyInVersion3(target: CollectionsState, command: Write): void {
   try {
-    target.apply(command, { position: target.position + 1, timeMs: target.timeMs + 1, version: 2 });
+    target.apply(command, { position: target.position + 1, timeMs: target.timeMs + 1, version: 3 });
   } catch (error) {
     if (!(error instanceof Rejection)) throw error;
   }
@@ -76,10 +76,10 @@ function applyInVersion2(target: CollectionsState, command: Write): void {
 
 function stateOfQueues(chance: FuzzRandom): CollectionsState {
   const made = new CollectionsState(OPERATION_TYPES);
-  const random = new RandomOperations(chance, made);
+  const random = new RandomOperations(chance, made, 3);
   for (let call = 1; call <= 30; call++) {
     const header = { client: 1, call, settled: call - 1, doubtful: [], first: call, isRepeated: false, notes: [] };
-    applyInVersion2(made, { ...header, wallMs: random.wallMs, operations: [random.next()] });
+    applyInVersion3(made, { ...header, wallMs: random.wallMs, operations: [random.next()] });
   }
   return made;
 }

@@ -2,7 +2,7 @@ import { backoffMs, LIMITS } from "../../../env/index.ts";
 import type { QueueCollection } from "./collection.ts";
 import type { QueueEdit } from "./edit.ts";
 import { deleteJob, endJob, replaceJob } from "./job-lifecycle.ts";
-import { backlogBytesLeft } from "./memory-budget.ts";
+import { drainRoom, recordBytes, withDetailIfRoom } from "./memory-budget.ts";
 import { nextStartMs, startsLeft, withStarts } from "./rate-limit.ts";
 import {
   JobDraft,
@@ -46,13 +46,21 @@ export function takeJobs(edit: QueueEdit, registration: Registration, wanted: nu
   const attempt = { token: store.position, worker: registration.id, peer: registration.peer, startedAtMs: store.nowMs };
   let count = 0;
   for (let steps = LIMITS.jobsPerCommandMax; steps > 0 && count < max; steps--) {
-    const next = queue.indexes.ready.first;
+    const next = queue.nextReady(store.version);
     if (next === undefined) break;
     if (next.type === "job") start(edit, next, attempt, count++);
+    else if (next.isParked) edit.updateLane(next.key, { isParked: false });
+    else if (store.version >= 3 && isBehindPlainJob(queue, next)) edit.updateLane(next.key, { isParked: true });
     else if (startInLane(edit, next, registration, attempt, count)) count++;
   }
   queue.starts = withStarts(queue.starts, registration.limit.rate, store.timeMs, count);
   return count;
+}
+
+/** Whether a job without a key, and of the same priority, became due before the lane's first job. */
+function isBehindPlainJob(queue: QueueCollection, { key, priority }: LaneRecord): boolean {
+  const { first } = queue.indexes.ready;
+  return first?.priority === priority && first.order < (queue.headOf(key) as JobRecord).order;
 }
 
 /** A lane does not know its limits, so it may be ready although this worker's limits are reached. It is then only set aside. */
@@ -110,17 +118,28 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     const { result } = outcome;
     const fits = result === "" || store.bytes + copies * result.length <= store.bytesMax;
     const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
-    if (!fits && isAwaited) return endAttempt(edit, job, lossOf(job, NO_ROOM), registration);
+    if (isAwaited && !(fits && mayKeepResult(edit, job, result, registration)))
+      return endAttempt(edit, job, lossOf(job, NO_ROOM), registration);
     const ended = endJob(edit, job, { state: "done", result }, registration);
     if (!fits && ended !== undefined) deleteJob(edit, ended);
     return;
   }
-  const { reason, detail } = outcome.failure;
-  const fits = copies * detail.length <= backlogBytesLeft(store);
-  const failure = fits ? outcome.failure : { reason, detail: "" };
+  const failure = withDetailIfRoom(edit, job, outcome.failure, registration.bytesMax);
   if (outcome.isFinal || job.attempts >= attemptsMax(job, registration))
     endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure);
+}
+
+/** An awaited result cannot be dropped early, so it needs room. A job that only `run` awaits makes some, because it leaves the backlog. */
+function mayKeepResult(
+  { store, queue }: QueueEdit,
+  job: JobRecord,
+  result: string,
+  { bytesMax }: Registration,
+): boolean {
+  if (store.version < 3) return true;
+  const ofJob = queue.edgesOf(job.id, 1).length > 0 ? result.length : -recordBytes(job);
+  return ofJob + queue.waitersOf(job.id).length * result.length <= Math.max(0, drainRoom(store, queue, bytesMax));
 }
 
 /**

@@ -6,7 +6,17 @@ import { KIND } from "../kind-codes.ts";
 import { type ItemMap, LayeredMap } from "../layered-map.ts";
 import type { SortedIndex } from "../sorted-index.ts";
 import type { Store } from "../store.ts";
-import { byCaller, byChild, byName, bySlot, forkIndexes, laneDueMs, newIndexes, type QueueIndexes } from "./indexes.ts";
+import {
+  byCaller,
+  byChild,
+  byName,
+  bySlot,
+  byTurn,
+  forkIndexes,
+  laneDueMs,
+  newIndexes,
+  type QueueIndexes,
+} from "./indexes.ts";
 import { recordBytes } from "./memory-budget.ts";
 import { NO_STARTS } from "./rate-limit.ts";
 import { needsVersion3, readRecord, type SnapshotRecord, writeRecord } from "./record-codec.ts";
@@ -47,6 +57,8 @@ export class QueueCollection implements Collection {
   bytes = 0;
   /** The memory of `indexes.finished`. */
   finishedBytes = 0;
+  /** The memory of the failed jobs. */
+  failedBytes = 0;
   /** The subjects in the leader's schedules. They are not replicated. */
   #wallAlarm: { readonly expiresAt: number } | undefined;
   #groupAlarm: { readonly dueMs: number } | undefined;
@@ -65,9 +77,17 @@ export class QueueCollection implements Collection {
     const { waiting, delayed, blocked, running } = this.indexes;
     return waiting.size + delayed.size + blocked.size + running.size;
   }
+  /** The jobs without a key and the lanes that could start now. */
+  get readyCount(): number {
+    return this.indexes.ready.size + this.indexes.turns.size;
+  }
   /** What counts toward the queue's own limit. */
   get backlogBytes(): number {
     return this.bytes - this.finishedBytes;
+  }
+  /** Its memory limit as a worker has defined it, for the operations that do not carry one. 0: none, or unknown. */
+  get workersBytesMax(): number {
+    return this.indexes.workers.first?.enlistment.bytesMax ?? 0;
   }
   get isEmpty(): boolean {
     return this.bytes === 0 && this.indexes.workers.size === 0 && !this.isPaused && this.starts.endsMs === 0;
@@ -82,6 +102,15 @@ export class QueueCollection implements Collection {
     this.isPaused = isPaused;
     this.pausedUntilMs = untilMs;
     this.changedAt = position;
+  }
+
+  /** What a worker takes next, or parks or unparks if it is a lane. See `takeJobs`. */
+  nextReady(version: number): JobRecord | LaneRecord | undefined {
+    const queued = this.indexes.ready.first;
+    const lane = this.indexes.turns.first;
+    if (queued === undefined || lane === undefined) return queued ?? lane;
+    if (version >= 3 && queued.priority === lane.priority) return queued.type === "lane" ? queued : lane;
+    return byTurn(queued, lane) ? queued : lane;
   }
 
   lane(key: string): LaneRecord | undefined {
@@ -190,8 +219,17 @@ export class QueueCollection implements Collection {
 
   fork(): QueueCollection {
     const copy = new QueueCollection(this.name, new LayeredMap(this.entries), forkIndexes(this.indexes));
-    const { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes } = this;
-    return Object.assign(copy, { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes });
+    const { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes, failedBytes } = this;
+    return Object.assign(copy, {
+      changedAt,
+      isPaused,
+      pausedUntilMs,
+      lastOrder,
+      starts,
+      bytes,
+      finishedBytes,
+      failedBytes,
+    });
   }
 
   items(): Iterable<SnapshotRecord> {
@@ -248,12 +286,14 @@ export class QueueCollection implements Collection {
     switch (record.type) {
       case "job":
         change(indexes[record.state], record, sign);
+        if (record.state === "failed") this.failedBytes += sign * bytes;
         if (record.hasEnded) this.#indexEndedJob(record, sign, bytes);
         else if (record.lane !== undefined && record.holdsPlace) change(indexes.laned, record, sign);
         else if (record.state === "waiting") change(indexes.ready, record, sign);
         return;
       case "lane":
-        if (record.order > 0) change(indexes.ready, record, sign);
+        if (record.isParked) change(indexes.ready, record, sign);
+        else if (record.order > 0) change(indexes.turns, record, sign);
         if (laneDueMs(record) > 0) change(indexes.timedLanes, record, sign);
         return change(indexes.lanes, record, sign);
       case "waiter":

@@ -4,7 +4,7 @@ import { type QueueCollection, queueIn } from "./collection.ts";
 import { NO_STARTS } from "./rate-limit.ts";
 import type { JobDraft, JobRecord, LaneRecord, QueueRecord } from "./records.ts";
 
-type LaneChange = Partial<Pick<LaneRecord, "isFull" | "restsUntilMs" | "starts">> & {
+type LaneChange = Partial<Pick<LaneRecord, "isParked" | "isFull" | "restsUntilMs" | "starts">> & {
   /** These two are added. */
   readonly open?: number;
   readonly running?: number;
@@ -12,7 +12,7 @@ type LaneChange = Partial<Pick<LaneRecord, "isFull" | "restsUntilMs" | "starts">
   readonly yields?: boolean;
 };
 
-const NEW_LANE = { open: 0, running: 0, order: 0, isFull: false, restsUntilMs: 0, starts: NO_STARTS };
+const NEW_LANE = { open: 0, running: 0, order: 0, isParked: false, isFull: false, restsUntilMs: 0, starts: NO_STARTS };
 
 /** The changes of one operation to one queue. It keeps the memory count, the lanes and the watchers up to date. */
 export class QueueEdit {
@@ -80,9 +80,11 @@ export class QueueEdit {
     if (open + running === 0 && starts.endsMs <= this.store.timeMs) return before && this.put(before, undefined);
     const head = this.queue.headOf(key);
     const isReady = head?.state === "waiting" && !isFull && restsUntilMs === 0;
-    const order = !isReady ? 0 : base.order > 0 && change.yields !== true ? base.order : this.nextOrder();
+    const isParked = isReady && (change.isParked ?? (base.isParked && base.order === head.order));
+    const keepsTurn = base.order > 0 && !base.isParked && change.yields !== true;
+    const order = !isReady ? 0 : isParked ? head.order : keepsTurn ? base.order : this.nextOrder();
     const priority = head?.priority ?? 0;
-    this.put(before, { type: "lane", key, open, running, priority, order, isFull, restsUntilMs, starts });
+    this.put(before, { type: "lane", key, open, running, priority, order, isParked, isFull, restsUntilMs, starts });
   }
 
   #finishEdit(): void {

@@ -118,12 +118,22 @@ export function readFailure(reader: ByteReader): StoredFailure | undefined {
   return { reason: reader.text(LIMITS.jobReasonBytesMax), detail: reader.latin1(LIMITS.jobFailureBytesMax) };
 }
 
-export function writeRetention(writer: ByteWriter, { keepDoneMs, keepFailedMs, bytesMax }: Retention): void {
+/** No duration is this long, so it announces the counts. Since version 3. */
+const HAS_COUNTS = LIFETIME_MS_MAX + 1;
+
+export function writeRetention(
+  writer: ByteWriter,
+  { keepDoneMs, keepFailedMs, keepCounts, bytesMax }: Retention,
+): void {
+  if (keepCounts !== undefined) writer.varint(HAS_COUNTS).varint(keepCounts.done).varint(keepCounts.failed);
   writer.varint(keepDoneMs).varint(keepFailedMs).varint(bytesMax);
 }
 
 export function readRetention(reader: ByteReader): Retention {
-  return { keepDoneMs: readMs(reader), keepFailedMs: readMs(reader), bytesMax: reader.varint() };
+  const first = reader.varint(HAS_COUNTS);
+  if (first !== HAS_COUNTS) return { keepDoneMs: first, keepFailedMs: readMs(reader), bytesMax: reader.varint() };
+  const keepCounts = { done: reader.varint(), failed: reader.varint() };
+  return { keepCounts, keepDoneMs: readMs(reader), keepFailedMs: readMs(reader), bytesMax: reader.varint() };
 }
 
 export function writeRegistration(writer: ByteWriter, registration: Registration): void {

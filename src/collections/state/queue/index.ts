@@ -12,7 +12,9 @@ export { QueueCollection, queueIn } from "./collection.ts";
 export { encodedSpecBytesMax } from "./field-codecs.ts";
 export { CANCELLED } from "./job-lifecycle.ts";
 export * from "./job-operations.ts";
+export { exceedsCounts } from "./maintenance.ts";
 export {
+  backlogBytesLeft,
   backlogBytesMax,
   bulkBytesMax,
   bulkQueueBytesMax,

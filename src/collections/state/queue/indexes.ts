@@ -19,7 +19,7 @@ const byWakeTime = (a: JobRecord, b: JobRecord): boolean =>
   a.wakeAtMs === b.wakeAtMs ? a.order < b.order : a.wakeAtMs < b.wakeAtMs;
 const byLane = (a: JobRecord, b: JobRecord): boolean =>
   a.lane === b.lane ? a.order < b.order : (a.lane as string) < (b.lane as string);
-const byTurn = (a: JobRecord | LaneRecord, b: JobRecord | LaneRecord): boolean =>
+export const byTurn = (a: JobRecord | LaneRecord, b: JobRecord | LaneRecord): boolean =>
   a.priority === b.priority ? a.order < b.order : a.priority < b.priority;
 const byKey = (a: LaneRecord, b: LaneRecord): boolean => a.key < b.key;
 const byLaneTime = (a: LaneRecord, b: LaneRecord): boolean =>
@@ -54,8 +54,10 @@ export interface QueueIndexes {
   readonly done: SortedIndex<JobRecord>;
   readonly failed: SortedIndex<JobRecord>;
   readonly cancelled: SortedIndex<JobRecord>;
-  /** What starts next: waiting jobs without a key, and lanes. */
+  /** Waiting jobs without a key, and the lanes that are parked among them. */
   readonly ready: SortedIndex<JobRecord | LaneRecord>;
+  /** The other lanes that have a job to start. */
+  readonly turns: SortedIndex<LaneRecord>;
   /** The jobs that hold a place in a lane. */
   readonly laned: SortedIndex<JobRecord>;
   /** Done and cancelled jobs that no other job needs. */
@@ -83,6 +85,7 @@ export function newIndexes(): QueueIndexes {
     failed: new SortedIndex(byOrder),
     cancelled: new SortedIndex(byOrder),
     ready: new SortedIndex(byTurn),
+    turns: new SortedIndex<LaneRecord>(byTurn),
     laned: new SortedIndex(byLane),
     finished: new SortedIndex(byWakeTime),
     failures: new SortedIndex(byWakeTime),

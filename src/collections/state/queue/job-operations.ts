@@ -8,7 +8,7 @@ import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./field-codecs.ts";
 import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./job-lifecycle.ts";
-import { dropFinished } from "./maintenance.ts";
+import { dropFinished, dropFinishedAfterGrowth } from "./maintenance.ts";
 import {
   backlogBytesLeft,
   bulkBytesMax,
@@ -194,6 +194,7 @@ const retry = operationType<ChangeJob>({
       if (job?.state === "delayed") makeDue(edit, job);
       else if (job?.state === "failed" || job?.state === "cancelled") restartJob(edit, job);
       else return false;
+      dropFinishedAfterGrowth(edit);
       return true;
     }),
 });
@@ -213,7 +214,7 @@ const remove = operationType<ChangeJob>({
 });
 
 /** Blocked jobs go first, because deleting another job could start them. */
-const CLEARED_STATES: readonly JobState[] = ["blocked", ...JOB_STATES.filter((state) => state !== "blocked")];
+export const CLEARED_STATES: readonly JobState[] = ["blocked", ...JOB_STATES.filter((state) => state !== "blocked")];
 
 const clear = operationType<ClearJobs>({
   ...COMMON,

@@ -6,9 +6,9 @@ import { ALARM, QueueCollection } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { laneDueMs } from "./indexes.ts";
 import { makeDue } from "./job-lifecycle.ts";
-import { FINISHED_SHARE } from "./memory-budget.ts";
+import { ceilingBytesMax, FINISHED_SHARE } from "./memory-budget.ts";
 import { NO_STARTS } from "./rate-limit.ts";
-import type { JobRecord, Retention } from "./records.ts";
+import type { JobRecord, KeepCounts, Retention } from "./records.ts";
 
 /** The leader's `expire` for a queue. @param key - one of `ALARM`, or the id of a worker */
 export function expireInQueue(store: Store, name: string, key: Key): void {
@@ -22,8 +22,9 @@ export function expireInQueue(store: Store, name: string, key: Key): void {
 
 function expireWorker(edit: QueueEdit, id: number): void {
   const worker = edit.queue.worker(id);
-  if (worker !== undefined && worker.heardMs + worker.enlistment.leaseMs <= edit.store.timeMs)
-    removeWorker(edit, worker, true);
+  if (worker === undefined || worker.heardMs + worker.enlistment.leaseMs > edit.store.timeMs) return;
+  removeWorker(edit, worker, true);
+  dropBeyondCounts(edit, worker.enlistment.keepCounts);
 }
 
 function onWallTime(edit: QueueEdit): void {
@@ -45,11 +46,37 @@ function onGroupTime(edit: QueueEdit): void {
   if (queue.pausedUntilMs > 0 && queue.pausedUntilMs <= store.timeMs) queue.setPaused(false, store.position);
 }
 
-/** Drops the oldest done and cancelled jobs while they take more than their share of the queue's or the group's memory. */
-export function dropFinished(edit: QueueEdit, { bytesMax }: Retention): void {
-  const { store } = edit;
-  if (bytesMax > 0) shrink(edit, bytesMax * FINISHED_SHARE);
-  const budget = store.bytesMax * FINISHED_SHARE;
+/** Whether a queue has more ended jobs than it is to keep. Those that another job waits for do not count. */
+export function exceedsCounts({ indexes }: QueueCollection, counts: KeepCounts | undefined): boolean {
+  return counts !== undefined && (indexes.finished.size > counts.done || indexes.failures.size > counts.failed);
+}
+
+/** Drops the oldest ended jobs beyond their counts. After a deploy has lowered those, a worker repeats this until all are gone. */
+export function dropBeyondCounts(edit: QueueEdit, counts: KeepCounts | undefined): void {
+  if (counts === undefined) return;
+  const { queue } = edit;
+  const { done, cancelled, failed, finished, failures } = queue.indexes;
+  for (let steps = 2 * LIMITS.jobsPerCommandMax; steps > 0 && exceedsCounts(queue, counts); steps--) {
+    const isDone = finished.size > counts.done;
+    const oldest = isDone ? olderOf(done.first, cancelled.first) : (failed.first as JobRecord);
+    // The other two indexes have only the jobs that may be dropped, but their order depends on the clocks and retention of the workers.
+    edit.putJob(queue.edgesOf(oldest.id, 1).length === 0 ? oldest : (isDone ? finished : failures).first, undefined);
+  }
+}
+
+function olderOf(a: JobRecord | undefined, b: JobRecord | undefined): JobRecord {
+  return (a === undefined || (b !== undefined && b.order < a.order) ? b : a) as JobRecord;
+}
+
+/** Drops the oldest ended jobs beyond their counts, and the oldest done and cancelled ones beyond their share of the queue's or the group's memory. */
+export function dropFinished(
+  edit: QueueEdit,
+  { bytesMax, keepCounts }: Pick<Retention, "bytesMax" | "keepCounts">,
+): void {
+  const { store, queue } = edit;
+  dropBeyondCounts(edit, keepCounts);
+  if (bytesMax > 0) shrink(edit, shareOf(store, bytesMax, 2 * bytesMax - queue.backlogBytes));
+  const budget = shareOf(store, store.bytesMax, ceilingBytesMax(store.bytesMax) - store.bytes + store.finishedJobBytes);
   if (store.finishedJobBytes <= budget) return;
   // Finding the queues takes a step for each collection, so it frees a little more than it must.
   const target = budget * (1 - FINISHED_SHARE);
@@ -58,6 +85,17 @@ export function dropFinished(edit: QueueEdit, { bytesMax }: Retention): void {
     if (store.finishedJobBytes <= target) return;
     shrink(edit.of(name) as QueueEdit, Math.max(0, finishedBytes - (store.finishedJobBytes - target)));
   }
+}
+
+/** Called after an operation that has grown a queue, but does not carry its limit. */
+export function dropFinishedAfterGrowth(edit: QueueEdit): void {
+  if (edit.store.version >= 3) dropFinished(edit, { bytesMax: edit.queue.workersBytesMax });
+}
+
+/** @param leftBytes - what the backlog has left below the ceiling */
+function shareOf({ version }: Store, bytesMax: number, leftBytes: number): number {
+  const share = bytesMax * FINISHED_SHARE;
+  return version < 3 ? share : Math.min(share, Math.max(0, leftBytes));
 }
 
 function byFinishedBytes(a: QueueCollection, b: QueueCollection): number {

@@ -1,6 +1,7 @@
 import { textBytes } from "../memory-costs.ts";
 import type { Store } from "../store.ts";
-import type { JobRecord, JobSpec, QueueRecord } from "./records.ts";
+import type { QueueCollection } from "./collection.ts";
+import type { JobRecord, JobSpec, QueueRecord, StoredFailure } from "./records.ts";
 
 // What the records of a queue count toward `maxBytes`. A job counts the same in every state, so that taking and ending it needs no room.
 // Workers and their slots have limits instead, so that they can start in a full group.
@@ -36,6 +37,45 @@ export function bulkQueueBytesMax(queueBytesMax: number): number {
 /** What a job adds with `save` or `finish` may go further, so that a full backlog can drain. Other collections still keep some room. */
 export function overdraftBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * (7 / 8));
+}
+
+/** No growth of a queue passes this, so that maps and locks keep the rest. Since version 3. */
+export function ceilingBytesMax(groupBytesMax: number): number {
+  return Math.floor(groupBytesMax * (15 / 16));
+}
+
+/** What a queue may add to the group. Beyond `limitOf`, it may grow until it is as large as the free memory, so that it still runs in a nearly full group. */
+export function groupRoom(
+  store: Store,
+  queue: QueueCollection | undefined,
+  limitOf: (bytesMax: number) => number,
+): number {
+  const ofSmallQueue = Math.floor((store.bytesMax - store.bytes - (queue?.backlogBytes ?? 0)) / 2);
+  return Math.max(backlogBytesLeft(store, limitOf), ofSmallQueue);
+}
+
+/**
+ * The most that a queue's backlog may grow by, in any way. New jobs and the details of failures stop earlier, which leaves this room to the progress and
+ * the results of the jobs that drain it. Since version 3.
+ *
+ * @param bytesMax - the queue's limit, or 0
+ */
+export function drainRoom(store: Store, queue: QueueCollection | undefined, bytesMax: number): number {
+  const inGroup = groupRoom(store, queue, ceilingBytesMax);
+  return bytesMax === 0 ? inGroup : Math.min(inGroup, 2 * bytesMax - (queue?.backlogBytes ?? 0));
+}
+
+/** The failure of a job, with only its reason if the rest does not fit. @param bytesMax - the queue's limit, or 0 */
+export function withDetailIfRoom(
+  { store, queue }: { readonly store: Store; readonly queue: QueueCollection },
+  job: JobRecord,
+  failure: StoredFailure,
+  bytesMax: number,
+): StoredFailure {
+  const bytes = (1 + queue.waitersOf(job.id).length) * failure.detail.length;
+  const growth = bytes - (job.failure?.detail.length ?? 0);
+  const fitsQueue = store.version < 3 || bytesMax === 0 || queue.backlogBytes + growth <= 1.5 * bytesMax;
+  return fitsQueue && bytes <= backlogBytesLeft(store) ? failure : { reason: failure.reason, detail: "" };
 }
 
 /** Jobs that are done or cancelled are dropped early beyond this share of the group's or the queue's memory. */

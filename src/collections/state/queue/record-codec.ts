@@ -18,7 +18,7 @@ import {
   writeSpec,
 } from "./field-codecs.ts";
 import { BUCKETS_MAX, NO_STARTS, type RateWindow } from "./rate-limit.ts";
-import { JOB_STATES, JobDraft, type JobRecord, type QueueFacts, type QueueRecord } from "./records.ts";
+import { JOB_STATES, JobDraft, type JobRecord, type LaneRecord, type QueueFacts, type QueueRecord } from "./records.ts";
 
 export type SnapshotRecord = QueueRecord | QueueFacts;
 
@@ -46,23 +46,7 @@ const FORMATS: { readonly [T in SnapshotRecord["type"]]: RecordFormat<Extract<Sn
     }),
   },
   job: { write: writeJob, read: readJob },
-  lane: {
-    write(writer, { key, open, running, priority, order, isFull, restsUntilMs, starts }) {
-      writer.text(key).varint(open).varint(running).float64(priority).varint(order).bool(isFull).varint(restsUntilMs);
-      writeStarts(writer, starts);
-    },
-    read: (reader) => ({
-      type: "lane",
-      key: readId(reader),
-      open: reader.varint(),
-      running: reader.varint(),
-      priority: readPriority(reader),
-      order: reader.varint(),
-      isFull: reader.bool(),
-      restsUntilMs: reader.varint(),
-      starts: readStarts(reader),
-    }),
-  },
+  lane: { write: writeLaneRecord, read: readLaneRecord },
   worker: {
     write(writer, { enlistment, running, slotsMax, heardMs, tookAt }) {
       writeRegistration(writer, enlistment);
@@ -134,6 +118,8 @@ export function readRecord(reader: ByteReader): SnapshotRecord {
 
 /** Whether members of version 2 could not read the record. */
 export function needsVersion3(record: SnapshotRecord): boolean {
+  if (record.type === "lane") return record.isParked;
+  if (record.type === "worker") return record.enlistment.keepCounts !== undefined;
   if (record.type === "facts") return record.pausedUntilMs > 0;
   // A job with extras has a serial, but it may be the replacement of one that has none.
   return record.type === "job" && (record.serial > 0 || record.next?.extras !== undefined);
@@ -192,6 +178,24 @@ function readPause(reader: ByteReader): Pick<QueueFacts, "isPaused" | "pausedUnt
   const tag = reader.u8();
   if (tag > PAUSED_UNTIL) throw new DecodeError("unknown kind of pause");
   return { isPaused: tag > 0, pausedUntilMs: tag === PAUSED_UNTIL ? reader.varint() : 0 };
+}
+
+/** A full lane is never parked, so the two share a byte. */
+const LANE = { full: 1, parked: 2 } as const;
+
+function writeLaneRecord(writer: ByteWriter, lane: LaneRecord): void {
+  writer.text(lane.key).varint(lane.open).varint(lane.running).float64(lane.priority).varint(lane.order);
+  writer.u8(lane.isParked ? LANE.parked : lane.isFull ? LANE.full : 0).varint(lane.restsUntilMs);
+  writeStarts(writer, lane.starts);
+}
+
+function readLaneRecord(reader: ByteReader): LaneRecord {
+  const [key, open, running] = [readId(reader), reader.varint(), reader.varint()];
+  const [priority, order, flag] = [readPriority(reader), reader.varint(), reader.u8()];
+  if (flag > LANE.parked) throw new DecodeError("unknown lane flag");
+  const [isParked, isFull] = [flag === LANE.parked, flag === LANE.full];
+  const [restsUntilMs, starts] = [reader.varint(), readStarts(reader)];
+  return { type: "lane", key, open, running, priority, order, isParked, isFull, restsUntilMs, starts };
 }
 
 function writeStarts(writer: ByteWriter, { buckets, endsMs }: RateWindow): void {

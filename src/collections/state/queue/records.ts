@@ -144,6 +144,8 @@ export interface LaneRecord {
   readonly priority: number;
   /** Its turn among the other lanes and the jobs without a key. 0 while it has no job that can start. */
   readonly order: number;
+  /** It takes no turns until the older jobs without a key have started, and `order` is that of its first job. Since version 3. */
+  readonly isParked: boolean;
   /** It has reached its limit of running jobs. */
   readonly isFull: boolean;
   /** It has used up its rate until this time. Otherwise 0. */
@@ -158,10 +160,15 @@ export interface StoredLimit {
   readonly rate: Rate | undefined;
 }
 
+/** How many ended jobs are kept at most. `done` includes cancelled ones. */
+export type KeepCounts = Readonly<{ done: number; failed: number }>;
+
 /** How long ended jobs are kept. */
 export interface Retention {
   readonly keepDoneMs: number;
   readonly keepFailedMs: number;
+  /** Since version 3. */
+  readonly keepCounts?: KeepCounts | undefined;
   /** The queue's own memory limit. 0: none. */
   readonly bytesMax: number;
 }

@@ -21,7 +21,17 @@ import {
   writeSpec,
 } from "./field-codecs.ts";
 import { addJob, endJob } from "./job-lifecycle.ts";
-import { backlogBytesLeft, bulkBytesMax, bulkQueueBytesMax, markBytes, newJobBytes } from "./memory-budget.ts";
+import { dropBeyondCounts, dropFinishedAfterGrowth } from "./maintenance.ts";
+import {
+  backlogBytesLeft,
+  bulkBytesMax,
+  bulkQueueBytesMax,
+  groupRoom,
+  markBytes,
+  newJobBytes,
+  overdraftBytesMax,
+  withDetailIfRoom,
+} from "./memory-budget.ts";
 import {
   type JobRecord,
   type JobSpec,
@@ -65,7 +75,7 @@ export interface TakeItems extends Operation {
 
 const kind = KIND.queue;
 const COMMON = { command: "write", kinds: [kind], isDuty: true };
-/** A follower with fewer open jobs may use the memory that producers leave free. Otherwise a long list could block the queue that shortens it. */
+/** A follower with fewer open jobs may use some of the memory that producers leave free. Otherwise a long list could block the queue that shortens it. */
 const OPEN_JOBS_MIN = 256;
 const PREFIX_BYTES_MAX = 64;
 
@@ -84,9 +94,9 @@ export function followedJob(prefix: string, number: number, { value }: ListItem,
 }
 
 /** The memory that a follower may add to a queue now. @param bytesMax - the queue's limit, or 0 */
-export function followerRoom(store: Store, queue: QueueCollection, bytesMax: number): number {
-  const inGroup =
-    queue.openCount < OPEN_JOBS_MIN ? store.bytesMax - store.bytes : backlogBytesLeft(store, bulkBytesMax);
+export function followerRoom(store: Store, queue: QueueCollection, bytesMax: number, version: number): number {
+  const overdraft = version < 3 ? store.bytesMax - store.bytes : groupRoom(store, queue, overdraftBytesMax);
+  const inGroup = queue.openCount < OPEN_JOBS_MIN ? overdraft : backlogBytesLeft(store, bulkBytesMax);
   // An idle queue below its limit takes one item of any size. Otherwise a large item would block the list forever.
   const isIdle = queue.openCount === 0 && queue.backlogBytes < bytesMax;
   return bytesMax === 0 || isIdle ? inGroup : Math.min(inGroup, bulkQueueBytesMax(bytesMax) - queue.backlogBytes);
@@ -125,6 +135,7 @@ const time = operationType<TakeTime>({
       if (isFirst ? mark !== undefined : mark === undefined || mark.timeMs >= job.dueAtMs) return true;
       edit.put(mark, { type: "mark", isList: false, name: job.id, timeMs: job.dueAtMs, owner });
       if (!isFirst) addJob(edit, job, true);
+      dropFinishedAfterGrowth(edit);
       return true;
     }),
 });
@@ -189,6 +200,7 @@ const items = operationType<TakeItems>({
       const taken = cursor.taken + addItems(edit, list, cursor.taken, operation);
       list.setCursor(collection, { taken, version: store.position });
       edit.put(mark, { ...mark, owner });
+      dropFinishedAfterGrowth(edit);
     });
     dropOldest(store, list, lengthMax);
     return true;
@@ -203,11 +215,11 @@ function addItems(edit: QueueEdit, list: ListCollection, from: number, { picks, 
     if (item === undefined) return number;
     if (pick === undefined) continue;
     const job = followedJob(prefix, number, item, pick.lane);
-    if (newJobBytes(job) > followerRoom(store, queue, keep.bytesMax)) return number;
+    if (newJobBytes(job) > followerRoom(store, queue, keep.bytesMax, store.version)) return number;
     if (!addJob(edit, job, false) || pick.failure === undefined) continue;
-    const fits = pick.failure.detail.length <= backlogBytesLeft(store);
-    const failure = fits ? pick.failure : { ...pick.failure, detail: "" };
-    endJob(edit, queue.entries.get(job.id) as JobRecord, { state: "failed", failure }, keep);
+    const added = queue.entries.get(job.id) as JobRecord;
+    endJob(edit, added, { state: "failed", failure: withDetailIfRoom(edit, added, pick.failure, keep.bytesMax) }, keep);
+    dropBeyondCounts(edit, keep.keepCounts);
   }
   return picks.length;
 }

@@ -17,12 +17,12 @@ import {
   writeRegistration,
 } from "./field-codecs.ts";
 import { endJob } from "./job-lifecycle.ts";
-import { dropFinished } from "./maintenance.ts";
+import { dropBeyondCounts, dropFinished, dropFinishedAfterGrowth } from "./maintenance.ts";
 import { JobDraft, type Registration, type WorkerRecord } from "./records.ts";
 
-// What workers do to a queue. These are duties, which a queued transaction cannot block. Sending one twice does no harm.
+// What workers do to a queue. These are duties, which wait for a queued transaction only in their sender, except for `save` and `finish`. Sending one twice does no harm.
 
-/** Adds a worker. The answer is false if the queue has too many. */
+/** Adds a worker. From version 3, it gives a known one its `keepCounts`. The answer is false if the queue has too many. */
 export interface Register extends Operation {
   readonly code: 50;
   readonly enlistment: Registration;
@@ -58,6 +58,12 @@ export interface WriteAttempt extends Operation {
   readonly value: string;
 }
 
+/** Makes lanes ready again that were set aside under stricter limits than those of the sender. Since version 3. */
+export interface WakeLanes extends Operation {
+  readonly code: 58;
+  readonly keys: readonly string[];
+}
+
 const kind = KIND.queue;
 const COMMON = { command: "write", kinds: [kind], isDuty: true };
 
@@ -74,6 +80,9 @@ export function saveJob(collection: string, key: string, token: number, value: s
 export function finishJob(collection: string, key: string, token: number, value: string): WriteAttempt {
   return { code: 53, kind, collection, key, token, value };
 }
+export function wakeLanes(collection: string, keys: readonly string[]): WakeLanes {
+  return { code: 58, kind, collection, keys };
+}
 
 const register = operationType<Register>({
   ...COMMON,
@@ -85,10 +94,13 @@ const register = operationType<Register>({
   growthOf: () => 0,
   apply: (store, { collection, enlistment }) =>
     QueueEdit.run(store, collection, (edit) => {
-      if (edit.queue.worker(enlistment.id) !== undefined) return true;
-      if (edit.queue.indexes.workers.size >= LIMITS.workersPerQueueMax) return false;
-      const slotsMax = enlistment.concurrency;
-      edit.put(undefined, { type: "worker", enlistment, running: 0, slotsMax, heardMs: store.timeMs, tookAt: 0 });
+      const known = edit.queue.worker(enlistment.id);
+      if (known !== undefined && (known.enlistment.keepCounts !== undefined || enlistment.keepCounts === undefined))
+        return true;
+      if (known === undefined && edit.queue.indexes.workers.size >= LIMITS.workersPerQueueMax) return false;
+      const { running = 0, slotsMax = enlistment.concurrency, tookAt = 0 } = known ?? {};
+      edit.put(known, { type: "worker", enlistment, running, slotsMax, heardMs: store.timeMs, tookAt });
+      if (known !== undefined) store.onUntimed(collection, known.enlistment);
       store.onTimed(collection, enlistment.id, enlistment);
       return true;
     }),
@@ -109,11 +121,35 @@ const work = operationType<Work>({
     const reports = readMany(reader, LIMITS.jobsPerCommandMax, readReport);
     return { code: 51, kind, collection, worker, reports, step, slotsMax };
   },
-  apply: (store, operation) =>
-    QueueEdit.run(store, operation.collection, (edit) => {
+  apply(store, operation) {
+    const isRenewal = store.version >= 3 && operation.step === "renew" && operation.reports.length === 0;
+    const renewed = isRenewal ? queueIn(store, operation.collection) : undefined;
+    const changedAt = renewed?.changedAt ?? 0;
+    const isKnown = QueueEdit.run(store, operation.collection, (edit) => {
       const worker = edit.queue.worker(operation.worker);
       if (worker !== undefined) applyWork(edit, worker, operation);
       return worker !== undefined;
+    });
+    // A renewal changes nothing that a transaction can read, so it causes no conflict.
+    if (renewed !== undefined) renewed.changedAt = changedAt;
+    return isKnown;
+  },
+});
+
+const wake = operationType<WakeLanes>({
+  ...COMMON,
+  code: 58,
+  version3Feature: () => "a change of `limitPerKey`",
+  keyOf: () => undefined,
+  write(writer, { keys }) {
+    writer.varint(keys.length);
+    for (const key of keys) writer.text(key);
+  },
+  read: (reader, { collection }) => wakeLanes(collection, readMany(reader, LIMITS.jobsPerCommandMax, readId)),
+  apply: (store, { collection, keys }) =>
+    QueueEdit.run(store, collection, (edit) => {
+      for (const key of keys) edit.updateLane(key, { isFull: false, restsUntilMs: 0 });
+      return true;
     }),
 });
 
@@ -133,6 +169,7 @@ function applyWork(edit: QueueEdit, worker: WorkerRecord, { reports, step, slots
     running--;
   }
   if (reports.length > 0) dropFinished(edit, enlistment);
+  else if (step === "take") dropBeyondCounts(edit, enlistment.keepCounts);
   if (step === "leave") return removeWorker(edit, worker, false);
   // A token names one command, so a worker takes jobs once in each.
   const taken = step === "take" && tookAt < store.position ? takeJobs(edit, enlistment, slotsMax - running) : 0;
@@ -155,6 +192,7 @@ const save = operationType<WriteAttempt>({
     QueueEdit.run(store, collection, (edit) => {
       const job = edit.queue.entries.get(key);
       if (job?.isRunningAs(token)) edit.putJob(job, Object.assign(new JobDraft(job), { progress: value }));
+      dropFinishedAfterGrowth(edit);
       return true;
     }),
 });
@@ -176,7 +214,7 @@ const finish = operationType<WriteAttempt>({
     }),
 });
 
-export const WORKER_OPERATIONS = [register, work, save, finish];
+export const WORKER_OPERATIONS = [register, work, save, finish, wake];
 
 export function isWriteAttempt({ code }: Operation): boolean {
   return code === save.code || code === finish.code;

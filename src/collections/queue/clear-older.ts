@@ -1,0 +1,60 @@
+import type { Access } from "../member/access-types.ts";
+import { asBoolean } from "../member/write-helpers.ts";
+import { KIND } from "../state/index.ts";
+import {
+  CLEARED_STATES,
+  deleteInQueue,
+  type JobRecord,
+  type JobState,
+  type QueueCollection,
+} from "../state/queue/index.ts";
+import { type On, transact } from "../transaction.ts";
+import type { Queue } from "./types.ts";
+
+/** With ids of the maximum length, one transaction still fits into a command. */
+const BATCH_JOBS = 128;
+/** No job has this id. */
+const NO_JOB = "";
+
+/**
+ * Deletes the jobs that have reached an age. No index is sorted by age, so this node selects them, and deletes them in transactions that spare a job which
+ * was retried or replaced meanwhile.
+ *
+ * @returns their number
+ */
+export async function clearOlderJobs(
+  access: Access,
+  queue: Pick<Queue<unknown>, "name" | "delete">,
+  state: JobState | undefined,
+  ageMs: number,
+  signal: AbortSignal | undefined,
+): Promise<number> {
+  const { name } = queue;
+  const latestMs = access.env.clock.wallMs() - ageMs;
+  const isOld = (job: JobRecord | undefined): boolean =>
+    job !== undefined && (state ?? job.state) === job.state && (job.endedAtMs ?? job.addedAtMs) <= latestMs;
+  const read = (id?: string): QueueCollection | undefined =>
+    access.read(name, KIND.queue, id) as QueueCollection | undefined;
+  const deleteOld = async (ids: readonly string[]): Promise<number> => {
+    const run = (on: On): number => {
+      const old = ids.filter((id) => isOld(read(id)?.entries.get(id)));
+      const draft = on(queue);
+      for (const id of old) draft.delete(id);
+      return old.length;
+    };
+    return (await transact(access, run, { signal })).result;
+  };
+  // Once a command of its own is applied, this replica has every job that was there at the call.
+  await access.write(() => ({ operations: [deleteInQueue(name, NO_JOB)], resultOf: asBoolean }), { signal });
+  const capture = () =>
+    (state === undefined ? CLEARED_STATES : [state]).map((one) => read()?.indexes[one].capture() ?? []);
+  let [count, batch] = [0, [] as string[]];
+  for (const jobs of await access.until(capture, { signal })) {
+    for (const job of jobs) {
+      if (!isOld(job) || batch.push(job.id) < BATCH_JOBS) continue;
+      count += await deleteOld(batch);
+      batch = [];
+    }
+  }
+  return count + (await deleteOld(batch));
+}
