@@ -364,6 +364,41 @@ tests:
               description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
       - { eval_time: 5m, alertname: MosaikQueueHasNoWorker, exp_alerts: [] }
 
+  - name: the advisory problems of queues
+    interval: 1m
+    input_series:
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="mail",instance="a",problem="failed-jobs"}'
+        values: "1x6 0x2"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="hooks",instance="a",problem="queue-full"}'
+        values: "1x6 0x2"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="reports",instance="a",problem="schedule-stopped"}'
+        values: "1x6 0x2"
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MosaikFailedJobsPileUp
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: mail, severity: warning }
+            exp_annotations:
+              summary: "Failed jobs are piling up in queue mail of orders"
+              description: "Once they fill the queue or the group, `add` fails. Retry or delete them with `mosaik jobs`, or set `keepFailedCount`."
+      - { eval_time: 8m, alertname: MosaikFailedJobsPileUp, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikQueueFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: hooks, severity: warning }
+            exp_annotations:
+              summary: "Queue hooks of orders is at or near its memory limit"
+              description: "At the limit, it takes no new jobs. Add workers, delete failed jobs, or raise the `maxBytes` of the queue."
+      - { eval_time: 8m, alertname: MosaikQueueFull, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikScheduleStopped
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: reports, severity: warning }
+            exp_annotations:
+              summary: "A schedule in queue reports of orders has stopped"
+              description: "Its `next` threw. Find the error in the log, fix it, and call `schedule` again."
+      - { eval_time: 8m, alertname: MosaikScheduleStopped, exp_alerts: [] }
+
   - name: a backlog that fills its group
     interval: 1m
     input_series:

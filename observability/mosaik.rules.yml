@@ -84,6 +84,27 @@ groups:
         annotations:
           summary: "The collections of {{ $labels.group }}, which has job queues, use {{ $value | humanizePercentage }} of their memory limit"
           description: "At 75%, `add` fails. Add workers, delete failed jobs, or raise `maxBytes` on all voters."
+      - alert: MosaikFailedJobsPileUp
+        expr: max by (cluster, namespace, job, network, group, queue) (mosaik_queue_problem{problem="failed-jobs"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Failed jobs are piling up in queue {{ $labels.queue }} of {{ $labels.group }}"
+          description: "Once they fill the queue or the group, `add` fails. Retry or delete them with `mosaik jobs`, or set `keepFailedCount`."
+      - alert: MosaikQueueFull
+        expr: max by (cluster, namespace, job, network, group, queue) (mosaik_queue_problem{problem="queue-full"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ $labels.queue }} of {{ $labels.group }} is at or near its memory limit"
+          description: "At the limit, it takes no new jobs. Add workers, delete failed jobs, or raise the `maxBytes` of the queue."
+      - alert: MosaikScheduleStopped
+        expr: max by (cluster, namespace, job, network, group, queue) (mosaik_queue_problem{problem="schedule-stopped"}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A schedule in queue {{ $labels.queue }} of {{ $labels.group }} has stopped"
+          description: "Its `next` threw. Find the error in the log, fix it, and call `schedule` again."
       - alert: MosaikQueueHasNoWorker
         # A worker that any member knows of counts, so a member that lags raises no alert.
         expr: max by (cluster, namespace, job, network, group, queue) (mosaik_queue_jobs{state="waiting"}) > 0 and max by (cluster, namespace, job, network, group, queue) (mosaik_queue_workers + mosaik_queue_paused) == 0

@@ -28,6 +28,9 @@ export type ProblemCode =
   | "service-failing"
   | "no-server"
   | "no-worker"
+  | "failed-jobs"
+  | "queue-full"
+  | "schedule-stopped"
   | "duplicate-identity";
 
 /** A node's current problem. `message` describes what is wrong and how to fix it. */

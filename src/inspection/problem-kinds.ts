@@ -150,6 +150,21 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "always",
     timeline: (key) => [`queue \`${key}\` had jobs but no worker`, `queue \`${key}\` no longer waits for a worker`],
   },
+  "failed-jobs": {
+    severity: "advisory",
+    shared: "always",
+    timeline: (key) => [`failed jobs piled up in queue \`${key}\``, `failed jobs no longer fill queue \`${key}\``],
+  },
+  "queue-full": {
+    severity: "advisory",
+    shared: "always",
+    timeline: (key) => [`queue \`${key}\` was full`, `queue \`${key}\` is no longer full`],
+  },
+  "schedule-stopped": {
+    severity: "advisory",
+    shared: "always",
+    timeline: (key) => [`a schedule of queue \`${key}\` stopped`, `no schedule of queue \`${key}\` is stopped`],
+  },
   "duplicate-identity": {
     severity: "problem",
     shared: "never",

@@ -129,6 +129,11 @@ export const METRICS = {
   ),
   queueWorkers: gauge("queue_workers", "group, queue", "Workers of the queue on all nodes."),
   queuePaused: gauge("queue_paused", "group, queue", "1 while the queue is paused."),
+  queueProblem: gauge(
+    "queue_problem",
+    "group, queue, problem",
+    "1 while this node reports the problem, which is `failed-jobs`, `queue-full` or `schedule-stopped`.",
+  ),
   queueAttempts: counter(
     "queue_attempts_total",
     "group, queue, result",

@@ -169,7 +169,7 @@ export class NetworkMetrics {
     const queues = this.#registry.readOnce(read);
     const add = (metric: Metric, of: (stats: QueueStats) => number): (() => void) =>
       this.#registry.registerEach(metric, () => queues().map((one) => [{ queue: one.name }, of(one)]), { group });
-    const addBy = (metric: Metric, label: string, field: "counts" | "attempts"): (() => void) => {
+    const addBy = (metric: Metric, label: string, field: "counts" | "attempts" | "problems"): (() => void) => {
       const seriesOf = (one: QueueStats) =>
         Object.entries(one[field]).map(([value, count]) => [{ queue: one.name, [label]: value }, count] as const);
       return this.#registry.registerEach(metric, () => queues().flatMap(seriesOf), { group });
@@ -180,6 +180,7 @@ export class NetworkMetrics {
       add(METRICS.queueOldestWaiting, ({ oldestWaitingMs = 0 }) => oldestWaitingMs / 1_000),
       add(METRICS.queueWorkers, ({ workers }) => workers),
       add(METRICS.queuePaused, ({ isPaused }) => Number(isPaused)),
+      addBy(METRICS.queueProblem, "problem", "problems"),
     ];
   }
 

@@ -1,5 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import { JOB_STATES, type JobState, type QueueCollection } from "../state/queue/index.ts";
+import { QUEUE_PROBLEMS, type QueueProblem, type QueueProblems } from "./queue-problems.ts";
 
 /** Statistics about a job queue, as plain JSON. */
 export interface QueueNumbers {
@@ -34,6 +35,8 @@ export function lacksWorker({ indexes, isPaused }: QueueCollection): boolean {
 export interface QueueStats extends QueueNumbers {
   /** How this node's attempts have ended. */
   readonly attempts: Readonly<{ done: number; failed: number }>;
+  /** 1 for each advisory problem that this node reports for it. */
+  readonly problems: Readonly<Record<QueueProblem, number>>;
 }
 
 /** The label for all queues beyond `LIMITS.queuesInMetricsMax`. */
@@ -45,7 +48,12 @@ const OTHER_QUEUES = "(others)";
  */
 export class QueueMeter {
   readonly #labeled = new Set<string>();
+  readonly #problems: Pick<QueueProblems, "has">;
   #hasOthers = false;
+
+  constructor(problems: Pick<QueueProblems, "has">) {
+    this.#problems = problems;
+  }
 
   read(
     queues: ReadonlyMap<string, QueueCollection>,
@@ -55,6 +63,7 @@ export class QueueMeter {
     const statsOf = (name: string): QueueStats => ({
       ...queueNumbers(name, queues.get(name), wallMs),
       attempts: attempts.get(name) ?? { done: 0, failed: 0 },
+      problems: byProblem((code) => Number(this.#problems.has(code, name))),
     });
     let others = { ...statsOf(""), name: OTHER_QUEUES };
     for (const name of new Set([...attempts.keys(), ...queues.keys()])) {
@@ -77,5 +86,10 @@ function sumOf(a: QueueStats, b: QueueStats): QueueStats {
     isPaused: a.isPaused || b.isPaused,
     oldestWaitingMs: Math.max(a.oldestWaitingMs ?? 0, b.oldestWaitingMs ?? 0),
     attempts: { done: a.attempts.done + b.attempts.done, failed: a.attempts.failed + b.attempts.failed },
+    problems: byProblem((code) => Math.max(a.problems[code], b.problems[code])),
   };
+}
+
+function byProblem(numberOf: (code: QueueProblem) => number): QueueStats["problems"] {
+  return Object.fromEntries(QUEUE_PROBLEMS.map((code) => [code, numberOf(code)])) as QueueStats["problems"];
 }

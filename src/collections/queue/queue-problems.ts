@@ -1,0 +1,118 @@
+import type { ProblemReporter } from "../../env/index.ts";
+import type { CollectionsState } from "../state/index.ts";
+import { backlogBytesLeft, type QueueCollection } from "../state/queue/index.ts";
+import type { StoppedSchedule } from "./task-host.ts";
+
+export const QUEUE_PROBLEMS = ["failed-jobs", "queue-full", "schedule-stopped"] as const;
+export type QueueProblem = (typeof QUEUE_PROBLEMS)[number];
+
+/** A problem starts at the share `from`, and lasts down to `until`. `addMany` and followers already wait at 7/8 of a queue's limit. */
+const FULL = { from: 0.8, until: 0.7 } as const;
+/** The share that failed jobs have taken of the memory that `add` would have without them. */
+const FAILED = { from: 1 / 3, until: 1 / 4 } as const;
+/** Below this share of the limit, failed jobs are not why it is near. */
+const FAILED_SHARE_MIN = 1 / 32;
+/** The most problems of one code in one group, so that they leave room for the node's others. */
+const REPORTED_MAX = 16;
+
+export interface QueueProblemsOptions {
+  readonly group: string;
+  readonly problems: ProblemReporter;
+  /** The `maxBytes` of the queues, as this process has defined them. */
+  readonly limits: ReadonlyMap<string, number>;
+  readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
+}
+
+/** Reports the advisory problems of one group's queues. */
+export class QueueProblems {
+  readonly #o: QueueProblemsOptions;
+  /** The queues that have each problem. */
+  readonly #open: Record<QueueProblem, ReadonlyMap<string, string>> = {
+    "failed-jobs": NONE,
+    "queue-full": NONE,
+    "schedule-stopped": NONE,
+  };
+
+  constructor(options: QueueProblemsOptions) {
+    this.#o = options;
+  }
+
+  has(code: QueueProblem, queue: string): boolean {
+    return this.#open[code].has(queue);
+  }
+
+  /** Called once per second while the member is online. */
+  check(state: CollectionsState): void {
+    if (state.queues.size === 0) return this.stop();
+    this.#report("failed-jobs", this.#failedJobs(state));
+    this.#report("queue-full", this.#fullQueues(state));
+    this.#report("schedule-stopped", this.#stoppedSchedules(state));
+  }
+
+  stop(): void {
+    for (const code of QUEUE_PROBLEMS) this.#report(code, NONE);
+  }
+
+  /** @param messages - by queue */
+  #report(code: QueueProblem, messages: ReadonlyMap<string, string>): void {
+    const { problems } = this.#o;
+    const open = messages.size <= REPORTED_MAX ? messages : new Map([...messages].slice(0, REPORTED_MAX));
+    for (const name of this.#open[code].keys()) if (!open.has(name)) problems.end(code, name);
+    for (const [name, message] of open) problems.begin(code, name, message);
+    this.#open[code] = open;
+  }
+
+  #failedJobs(state: CollectionsState): Map<string, string> {
+    const { group } = this.#o;
+    const failing = [...state.queues.values()].filter(({ failedBytes }) => failedBytes > 0);
+    const allBytes = failing.reduce((sum, { failedBytes }) => sum + failedBytes, 0);
+    const messages = new Map<string, string>();
+    for (const queue of failing) {
+      const { name, failedBytes, backlogBytes } = queue;
+      const share = this.has("failed-jobs", name) ? FAILED.until : FAILED.from;
+      const isCrowding = (bytes: number, leftBytes: number, bytesMax: number): boolean =>
+        bytes >= bytesMax * FAILED_SHARE_MIN && bytes >= share * (bytes + leftBytes);
+      const bytesMax = this.#bytesMaxOf(queue);
+      // Of several queues that fill the group together, the larger ones are named.
+      const fillsGroup =
+        2 * failedBytes * failing.length >= allBytes && isCrowding(allBytes, backlogBytesLeft(state), state.bytesMax);
+      if (!fillsGroup && !(bytesMax > 0 && isCrowding(failedBytes, bytesMax - backlogBytes, bytesMax))) continue;
+      const text = `failed jobs are piling up in queue \`${name}\` of group \`${group}\`, and \`add\` fails once they fill the ${fillsGroup ? "group" : "queue"}`;
+      const command = `mosaik jobs delete ${shellWord(`${group}/${name}`)} --failed`;
+      messages.set(name, `${text}: retry them, clear them with \`${command}\`, or set \`keepFailedCount\``);
+    }
+    return messages;
+  }
+
+  #fullQueues({ queues }: CollectionsState): Map<string, string> {
+    const messages = new Map<string, string>();
+    for (const [name, queue] of queues) {
+      const bytesMax = this.#bytesMaxOf(queue);
+      if (bytesMax === 0 || queue.backlogBytes < bytesMax * (this.has("queue-full", name) ? FULL.until : FULL.from))
+        continue;
+      const text = `queue \`${name}\` of group \`${this.#o.group}\` is at or near its \`maxBytes\` of ${bytesMax}, where it takes no new jobs`;
+      messages.set(name, `${text}: add workers, delete failed jobs, or raise the queue's \`maxBytes\``);
+    }
+    return messages;
+  }
+
+  #stoppedSchedules({ queues }: CollectionsState): Map<string, string> {
+    const messages = new Map<string, string>();
+    for (const { task, id } of this.#o.stoppedSchedules.values()) {
+      if (messages.has(task.queue) || queues.get(task.queue)?.mark(false, id) === undefined) continue;
+      const text = `the schedule \`${id}\` in queue \`${task.queue}\` of group \`${this.#o.group}\` has stopped, because its \`next\` threw`;
+      messages.set(task.queue, `${text}: find the error in the log, fix it, and call \`schedule\` again`);
+    }
+    return messages;
+  }
+
+  #bytesMaxOf(queue: QueueCollection): number {
+    return this.#o.limits.get(queue.name) ?? queue.workersBytesMax;
+  }
+}
+
+const NONE: ReadonlyMap<string, string> = new Map();
+
+function shellWord(text: string): string {
+  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
