@@ -10,12 +10,17 @@ const PAST = { retry: "retried", cancel: "cancelled", delete: "deleted", unsched
 
 type AnyQueue = Queue<unknown, unknown>;
 
-/** @param name - GROUP/QUEUE @param given - the ids, or undefined for all failed jobs */
+/**
+ * @param name - GROUP/QUEUE
+ * @param given - the ids, or undefined for all failed jobs
+ * @param filter - what `delete` deletes instead, if there are no ids
+ */
 export function changeJobs(
   call: Pick<CliCall, "settings" | "signals" | "output">,
   action: keyof typeof PAST,
   name: string,
   given: readonly string[] | undefined,
+  filter: Parameters<AnyQueue["clear"]>[0] = { state: "failed" },
 ): Promise<number> {
   const { signals, output } = call;
   return asPeer(call, {}, async (network) => {
@@ -30,7 +35,7 @@ export function changeJobs(
     const summaryOf = (count: number): string => `${PAST[action]} ${count} ${nounOf(action)}${count === 1 ? "" : "s"}`;
     if (action === "delete" && given === undefined) {
       // Deleting by id would also delete a job that another process has retried meanwhile.
-      const count = await queue.clear({ state: "failed", signal: signals.asked });
+      const count = await queue.clear({ ...filter, signal: signals.asked });
       output.print({ changed: count }, summaryOf(count));
       return EXIT.done;
     }

@@ -27,9 +27,7 @@ interface Reading {
 
 export async function listJobs(call: JobsCall, group: string, name: string): Promise<number> {
   const { values, output } = call;
-  const { state } = values;
-  if (state !== undefined && !(JOB_COLUMNS as readonly string[]).includes(state))
-    throw wrongUsage(`\`--state\` must be one of ${JOB_COLUMNS.join(", ")}`);
+  const state = stateIn(values.state);
   if (state === undefined && values.offset !== undefined) throw wrongUsage("`--offset` requires `--state`");
   const offset = integerOf("offset", values.offset, 0, 0, 2 ** 32);
   const limit = integerOf("limit", values.limit, state === undefined ? 5 : 20, 1, LIMIT_MAX);
@@ -197,4 +195,12 @@ function integerOf(option: string, text: string | undefined, fallback: number, m
   if (text === undefined) return fallback;
   if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
   throw wrongUsage(`\`--${option}\` must be an integer from ${min} to ${max}`);
+}
+
+/** Reads `--state`. @throws `CliFailure` */
+export function stateIn(text: string | undefined): (typeof JOB_COLUMNS)[number] | undefined {
+  const state = JOB_COLUMNS.find((one) => one === text);
+  if (state === undefined && text !== undefined)
+    throw wrongUsage(`\`--state\` must be one of ${JOB_COLUMNS.join(", ")}`);
+  return state;
 }

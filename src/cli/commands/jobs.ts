@@ -1,15 +1,17 @@
 import { LIMITS } from "../../env/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { wrongUsage } from "../cli-failure.ts";
+import { durationMs } from "../settings.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
 import { changeJobs } from "./jobs-change.ts";
-import { listJobs, listSchedules, showJob } from "./jobs-read.ts";
+import { listJobs, listSchedules, showJob, stateIn } from "./jobs-read.ts";
 
 const OPTIONS = {
-  state: { type: "string", value: "NAME", help: "list: only jobs in this state, such as failed" },
+  state: { type: "string", value: "NAME", help: "list, delete: only jobs in this state, such as done" },
   limit: { type: "string", value: "20", help: "list, schedules: rows (list without --state: 5)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
+  "older-than": { type: "string", value: "7d", help: "delete: only jobs of at least this age" },
   weak: { type: "boolean", help: "list, show, schedules: read even without a quorum" },
   typed: TYPED_OPTION,
 } as const;
@@ -20,7 +22,7 @@ const ACTIONS: Readonly<Record<string, readonly (keyof JobsOptions)[]>> = {
   show: ["weak", "typed"],
   retry: ["failed"],
   cancel: [],
-  delete: ["failed"],
+  delete: ["failed", "state", "older-than"],
   schedules: ["limit", "offset", "weak"],
   unschedule: [],
 };
@@ -35,6 +37,8 @@ export const jobs = defineCommand({
 restarts failed or cancelled jobs, and makes delayed ones due. \`cancel\` ends jobs, even
 running ones, and \`delete\` also removes them. \`schedules\` lists the queue's schedules,
 and \`unschedule\` removes some. Each action that changes a queue replicates the group.
+
+A job's age counts from when it ended, or else from when it was added.
 
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 a
 change was sent but its outcome is unknown.`,
@@ -70,6 +74,14 @@ change was sent but its outcome is unknown.`,
     if (action === "show") {
       if (id === undefined || ids.length > 1) throw wrongUsage("`show` takes exactly one ID");
       return showJob(call, group, queue, id);
+    }
+    if (action === "delete") {
+      const { failed, state = failed ? "failed" : undefined, "older-than": age } = call.values;
+      if (failed && state !== "failed") throw wrongUsage("`--failed` means `--state failed`: pass only one of them");
+      if ((id === undefined) === (state === undefined && age === undefined))
+        throw wrongUsage("`delete` takes either IDs or `--failed`, `--state` or `--older-than`");
+      const filter = { state: stateIn(state), olderThanMs: durationMs("older-than", age) };
+      return changeJobs(call, action, name, id === undefined ? undefined : ids, filter);
     }
     if (allowed.includes("failed") && call.values.failed === (id !== undefined))
       throw wrongUsage(`\`${action}\` takes either IDs or \`--failed\``);

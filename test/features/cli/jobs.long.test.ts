@@ -189,6 +189,23 @@ describe("mosaik jobs", () => {
     equal((await mosaik("jobs", "schedules", "shop/reports")).stdout, "no schedules\n");
   });
 
+  it("deletes jobs by state and age", async () => {
+    const aged = group.collection(defineQueue<number>("aged"));
+    await fail(aged, 1, ["a", "b"], new Error("down"));
+    await aged.add(1, { id: "x" });
+    const remove = (...args: string[]) => mosaik("jobs", "delete", "shop/aged", ...args);
+    equal((await remove("--failed", "--older-than", "1h")).stdout, "deleted 0 jobs\n");
+    equal((await remove("--state", "failed", "--older-than", "1ms")).stdout, "deleted 2 jobs\n");
+    for (const args of [
+      ["x", "--older-than", "1h"],
+      ["--older-than", "5"],
+      ["--state", "old"],
+      ["--failed", "--state", "done"],
+    ])
+      equal((await remove(...args)).exitCode, 2, args.join(" "));
+    equal(aged.get("x")?.state, "waiting");
+  });
+
   it("says what is wrong with an id", async () => {
     match((await mosaik("jobs", "retry", "shop/mail", "\ufeffb")).stderr, /`\\ufeffb` was not found/);
     match((await mosaik("jobs", "show", "shop/mail", "x".repeat(1_100))).stderr, /an ID must .* got 1100/);
