@@ -75,6 +75,8 @@ export type JobInvariantName =
   | "job-results"
   | "job-schedule"
   | "job-follows"
+  | "job-neighbors"
+  | "job-fairness"
   | "job-after";
 
 /** Names of the invariants of scaling. */

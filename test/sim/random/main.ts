@@ -15,6 +15,7 @@ import {
   runSeedJobs,
   runSeedMixed,
   runSeedNodes,
+  runSeedOutage,
   runSeedScaling,
   runSeedServices,
   runSeedStreams,
@@ -39,8 +40,8 @@ const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [
 
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
-and every third scales a service up and down.
---story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, jobs or scaling;
+every twentieth lets all jobs fail for an hour, and every third scales a service up and down.
+--story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, jobs, outage or scaling;
 mixed, collections and jobs next to members of the latest release, which needs the git history;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
@@ -54,6 +55,7 @@ const PARTS = [
   "collections",
   "histories",
   "jobs",
+  "outage",
   "scaling",
   "mixed",
   "streams",
@@ -148,6 +150,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "collections") return runSeedCollections;
   if (name === "histories") return runSeedHistories;
   if (name === "jobs") return runSeedJobs;
+  if (name === "outage") return runSeedOutage;
   if (name === "scaling") return runSeedScaling;
   if (name === "mixed") return runSeedMixed;
   if (name === "streams") return runSeedStreams;

@@ -7,7 +7,7 @@ import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import { runHistories } from "./histories/index.ts";
-import { runJobs } from "./jobs/index.ts";
+import { runJobs, runOutage } from "./jobs/index.ts";
 import type { RunStyle } from "./nodes/plan.ts";
 import { runNodes } from "./nodes/run.ts";
 import { runCore } from "./raft/index.ts";
@@ -16,6 +16,7 @@ import { runServices } from "./services/index.ts";
 import { runStreams } from "./streams/index.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
+const SEEDS_PER_OUTAGE_RUN = 20;
 const SEEDS_PER_SCALING_RUN = 3;
 
 /** The report of one seed. */
@@ -36,7 +37,7 @@ export type SeedRunner = (seed: number, keepTrace: boolean) => Promise<SeedRepor
 /**
  * Runs one seed in five parts. The first two are core runs, of Raft and of gossip, where messages are lost, doubled and reordered. The third is a
  * node run, where whole nodes talk over byte streams. The last two are a collections run and a history run, on whole nodes as well. Every
- * fifth seed also has a job run, and every third a scaling run.
+ * fifth seed also has a job run, every twentieth an outage of jobs, and every third a scaling run.
  *
  * The faults and operations of the report are those of the node run. The trace is that of all parts, one after the other.
  */
@@ -52,10 +53,14 @@ export const runSeed: SeedRunner = async (seed, keepTrace) => {
   const histories = collections?.verdict === "ok" ? await runHistories(seed, { keepTrace, onTrace }) : undefined;
   const hasJobs = histories?.verdict === "ok" && seed % SEEDS_PER_JOB_RUN === 0;
   const jobs = hasJobs ? await runJobs(seed, { keepTrace, onTrace }) : undefined;
-  const hasScaling = (jobs ?? histories)?.verdict === "ok" && seed % SEEDS_PER_SCALING_RUN === 0;
+  const hasOutage = jobs?.verdict === "ok" && seed % SEEDS_PER_OUTAGE_RUN === 0;
+  const outage = hasOutage ? await runOutage(seed, { keepTrace, onTrace }) : undefined;
+  const hasScaling = (outage ?? jobs ?? histories)?.verdict === "ok" && seed % SEEDS_PER_SCALING_RUN === 0;
   const scaling = hasScaling ? await runScaling(seed, { keepTrace, onTrace }) : undefined;
-  const { verdict, invariant, reason } = scaling ?? jobs ?? histories ?? collections ?? nodes;
-  const parts = [raft, gossip, nodes, collections, histories, jobs, scaling].filter((part) => part !== undefined);
+  const { verdict, invariant, reason } = scaling ?? outage ?? jobs ?? histories ?? collections ?? nodes;
+  const parts = [raft, gossip, nodes, collections, histories, jobs, outage, scaling].filter(
+    (part) => part !== undefined,
+  );
   return {
     ...nodes,
     verdict,
@@ -85,6 +90,10 @@ export const runSeedHistories: SeedRunner = async (seed, keepTrace) => {
 
 export const runSeedJobs: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runJobs(seed, { keepTrace })), core: undefined };
+};
+
+export const runSeedOutage: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runOutage(seed, { keepTrace })), core: undefined };
 };
 
 export const runSeedScaling: SeedRunner = async (seed, keepTrace) => {
