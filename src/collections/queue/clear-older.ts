@@ -44,7 +44,7 @@ export async function clearOlderJobs(
     };
     return (await transact(access, run, { signal })).result;
   };
-  // Once a command of its own is applied, this replica has every job that was there at the call.
+  // Once this command is applied, the replica has every job that was there at the call.
   await access.write(() => ({ operations: [deleteInQueue(name, NO_JOB)], resultOf: asBoolean }), { signal });
   const capture = () =>
     (state === undefined ? CLEARED_STATES : [state]).map((one) => read()?.indexes[one].capture() ?? []);

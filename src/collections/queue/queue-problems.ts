@@ -44,22 +44,26 @@ export class QueueProblems {
   /** Called once per second while the member is online. */
   check(state: CollectionsState): void {
     if (state.queues.size === 0) return this.stop();
-    this.#report("failed-jobs", this.#failedJobs(state));
-    this.#report("queue-full", this.#fullQueues(state));
-    this.#report("schedule-stopped", this.#stoppedSchedules(state));
+    const { problems } = this.#o;
+    for (const [name, text] of this.#replace("failed-jobs", this.#failedJobs(state)))
+      problems.begin("failed-jobs", name, text);
+    for (const [name, text] of this.#replace("queue-full", this.#fullQueues(state)))
+      problems.begin("queue-full", name, text);
+    for (const [name, text] of this.#replace("schedule-stopped", this.#stoppedSchedules(state)))
+      problems.begin("schedule-stopped", name, text);
   }
 
   stop(): void {
-    for (const code of QUEUE_PROBLEMS) this.#report(code, NONE);
+    for (const code of QUEUE_PROBLEMS) this.#replace(code, NONE);
   }
 
-  /** @param messages - by queue */
-  #report(code: QueueProblem, messages: ReadonlyMap<string, string>): void {
+  /** Ends the problems that are over. @param messages - by queue @returns those to report */
+  #replace(code: QueueProblem, messages: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const { problems } = this.#o;
     const open = messages.size <= REPORTED_MAX ? messages : new Map([...messages].slice(0, REPORTED_MAX));
     for (const name of this.#open[code].keys()) if (!open.has(name)) problems.end(code, name);
-    for (const [name, message] of open) problems.begin(code, name, message);
     this.#open[code] = open;
+    return open;
   }
 
   #failedJobs(state: CollectionsState): Map<string, string> {
