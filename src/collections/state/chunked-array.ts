@@ -1,10 +1,13 @@
 /** A longer chunk is split. */
 const CHUNK_MAX = 512;
 
+/** An owner is a number, because a queue has twenty sequences, and an object for each would add a fifth to its memory. */
+let lastOwner = 0;
+
 interface Chunk<T> {
   readonly items: T[];
   /** The only sequence that may change the chunk. Others copy it first. */
-  readonly owner: object;
+  readonly owner: number;
 }
 
 /** The place behind the first `at` items of a chunk. The end is `at` 0 of the chunk after the last one. */
@@ -25,7 +28,7 @@ export class ChunkedArray<T> implements Iterable<T> {
   #chunks: Chunk<T>[] = [];
   /** Other sequences have the same array of chunks. */
   #isShared = false;
-  #owner: object = {};
+  #owner = ++lastOwner;
   #length = 0;
   /** The index of each chunk's first item. Undefined after a change of the chunks themselves, until it is needed. */
   #starts: number[] | undefined;
@@ -140,7 +143,7 @@ export class ChunkedArray<T> implements Iterable<T> {
   /** From now on all chunks have to be copied before they change. */
   #markShared(): Chunk<T>[] {
     this.#isShared = true;
-    this.#owner = {};
+    this.#owner = ++lastOwner;
     return this.#chunks;
   }
 

@@ -10,6 +10,9 @@ import { ceilingBytesMax, FINISHED_SHARE } from "./memory-budget.ts";
 import { NO_STARTS } from "./rate-limit.ts";
 import type { JobRecord, KeepCounts, Retention } from "./records.ts";
 
+/** Done jobs keep this share of the group even above the ceiling, so that their results can still be read in a group that maps have nearly filled. */
+const LATEST_SHARE = 1 / 256;
+
 /** The leader's `expire` for a queue. @param key - one of `ALARM`, or the id of a worker */
 export function expireInQueue(store: Store, name: string, key: Key): void {
   QueueEdit.run(store, name, (edit) => {
@@ -76,7 +79,9 @@ export function dropFinished(
   const { store, queue } = edit;
   dropBeyondCounts(edit, keepCounts);
   if (bytesMax > 0) shrink(edit, shareOf(store, bytesMax, 2 * bytesMax - queue.backlogBytes));
-  const budget = shareOf(store, store.bytesMax, ceilingBytesMax(store.bytesMax) - store.bytes + store.finishedJobBytes);
+  const otherBytes = store.bytes - store.finishedJobBytes;
+  const latestBytes = Math.min(store.bytesMax * LATEST_SHARE, (store.bytesMax - otherBytes) / 2);
+  const budget = shareOf(store, store.bytesMax, Math.max(ceilingBytesMax(store.bytesMax) - otherBytes, latestBytes));
   if (store.finishedJobBytes <= budget) return;
   // Finding the queues takes a step for each collection, so it frees a little more than it must.
   const target = budget * (1 - FINISHED_SHARE);
