@@ -132,7 +132,7 @@ export const METRICS = {
   queueProblem: gauge(
     "queue_problem",
     "group, queue, problem",
-    "1 while this node reports the problem, which is `failed-jobs`, `queue-full` or `schedule-stopped`.",
+    "1 while this node reports an advisory problem, such as `failed-jobs`.",
   ),
   queueAttempts: counter(
     "queue_attempts_total",
