@@ -213,3 +213,24 @@ scenario(
   },
   SEEDS,
 );
+
+scenario(
+  "at version 2, jobs that reuse an id and a value within a millisecond get different idempotency keys",
+  async (nodes) => {
+    const older = (await nodes.start("old")).groups.join("shop", { machine: Older, expect: 2 });
+    const group = (await nodes.start("ada")).collections.join("shop", { expect: 2 });
+    await group.collection(defineMap<string, number>("map")).set("a", 1);
+    // A single voter commits without a round trip.
+    await older.leave();
+    const pages = group.collection(defineQueue<null>("pages"));
+    const keys: string[] = [];
+    pages.work(({ id, idempotencyKey, finish }) => {
+      const isLast = keys.push(idempotencyKey) === 50;
+      return finish((on) => void (isLast || on(pages).add(null, { id, replace: true })));
+    });
+    await pages.add(null, { id: "export" });
+    await soon(nodes, () => pages.get("export")?.state === "done");
+    equal(new Set(keys).size, 50);
+  },
+  SEEDS,
+);
