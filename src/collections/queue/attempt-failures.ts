@@ -16,7 +16,7 @@ export class AttemptFailures {
 
   constructor(clock: Clock) {
     this.noRoom = new PostponedJobs(clock, NO_ROOM_DELAY_MS_MAX);
-    this.undecodable = new PostponedJobs(clock, UNDECODABLE_DELAY_MS_MAX);
+    this.undecodable = new PostponedJobs(clock, UNDECODABLE_DELAY_MS_MAX, true);
   }
 
   onStart(job: JobRecord): void {

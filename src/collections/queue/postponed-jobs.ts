@@ -21,10 +21,17 @@ export class PostponedJobs {
   readonly #jobs = new Map<string, Postponed>();
   /** When `#jobs` became full. The jobs that it cannot hold are taken to have waited since then. */
   #fullSinceMs: number | undefined;
+  readonly #isLocal: boolean;
+  /** When one of these jobs was last found to be done. */
+  #doneMs = Number.NEGATIVE_INFINITY;
 
-  /** @param delayMsMax - a job waits half as long as it has waited so far, up to this bound */
-  constructor(clock: Clock, delayMsMax: number) {
+  /**
+   * @param delayMsMax - a job waits half as long as it has waited so far, up to this bound
+   * @param isLocal - other workers may not have the obstacle, so the ten minutes start over whenever they complete one of these jobs
+   */
+  constructor(clock: Clock, delayMsMax: number, isLocal = false) {
     this.#clock = clock;
+    this.#isLocal = isLocal;
     this.#delayMsMax = delayMsMax;
   }
 
@@ -44,7 +51,7 @@ export class PostponedJobs {
   nextDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEndedJobs(queue);
     const waitedMs = this.#recordPostponedJob(job);
-    if (waitedMs >= GRACE_MS) return undefined;
+    if (waitedMs >= GRACE_MS && !(this.#isLocal && this.#nowMs - this.#doneMs < GRACE_MS)) return undefined;
     return Math.ceil(Math.min(Math.max(DELAY_MS_MIN, waitedMs / 2), this.#delayMsMax));
   }
 
@@ -65,6 +72,7 @@ export class PostponedJobs {
       const job = queue?.entries.get(postponed.id);
       this.#jobs.delete(name);
       if (job?.addedAtMs === postponed.addedAtMs && !job.hasEnded) return void this.#jobs.set(name, postponed);
+      if (job === undefined || job.state === "done") this.#doneMs = this.#nowMs;
     }
   }
 
