@@ -76,6 +76,8 @@ export const LIMITS = {
   /** The receive window of a multiplexed stream, and its minimum on a slow connection. */
   carriedWindowBytes: 256 * KiB,
   carriedWindowBytesMin: 32 * KiB,
+  /** The receive window of a service's multiplexed stream, which is about what TCP buffers for a dedicated connection. */
+  carriedServiceWindowBytes: 4 * MiB,
   /**
    * Bytes that one multiplexed stream sends before it yields to the others. With its header, such a frame is one TLS
    * record, so it arrives in one buffer.

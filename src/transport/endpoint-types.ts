@@ -1,5 +1,6 @@
 import type { PeerId } from "../identity/index.ts";
 import type { AcceptDecision, HelloSections, Link, LinkClose, ReceivedHello } from "../wire/index.ts";
+import type { CarrierKind } from "./multiplexer/carrier-kinds.ts";
 import type { Address, Circuit, PeerAddress, Protocol } from "./types.ts";
 
 /** The limits, versions and callbacks of one protocol. */
@@ -15,6 +16,8 @@ export interface ProtocolHandler {
    * has a dedicated connection.
    */
   readonly carriedFeature?: number;
+  /** In place of `carriedFeature`: the links share carriers of this kind, and the dialer knows which peers accept those (`isCarried`). */
+  readonly carrier?: CarrierKind;
   /** True if the protocol accepts links from peers that the `Gate` does not admit, and validates them before sending anything. */
   readonly evaluatesItself?: boolean;
   /** The links may use the places that relays reserve. */

@@ -27,8 +27,8 @@ import { type CircuitSource, type Endpoint, type Gate, LinkRefused, type Protoco
 import { LinkSecrets } from "./link-secrets.ts";
 import { CarriedStream } from "./multiplexer/carried-stream.ts";
 import type { Carrier } from "./multiplexer/carrier.ts";
+import { GROUP_CARRIER, isCarrier } from "./multiplexer/carrier-kinds.ts";
 import { CarriedHandshakes, Carriers } from "./multiplexer/carriers.ts";
-import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
 import { withProgress } from "./route-race.ts";
 import { Routes, setNewest, type Ways } from "./routes.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
@@ -124,7 +124,8 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #reached = new Map<PeerId, Address>();
   readonly #handshakes = new OpenWaits();
   readonly #limiter: DialLimiter;
-  readonly #carriers: Carriers;
+  /** By the protocol of the links that they carry. */
+  readonly #carriers = new Map<Protocol, Carriers>();
   readonly #carriedHandshakes = new CarriedHandshakes();
   readonly #secrets: LinkSecrets;
   readonly #refusals: ConfigMismatchReporter;
@@ -146,11 +147,6 @@ class LinkEndpoint implements CountingEndpoint {
       cut: (peer, code, reason) => this.cut(peer, () => ({ code, reason })),
     });
     this.#limiter = new DialLimiter(options.env);
-    this.#carriers = new Carriers({
-      env: options.env,
-      isCarried: (protocol) => this.#multiplexFeatureOf(protocol) !== 0,
-      onStream: (stream) => this.#onMultiplexedStream(stream),
-    });
     const { clock } = options.env;
     const problems = options.problems ?? new Problems(clock, options.logger);
     this.#refusals = new ConfigMismatchReporter(clock, problems);
@@ -166,7 +162,7 @@ class LinkEndpoint implements CountingEndpoint {
       watchedLinks: () => [...this.#links].filter(({ protocol }) => this.#handlers.get(protocol)?.watchesExits),
       answersDirectly: (...target) => this.#probeDirectly(...target),
       onDirect: (peer) => {
-        this.#carriers.retireRelayed(peer);
+        for (const carriers of this.#carriers.values()) carriers.retireRelayed(peer);
         for (const handler of this.#handlers.values()) handler.onDirect?.(peer);
       },
     });
@@ -222,9 +218,9 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   cut(peer: PeerId, closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void {
-    const isCarrier = ({ protocol }: Link): number => Number(protocol === CARRIER_PROTOCOL);
+    const rank = (link: Link): number => Number(isCarrier(link));
     // Carriers close last, because the close frames of the other links travel over them.
-    for (const link of [...(this.#linksByPeer.get(peer) ?? [])].sort((a, b) => isCarrier(a) - isCarrier(b))) {
+    for (const link of [...(this.#linksByPeer.get(peer) ?? [])].sort((a, b) => rank(a) - rank(b))) {
       const { code, reason } = closeOf(link);
       void link.close(code, reason, CUT_TIMEOUT_MS);
     }
@@ -234,21 +230,16 @@ class LinkEndpoint implements CountingEndpoint {
     assert(!this.#isListening, "protocols must be registered before the endpoint listens");
     assert(!this.#handlers.has(protocol), "a protocol must have only one handler");
     this.#handlers.set(protocol, handler);
-    if (this.#multiplexFeatureOf(protocol) === 0 || this.#handlers.has(CARRIER_PROTOCOL)) return;
-    this.#handlers.set(CARRIER_PROTOCOL, {
-      frameBytesMax: LIMITS.carrierFrameBytesMax,
-      // Bytes that wait on the carrier delay all its streams.
-      highWaterBytes: LIMITS.streamHighWaterBytes,
-      versionMin: 1,
-      versionMax: 1,
-      features: 0,
-      isEssential: true,
-      accept: (_, { remoteId }) =>
-        this.#carriers.isCrowded(remoteId)
-          ? { refuse: CLOSE.overloaded, reason: "too many multiplexed connections" }
-          : { payload: NOTHING },
-      onLink: (link) => this.#carriers.add(link),
+    const kind = handler.carrier ?? (this.#multiplexFeatureOf(protocol) === 0 ? undefined : GROUP_CARRIER);
+    if (kind === undefined) return;
+    const carriers = new Carriers({
+      env: this.#options.env,
+      kind,
+      isCarried: (inner) => inner === protocol,
+      onStream: (stream) => this.#onMultiplexedStream(stream),
     });
+    this.#carriers.set(protocol, carriers);
+    this.handle(kind.protocol, handlerOf(carriers));
   }
 
   async listen(): Promise<void> {
@@ -327,9 +318,7 @@ class LinkEndpoint implements CountingEndpoint {
     const deadlineUs = clock.monotonicUs() + LIMITS.closeTimeoutMs * 1000;
     // Carriers close last, because the close frames of the other links travel over them.
     for (const areCarriers of [false, true]) {
-      const links = [...this.#links].filter(
-        ({ remoteId, protocol }) => remoteId === peer && (protocol === CARRIER_PROTOCOL) === areCarriers,
-      );
+      const links = [...this.#links].filter((link) => link.remoteId === peer && isCarrier(link) === areCarriers);
       const leftMs = Math.max(1, (deadlineUs - clock.monotonicUs()) / 1000);
       await Promise.all(links.map((link) => link.close(CLOSE.gracefulShutdown, "the node is shutting down", leftMs)));
     }
@@ -350,23 +339,29 @@ class LinkEndpoint implements CountingEndpoint {
   /** Opens a link over a dedicated connection, or over a carrier. */
   async #dialLink(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     const { id } = peer;
-    if (id === undefined || options.isCarried !== true) return this.#dialDedicated(peer, protocol, options);
-    const hasCarrier = (): boolean => this.#carriers.find(id) !== undefined || this.#carriers.isDialling(id);
+    const carriers = options.isCarried === true ? this.#carriers.get(protocol) : undefined;
+    if (id === undefined || carriers === undefined) return this.#dialDedicated(peer, protocol, options);
+    // Links without `onDirect` stay relayed, but new ones need not join them.
+    if (this.#handlers.get(protocol)?.onDirect === undefined && this.#routes.hasReached(id)) carriers.retireRelayed(id);
+    const hasCarrier = (): boolean => carriers.find(id) !== undefined || carriers.isDialling(id);
     if (!this.#allowsMultiplexing(id, protocol) || !hasCarrier()) {
       const link = await this.#limiter.run(turnOf(peer, protocol, options), async (onAnswer) => {
         // Another link may have shown that the peer allows it while this dial waited for its turn.
         if (!this.#allowsMultiplexing(id, protocol))
           return this.#dialDirectOrRelayed(peer, protocol, { ...options, onAnswer });
-        if (!hasCarrier()) await orAborted(this.#getOrDialCarrier(peer, id, onAnswer), options.signal);
+        if (!hasCarrier()) await orAborted(this.#getOrDialCarrier(carriers, peer, id, onAnswer), options.signal);
         return undefined;
       });
       if (link !== undefined) return link;
     }
-    return this.#dialMultiplexed(peer, id, protocol, options);
+    options.signal.throwIfAborted();
+    const carrier = await orAborted(this.#getOrDialCarrier(carriers, peer, id, noop), options.signal);
+    return this.#dialMultiplexed(carrier, protocol, options);
   }
 
-  /** True if another link of this protocol shows that the peer allows carriers for it. */
+  /** True if another link of this protocol shows that the peer allows carriers for it, or if the dialer knows that. */
   #allowsMultiplexing(peer: PeerId, protocol: Protocol): boolean {
+    if (this.#handlers.get(protocol)?.carrier !== undefined) return true;
     const feature = this.#multiplexFeatureOf(protocol);
     for (const link of this.#links) {
       if (link.remoteId === peer && link.protocol === protocol && (link.features & feature) !== 0) return true;
@@ -384,17 +379,15 @@ class LinkEndpoint implements CountingEndpoint {
    * Returns a carrier to the peer, and dials one if there is none. Many dials share the carrier, so the abort of one
    * dial does not end it.
    */
-  #getOrDialCarrier(peer: PeerAddress, id: PeerId, onAnswer: () => void): Promise<Carrier> {
-    return this.#carriers.reach(id, () =>
+  #getOrDialCarrier(carriers: Carriers, peer: PeerAddress, id: PeerId, onAnswer: () => void): Promise<Carrier> {
+    return carriers.reach(id, () =>
       this.#handshakes.run(undefined, (signal) =>
-        this.#dialDirectOrRelayed(peer, CARRIER_PROTOCOL, { signal, onAnswer }),
+        this.#dialDirectOrRelayed(peer, carriers.kind.protocol, { signal, onAnswer }),
       ),
     );
   }
 
-  async #dialMultiplexed(peer: PeerAddress, id: PeerId, protocol: Protocol, options: DialOptions): Promise<Link> {
-    options.signal.throwIfAborted();
-    const carrier = await orAborted(this.#getOrDialCarrier(peer, id, noop), options.signal);
+  async #dialMultiplexed(carrier: Carrier, protocol: Protocol, options: DialOptions): Promise<Link> {
     // The carrier may have closed or filled up in the meantime.
     if (!carrier.hasRoom) throw new DialError("unreachable", "the multiplexed connection accepts no more streams");
     const { receivedBytes } = carrier.link;
@@ -681,6 +674,24 @@ class LinkEndpoint implements CountingEndpoint {
     const fields = { peer: UniqueId.short(remoteId), address: remoteAddress, protocol, ...close };
     this.#options.logger.debug(fields, "link rejected");
   }
+}
+
+/** Accepts the carriers that peers dial. */
+function handlerOf(carriers: Carriers): ProtocolHandler {
+  return {
+    frameBytesMax: LIMITS.carrierFrameBytesMax,
+    // Bytes that wait on the carrier delay all its streams.
+    highWaterBytes: LIMITS.streamHighWaterBytes,
+    versionMin: 1,
+    versionMax: 1,
+    features: 0,
+    isEssential: carriers.kind.isEssential,
+    accept: (_, { remoteId }) =>
+      carriers.isCrowded(remoteId)
+        ? { refuse: CLOSE.overloaded, reason: "too many multiplexed connections" }
+        : { payload: NOTHING },
+    onLink: (link) => carriers.add(link),
+  };
 }
 
 function countCode(counts: Map<number, number>, code: number): void {

@@ -29,6 +29,7 @@ export { type CircuitSource, type Endpoint, type Gate, LinkRefused, type Protoco
 export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";
+export { SERVICE_CARRIER } from "./multiplexer/carrier-kinds.ts";
 export { TOKEN_BYTES } from "./relay-splices.ts";
 export { tlsTransport } from "./tls/transport.ts";
 export {

@@ -26,8 +26,9 @@ const DEPARTURE_DOMAIN = "mosaik/departure/1";
 const SECTIONS_MAX = 16;
 /** The section with the node's name. Later versions may append fields to the text. */
 const SECTION_NAME = 1;
-/** The section with the ids of the services that the node serves. Later versions may append fields to the list. */
+/** The section with the ids of the services that the node serves, and from 0.4.0 a byte of flags. Later versions may append fields. */
 const SECTION_SERVICES = 2;
+const MULTIPLEXES_SERVICES = 1;
 /** An empty section that marks a relay. Later versions may add fields. */
 const SECTION_IS_RELAY = 3;
 /** The section with the ids of the node's relays. Later versions may append fields to the list. */
@@ -112,7 +113,10 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
   writeTickets(writer, entry.tickets);
   const sections: [number, ByteWriter][] = [];
   if (entry.name !== "") sections.push([SECTION_NAME, new ByteWriter().text(entry.name)]);
-  if (entry.services !== undefined) sections.push([SECTION_SERVICES, sectionOfIds(entry.services)]);
+  if (entry.services !== undefined) {
+    const section = sectionOfIds(entry.services);
+    sections.push([SECTION_SERVICES, entry.multiplexesServices === true ? section.u8(MULTIPLEXES_SERVICES) : section]);
+  }
   if (entry.isRelay === true) sections.push([SECTION_IS_RELAY, new ByteWriter()]);
   if (entry.relays !== undefined) sections.push([SECTION_RELAYS, sectionOfIds(entry.relays)]);
   writeList(writer, sections, ([number, section]) => writer.varint(number).bytes(section.finish()));
@@ -229,8 +233,12 @@ function readName(section: Uint8Array | undefined): string {
   return name;
 }
 
-function readServices(section: Uint8Array | undefined): Pick<PeerEntry, "services"> {
-  return section === undefined ? {} : { services: readIds(new ByteReader(section), LIMITS.entryServicesMax) };
+function readServices(section: Uint8Array | undefined): Pick<PeerEntry, "services" | "multiplexesServices"> {
+  if (section === undefined) return {};
+  const reader = new ByteReader(section);
+  const services = readIds(reader, LIMITS.entryServicesMax);
+  const flags = reader.remaining > 0 ? reader.u8() : 0;
+  return (flags & MULTIPLEXES_SERVICES) === 0 ? { services } : { services, multiplexesServices: true };
 }
 
 function readRelays(section: Uint8Array | undefined): Pick<PeerEntry, "relays"> {

@@ -15,6 +15,7 @@ export interface LocalContent {
   readonly groups: readonly UniqueId[];
   readonly streams: readonly UniqueId[];
   readonly services?: readonly UniqueId[];
+  readonly multiplexesServices?: boolean;
   readonly isRelay?: boolean;
   readonly relays?: readonly PeerId[];
   readonly tickets: readonly Ticket[];
@@ -131,7 +132,7 @@ function canonical(content: LocalContent): LocalContent {
     attributes: Object.freeze(Object.fromEntries(keys.map((key) => [key, content.attributes[key] ?? ""]))),
     groups: sortedSet(content.groups),
     streams: sortedSet(content.streams),
-    ...(services.length === 0 ? {} : { services }),
+    ...(services.length === 0 ? {} : { services, multiplexesServices: true }),
     ...(content.isRelay === true ? { isRelay: true } : {}),
     ...(relays.length === 0 ? {} : { relays }),
     tickets: sortedTickets(content.tickets),

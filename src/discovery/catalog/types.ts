@@ -37,6 +37,8 @@ export interface PeerEntry {
   readonly streams: readonly UniqueId[];
   /** The services that the peer serves, sorted. Missing if there are none. */
   readonly services?: readonly UniqueId[];
+  /** Set if the peer accepts the links of its services on one multiplexed connection. */
+  readonly multiplexesServices?: boolean;
   /** Set if the peer relays connections for others. */
   readonly isRelay?: boolean;
   /** The relays through which the peer can be reached, sorted. Missing if there are none. */

@@ -3,6 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type ByteStreamHandlers, DecodeError } from "../../wire/index.ts";
 import { KeyExporter } from "../key-exporter.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
+import type { CarrierKind } from "./carrier-kinds.ts";
 import { ROOM_BYTES_MIN, SendWindow } from "./send-window.ts";
 
 /** `onDrain` is called when only this many bytes wait. */
@@ -14,6 +15,7 @@ export interface CarriedStreamHost {
   readonly remoteAddress: Address;
   readonly relay: PeerId | undefined;
   readonly clock: Clock;
+  readonly kind: CarrierKind;
   /** All bytes that the carrier was given to send. */
   readonly sentBytes: number;
   /** The part of `sentBytes` that has left. */
@@ -39,7 +41,7 @@ interface Leaving {
 /**
  * One multiplexed stream on a carrier. It behaves like a dedicated connection.
  *
- * `#unread` counts bytes that the peer sent and that were not acknowledged: 0 <= `#unread` <= `carriedWindowBytes`. A
+ * `#unread` counts bytes that the peer sent and that were not acknowledged: 0 <= `#unread` <= `windowBytes`. A
  * peer that sends more violates the protocol.
  */
 export class CarriedStream implements Connection {
@@ -72,6 +74,8 @@ export class CarriedStream implements Connection {
   #isDelivering = false;
   #hasPeerEnded = false;
   #isEndReported = false;
+  /** Set if the stream broke while bytes were kept. It closes once the reader has them. */
+  #brokenBy: Error | undefined;
 
   /** Set once the stream is closed. `onClose` may still be to come. */
   #over: { readonly cause: Error | undefined } | undefined;
@@ -81,7 +85,7 @@ export class CarriedStream implements Connection {
     this.#carrier = carrier;
     this.id = id;
     this.protocol = protocol;
-    this.#window = new SendWindow(carrier.clock);
+    this.#window = new SendWindow(carrier.clock, carrier.kind);
   }
 
   get remoteId(): PeerId {
@@ -206,7 +210,7 @@ export class CarriedStream implements Connection {
   onBytes(bytes: Uint8Array): void {
     if (this.#hasPeerEnded) throw new DecodeError("received data after the end of a multiplexed stream");
     this.#unread += bytes.length;
-    if (this.#unread > LIMITS.carriedWindowBytes)
+    if (this.#unread > this.#carrier.kind.windowBytes)
       throw new DecodeError("received more data than the multiplexed stream's window allows");
     if (this.#over !== undefined || bytes.length === 0) return;
     this.#kept.push(bytes);
@@ -230,7 +234,18 @@ export class CarriedStream implements Connection {
   breakDown(cause: Error): void {
     // Both sides have ended gracefully, and our reader may still read the rest.
     if (this.#isEndSent && this.#hasPeerEnded) return;
-    this.#markClosed(cause);
+    if (this.#kept.length > 0) this.#brokenBy ??= cause;
+    else this.#markClosed(cause);
+  }
+
+  /** @internal Returns whether the reader keeps waiting for the unresponsive peer. */
+  onSilent(silentMs: number): boolean {
+    return this.#handlers?.onSilent?.(silentMs) === true;
+  }
+
+  /** @internal */
+  onResponsive(): void {
+    this.#handlers?.onResponsive?.();
   }
 
   /** Delivers the received bytes, then the end and the close. Stops while the reader pauses. */
@@ -240,8 +255,9 @@ export class CarriedStream implements Connection {
     this.#isDelivering = true;
     while (!this.#isPaused && this.#over === undefined && this.#kept.length > 0) {
       const bytes = this.#kept.shift() as Uint8Array;
-      handlers.onData(bytes);
+      // Granted first, so that the credit leaves in the same write as the reader's answer.
       this.#grantCredit(bytes.length);
+      handlers.onData(bytes);
     }
     this.#isDelivering = false;
     if (this.#over === undefined && !this.#isPaused && this.#hasPeerEnded) {
@@ -251,6 +267,7 @@ export class CarriedStream implements Connection {
       }
       if (this.#isEndSent) this.#markClosed(undefined);
     }
+    if (this.#brokenBy !== undefined && this.#kept.length === 0) this.#markClosed(this.#brokenBy);
     if (this.#over === undefined || this.#isCloseReported) return;
     this.#isCloseReported = true;
     handlers.onClose(this.#over.cause);

@@ -3,6 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { CLOSE, DecodeError, type Link } from "../../wire/index.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
 import { CarriedStream, type CarriedStreamHost } from "./carried-stream.ts";
+import { type CarrierKind, GROUP_CARRIER } from "./carrier-kinds.ts";
 import {
   beginBytes,
   type CarrierFrame,
@@ -18,6 +19,8 @@ const SECRET_BYTES = 32;
 
 export interface CarrierOptions {
   readonly env: Env;
+  /** Default: that of groups. */
+  readonly kind?: CarrierKind;
   /** Whether the peer may open streams of this protocol. */
   readonly isCarried: (protocol: Protocol) => boolean;
   /** Called with each stream that the peer opens. */
@@ -33,6 +36,7 @@ export interface CarrierOptions {
  */
 export class Carrier implements CarriedStreamHost {
   readonly link: Link;
+  readonly kind: CarrierKind;
   readonly #options: CarrierOptions;
   readonly #streams = new Map<number, CarriedStream>();
   /** Streams with something to send and credit in their window. The first one is next. */
@@ -50,6 +54,7 @@ export class Carrier implements CarriedStreamHost {
   /** @param link - received in this event-loop tick, and not started yet */
   constructor(link: Link, options: CarrierOptions) {
     this.link = link;
+    this.kind = options.kind ?? GROUP_CARRIER;
     this.#options = options;
     this.#nextId = link.isInitiator ? 1 : 2;
     this.#remoteIdMin = link.isInitiator ? 2 : 1;
@@ -59,6 +64,10 @@ export class Carrier implements CarriedStreamHost {
         this.#isFull = false;
         this.#sendRoundRobin();
       },
+      onSilent: (silentMs) => this.kind.waitsForBlockedPeer && this.#isAwaitedByStreams(silentMs),
+      onResponsive: () => {
+        for (const stream of [...this.#streams.values()]) stream.onResponsive();
+      },
       onClose: ({ reason }) => this.#onClose(reason),
     });
     this.#startIdleTimer();
@@ -66,7 +75,7 @@ export class Carrier implements CarriedStreamHost {
 
   /** True if another stream may be opened. */
   get hasRoom(): boolean {
-    if (this.#isRetired) return false;
+    if (this.#isRetired || this.link.isSilent || (this.kind.isOneWay && !this.link.isInitiator)) return false;
     const isDoubted = this.link.receivedBytes === this.#doubtedAtBytes;
     return this.link.isOpen && !isDoubted && this.#streams.size - this.#remoteStreams < LIMITS.carriedStreamsMax;
   }
@@ -126,6 +135,7 @@ export class Carrier implements CarriedStreamHost {
   onReady(stream: CarriedStream): void {
     this.#ready.add(stream);
     this.#sendRoundRobin();
+    if (this.kind.writesImmediately) this.link.flush();
   }
 
   sendBytes(id: number, bytes: Uint8Array): void {
@@ -160,6 +170,11 @@ export class Carrier implements CarriedStreamHost {
       this.#ready.delete(stream);
       if (stream.sendPiece()) this.#ready.add(stream);
     }
+  }
+
+  /** Asks every stream, because those that do not wait close now. */
+  #isAwaitedByStreams(silentMs: number): boolean {
+    return [...this.#streams.values()].filter((stream) => stream.onSilent(silentMs)).length > 0;
   }
 
   #onFrame(frame: CarrierFrame | undefined): void {

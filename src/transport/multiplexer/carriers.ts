@@ -2,16 +2,19 @@ import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { Carrier, type CarrierOptions } from "./carrier.ts";
+import type { CarrierKind } from "./carrier-kinds.ts";
 
-/** The carriers (multiplexed connections) of a node, by peer. */
+/** The carriers (multiplexed connections) of one kind, by peer. */
 export class Carriers {
+  readonly kind: CarrierKind;
   readonly #options: CarrierOptions;
   /** The newest carrier to a peer is last. There are two if both peers dialled at the same time. */
   readonly #carriers = new Map<PeerId, Set<Carrier>>();
   /** Dials of carriers that are not finished. */
   readonly #attempts = new Map<PeerId, Promise<Carrier>>();
 
-  constructor(options: CarrierOptions) {
+  constructor(options: Required<CarrierOptions>) {
+    this.kind = options.kind;
     this.#options = options;
   }
 
@@ -35,10 +38,12 @@ export class Carriers {
 
   /**
    * True if this peer may not open another carrier. Two exist if both peers dial concurrently. Others may be broken without
-   * this node knowing it yet.
+   * this node knowing it yet. An unresponsive one does not count, because it only waits for its peer's probe to fail.
    */
   isCrowded(peer: PeerId): boolean {
-    return (this.#carriers.get(peer)?.size ?? 0) >= LIMITS.carriersPerPeerMax;
+    return (
+      [...(this.#carriers.get(peer) ?? [])].filter(({ link }) => !link.isSilent).length >= LIMITS.carriersPerPeerMax
+    );
   }
 
   /** Called when the peer is directly reachable, so that the next stream gets a direct carrier. */

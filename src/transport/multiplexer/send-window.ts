@@ -1,5 +1,6 @@
 import { type Clock, LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
+import { type CarrierKind, GROUP_CARRIER } from "./carrier-kinds.ts";
 
 /**
  * A stream's unread bytes are limited to what the connection can transfer in this time, which bounds the delay of
@@ -18,7 +19,7 @@ export const ROOM_BYTES_MIN: number = LIMITS.carriedPieceBytes;
 
 /**
  * The send window of a carried stream: the number of bytes that may be sent and not yet read by the receiver. 0 <=
- * `#sent` - `#read` <= `#width` <= `carriedWindowBytes`, unless the width has just shrunk.
+ * `#sent` - `#read` <= `#width` <= `windowBytes`, unless the width has just shrunk.
  *
  * All streams of a carrier share one line, and sent bytes cannot be overtaken. On a slow line a full window takes
  * seconds, and followers of another group would miss their leader meanwhile. So the width follows the pace at which the
@@ -26,8 +27,9 @@ export const ROOM_BYTES_MIN: number = LIMITS.carriedPieceBytes;
  */
 export class SendWindow {
   readonly #clock: Clock;
+  readonly #kind: CarrierKind;
   /** Bytes that may be in flight. */
-  #width: number = LIMITS.carriedWindowBytesMin;
+  #width: number;
   /** All bytes that were sent since the stream opened. */
   #sent = 0;
   /** All bytes that the receiver has acknowledged since the stream opened. */
@@ -37,8 +39,10 @@ export class SendWindow {
   /** The round trip that is measured. It ends when `#read` reaches `untilRead`. */
   #round = { sinceUs: 0, fromRead: 0, untilRead: 0 };
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, kind: CarrierKind = GROUP_CARRIER) {
     this.#clock = clock;
+    this.#kind = kind;
+    this.#width = kind.firstWindowBytes;
   }
 
   get room(): number {
@@ -49,7 +53,7 @@ export class SendWindow {
   begin(): void {
     // Fewer unread bytes than this may be read already, because the receiver acknowledges them only later.
     if (this.#sent - this.#read >= ROOM_BYTES_MIN) return;
-    if (this.#clock.monotonicUs() - this.#reportedUs > PACE_VALID_US) this.#width = LIMITS.carriedWindowBytesMin;
+    if (this.#clock.monotonicUs() - this.#reportedUs > PACE_VALID_US) this.#width = this.#kind.firstWindowBytes;
     // Bytes that were sent earlier may be read already, and would make the line look faster than it is.
     this.#startMeasuringRound(this.#sent);
   }
@@ -69,7 +73,10 @@ export class SendWindow {
     if (tookUs < BURST_US) this.#round.fromRead = Math.max(fromRead, this.#read);
     if (tookUs < BURST_US || this.#read < untilRead) return;
     const width = Math.floor(((this.#read - fromRead) / tookUs) * IN_FLIGHT_US);
-    this.#width = Math.min(LIMITS.carriedWindowBytes, Math.max(LIMITS.carriedWindowBytesMin, width));
+    // A few small messages show the round-trip time, but not the pace of the connection.
+    const isMeasured = this.#sent - fromRead >= LIMITS.carriedWindowBytesMin;
+    const widthMin = isMeasured ? LIMITS.carriedWindowBytesMin : Math.min(this.#width, this.#kind.firstWindowBytes);
+    this.#width = Math.min(this.#kind.windowBytes, Math.max(widthMin, width));
     this.#startMeasuringRound(this.#read);
   }
 

@@ -1,0 +1,45 @@
+import { LIMITS } from "../../env/index.ts";
+import type { Protocol } from "../types.ts";
+import { CARRIER_PROTOCOL } from "./frames.ts";
+
+/** What distinguishes the carriers of groups from those of services. They are separate, so that calls never delay a heartbeat. */
+export interface CarrierKind {
+  readonly protocol: Protocol;
+  /** The receive window of each stream. */
+  readonly windowBytes: number;
+  /** The send window of a stream until the pace of the connection is known. */
+  readonly firstWindowBytes: number;
+  /** The connection may use the circuits that relays reserve. */
+  readonly isEssential: boolean;
+  /** Each link decides whether to wait for an unresponsive peer. Otherwise all end with the carrier's keep-alive timeout. */
+  readonly waitsForBlockedPeer: boolean;
+  /** A stream's bytes leave when it writes them, instead of at the end of the tick, so that the peer can start on them. */
+  readonly writesImmediately: boolean;
+  /** Only the dialer opens streams, so a link's `isInitiator` and `remoteAddress` show where its peer can be probed. */
+  readonly isOneWay: boolean;
+}
+
+export const GROUP_CARRIER: CarrierKind = {
+  protocol: CARRIER_PROTOCOL,
+  windowBytes: LIMITS.carriedWindowBytes,
+  firstWindowBytes: LIMITS.carriedWindowBytesMin,
+  isEssential: true,
+  waitsForBlockedPeer: false,
+  writesImmediately: false,
+  isOneWay: false,
+};
+
+/** The window starts wide, because a large reply must not need extra round trips, or credit from a caller that is blocked. */
+export const SERVICE_CARRIER: CarrierKind = {
+  protocol: "mosaik/service-carrier/1",
+  windowBytes: LIMITS.carriedServiceWindowBytes,
+  firstWindowBytes: LIMITS.carriedServiceWindowBytes,
+  isEssential: false,
+  waitsForBlockedPeer: true,
+  writesImmediately: true,
+  isOneWay: true,
+};
+
+export function isCarrier({ protocol }: { readonly protocol: Protocol }): boolean {
+  return protocol === GROUP_CARRIER.protocol || protocol === SERVICE_CARRIER.protocol;
+}
