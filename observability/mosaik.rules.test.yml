@@ -399,6 +399,36 @@ tests:
               description: "Its `next` threw. Find the error in the log, fix it, and call `schedule` again."
       - { eval_time: 8m, alertname: MosaikScheduleStopped, exp_alerts: [] }
 
+  - name: a failing service, one without a server, and one that restarts
+    interval: 1m
+    input_series:
+      - series: 'mosaik_service_failing{network="shop",service="quote",instance="a"}'
+        values: "1x3 0x2"
+      - series: 'mosaik_service_servers{network="shop",service="quote",instance="a"}'
+        values: "2 2 0 2 2 2 2"
+      - series: 'mosaik_service_failing{network="shop",service="tax",instance="a"}'
+        values: "0x6"
+      - series: 'mosaik_service_servers{network="shop",service="tax",instance="a"}'
+        values: "0x3 1x2"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikServiceFailing, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikServiceFailing
+        exp_alerts:
+          - exp_labels: { network: shop, service: quote, severity: warning }
+            exp_annotations:
+              summary: "Most calls to service quote fail, on at least one node"
+              description: "Its handler throws, or its calls time out. Check the logs and the load of its servers."
+      - eval_time: 3m
+        alertname: MosaikServiceHasNoServer
+        exp_alerts:
+          - exp_labels: { network: shop, service: tax, severity: warning }
+            exp_annotations:
+              summary: "A caller of service tax has no server"
+              description: "Its calls fail with `no-server`. Start a process that calls `serve` for it, or check `require` on both sides."
+      - { eval_time: 5m, alertname: MosaikServiceFailing, exp_alerts: [] }
+      - { eval_time: 5m, alertname: MosaikServiceHasNoServer, exp_alerts: [] }
+
   - name: a backlog that fills its group
     interval: 1m
     input_series:

@@ -113,6 +113,20 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} of {{ $labels.group }} has {{ $value }} waiting jobs and no worker"
           description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
+      - alert: MosaikServiceFailing
+        expr: max by (cluster, namespace, job, network, service) (mosaik_service_failing) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Most calls to service {{ $labels.service }} fail, on at least one node"
+          description: "Its handler throws, or its calls time out. Check the logs and the load of its servers."
+      - alert: MosaikServiceHasNoServer
+        expr: min by (cluster, namespace, job, network, service) (mosaik_service_servers) == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A caller of service {{ $labels.service }} has no server"
+          description: "Its calls fail with `no-server`. Start a process that calls `serve` for it, or check `require` on both sides."
       - alert: MosaikClockOff
         expr: max by (cluster, namespace, job, network, instance) (mosaik_clock_offset_seconds) > 25
         for: 5m

@@ -137,7 +137,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   "service-failing": {
     severity: "advisory",
-    shared: "never",
+    shared: "always",
     timeline: (key) => [`most calls to service \`${key}\` failed`, `calls to service \`${key}\` no longer fail`],
   },
   "no-server": {

@@ -156,6 +156,11 @@ export const METRICS = {
   ),
 
   serviceServers: gauge("service_servers", "service", "Servers that take calls from this node."),
+  serviceFailing: gauge(
+    "service_failing",
+    "service",
+    "1 if most recent calls or handlers of this node failed, else 0.",
+  ),
   serviceCalls: counter(
     "service_calls_total",
     "service, result",

@@ -244,6 +244,9 @@ export class NetworkMetrics {
       ),
     );
     add(METRICS.serviceServers, "clients", ({ clients }) => new Set(clients.flatMap(({ ready }) => ready)).size);
+    this.#registry.registerEach(METRICS.serviceFailing, () =>
+      statsOfEach().map(([service, { isFailing }]) => [{ service }, Number(isFailing)]),
+    );
     add(METRICS.serviceCallSeconds, "clients", (stats) => stats.callDurations);
     add(METRICS.serviceCallsInFlight, "clients", (stats) => stats.sent);
     add(METRICS.serviceCallsQueued, "clients", (stats) => stats.waiting);

@@ -341,6 +341,7 @@ export class Node {
     this.#discovery.start();
     this.#scope.everyAligned(1_000, () => {
       this.#collections.checkQueues();
+      this.#services.checkProblems();
       this.#problems.tick();
     });
     this.#rememberedVoters.start(this.#scope, this.#discovery.discovery);

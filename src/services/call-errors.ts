@@ -31,6 +31,12 @@ export function noServer({ service }: ServiceContext, reason: Reason, to: PeerId
   return mosaikError("no-server", message, { outcome: "not-applied", details: { reason } });
 }
 
+/** For a call that waited because the client was offline, although it had servers. */
+export function tooFewServers({ service }: ServiceContext, count: number): MosaikError {
+  const message = `no server took the call to \`${service.name}\` before its deadline: the client's ${count} servers do not meet its \`onlineWhen\`; start more servers, or relax that rule`;
+  return mosaikError("no-server", message, { outcome: "not-applied", details: { reason: "none" } });
+}
+
 export function noReply(context: ServiceContext, peer: PeerId, why: string, cause?: unknown): MosaikError {
   const message = `${describe(context, peer)} got no reply because ${why}; it may have run`;
   return mosaikError("no-reply", message, { outcome: "unknown", details: { peer }, cause });
@@ -71,4 +77,13 @@ export function errorOf(
 
 function describe({ service, directory }: ServiceContext, peer: PeerId): string {
   return `the call to \`${service.name}\` on ${peer === directory.selfId ? "this node" : describePeer(peer, directory.get(peer))}`;
+}
+
+/** Whether a signal aborted because time ran out, as that of `AbortSignal.timeout` does. */
+export function isTimeout(reason: unknown): boolean {
+  try {
+    return (reason as Partial<Error> | undefined)?.name === "TimeoutError";
+  } catch {
+    return false;
+  }
 }

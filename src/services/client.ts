@@ -23,6 +23,7 @@ import {
 import type { PeerId } from "../identity/index.ts";
 import { COUNT_FIELDS, OnlineState } from "../matching/index.ts";
 import { type CallTrace, callTracer, type Span, validTraceContext } from "../tracing/index.ts";
+import { isTimeout } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { encodeMetadata, NOTHING } from "./messages.ts";
@@ -33,10 +34,13 @@ import { encodeValue } from "./value-encoding.ts";
 
 type CallOptions = Parameters<ServiceClient<unknown, unknown>["call"]>[1];
 const CALL_OPTIONS = ["signal", "timeoutMs", "to"];
+const UNSERVED: ReadonlySet<string> = new Set(["call-failed", "no-reply", "no-server", "overloaded"]);
 
 export interface ClientOptions {
   readonly require: AdmissionRule;
   readonly timeoutMs: number;
+  /** Default: one server. */
+  readonly onlineWhen: PeerCount | undefined;
 }
 
 /** The state of a client, as plain JSON. */
@@ -62,24 +66,30 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
   #nextId = 1;
   readonly #closer: Closer;
 
-  constructor(context: ServiceContext, { require, timeoutMs }: ClientOptions) {
+  constructor(context: ServiceContext, { require, timeoutMs, onlineWhen }: ClientOptions) {
     this.#context = context;
     this.#timeoutMs = timeoutMs;
     this.#scope = new Scope(context.env, context.onBug);
-    this.#dispatcher = new Dispatcher(context, this.#scope, require, () => this.#onlineState.update());
+    const onChange = (): void => {
+      this.#onlineState.update();
+      if (onlineWhen !== undefined) this.#dispatcher.hold(!this.isOnline);
+    };
+    this.#dispatcher = new Dispatcher(context, this.#scope, require, onChange);
     this.#onlineState = new OnlineState({
       whose: `the client of \`${context.service.name}\``,
-      onlineWhen: { minimumOf: 1 },
+      onlineWhen: onlineWhen ?? { minimumOf: 1 },
       connected: () => this.servers.map((peer) => ({ peer })),
       measure: () => this.#dispatcher.links.measure(),
     });
+    onChange();
     const { logger } = context;
-    const { subscribed, offline } = this.#onlineState.when;
+    const { subscribed, online: meetsOnlineWhen, offline } = this.#onlineState.when;
     const online = async (rule: PeerCount & Wait): Promise<void> => {
       if (typeof rule === "number") throw badOption("rule", `must be an object: \`{ minimumOf: ${rule} }\``);
       // Nothing is logged, because `subscribed` rejects unknown fields.
       checkOptions(rule, ["signal", ...COUNT_FIELDS], { method: "client.when.online", logger: silentLogger });
-      await subscribed(rule);
+      const hasRule = Object.entries(rule).some(([field, value]) => field !== "signal" && value !== undefined);
+      await (hasRule ? subscribed(rule) : meetsOnlineWhen(rule));
     };
     const untilOffline = async (wait: Wait): Promise<void> => {
       checkWait(wait, { method: "client.when.offline", logger });
@@ -100,6 +110,15 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     const { open, waiting, links } = client.#dispatcher;
     const ready = links.ready.map(({ id }) => id);
     return { name: client.#context.service.name, open, waiting, ready, servers: links.inspect() };
+  }
+
+  /** The name of the client's service, if no server takes its calls. */
+  static nameIfWithoutServer(client: LocalClient): string | undefined {
+    return client.#dispatcher.links.ready.length === 0 ? client.#context.service.name : undefined;
+  }
+
+  get isOnline(): boolean {
+    return this.#onlineState.isOnline;
   }
 
   get servers(): readonly Peer[] {
@@ -140,8 +159,10 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       counters.callsFailed++;
       const code = MosaikError.is(result) ? result.code : "aborted";
       counters.callErrors.set(code, (counters.callErrors.get(code) ?? 0) + 1);
-      // A call that the application itself ended, or that hit a limit, is no unhandled rejection. Commands differ: see `allowUnhandled`.
       const isAborted = options?.signal?.aborted === true;
+      const isUnserved = isAborted ? isTimeout(options?.signal?.reason) && pending !== undefined : UNSERVED.has(code);
+      if (isUnserved && !this.#scope.isClosed) counters.callsUnserved++;
+      // A call that the application itself ended, or that hit a limit, is no unhandled rejection. Commands differ: see `allowUnhandled`.
       const isEnded = isAborted || this.#scope.isClosed || isClosedOrAborted(result, undefined);
       if (isEnded || MosaikError.is(result, "overloaded")) promise.catch(() => {});
       reject(result);

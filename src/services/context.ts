@@ -27,6 +27,8 @@ export interface ServiceCounters {
   /** Calls of this node's clients that have ended, and those among them that ended with an error. */
   calls: number;
   callsFailed: number;
+  /** Calls that the service let down: the handler failed, or no answer came in time. Not a `Rejection`, a bad request, or the caller's own abort. */
+  callsUnserved: number;
   /** `callsFailed` by error code, or `aborted`. */
   readonly callErrors: Map<string, number>;
   /** Leaves out the calls that the client rejected immediately. */
@@ -50,6 +52,7 @@ export function newServiceCounters({ clock }: Env): ServiceCounters {
     callDurations,
     calls: 0,
     callsFailed: 0,
+    callsUnserved: 0,
     callsRepeated: 0,
     handled: 0,
     handledRejected: 0,

@@ -1,20 +1,18 @@
 import type { AdmissionRule } from "../discovery/index.ts";
-import { LIMITS, mosaikError, type Scope } from "../env/index.ts";
+import { atEndOfTurn, LIMITS, mosaikError, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { CapturedContext } from "../tracing/index.ts";
 import { tryValidate } from "../wire/index.ts";
-import { errorOf, noReply, noServer } from "./call-errors.ts";
+import { errorOf, isTimeout, noReply, noServer, tooFewServers } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
 import { StallDetector } from "./event-loop-block-detector.ts";
-import { MESSAGE, type MessageReader } from "./messages.ts";
+import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
 
 /** How often an idempotent call is sent again after its link broke or its server became unresponsive. */
 const REPEATS_MAX = 2;
-/** How long failed calls count as load. Otherwise a server that fails quickly would look idle, and attract most calls. */
-const FAILURES_COUNT_MS = 1_000;
 
 /**
  * Takes the calls of one client to servers, and ends each exactly once.
@@ -43,6 +41,10 @@ export class Dispatcher {
   waiting = 0;
   /** A moving average of the time that calls spend at a server. Only measured while calls wait. */
   #typicalMs = 0;
+  /** The number of calls so far. */
+  #added = 0;
+  /** Calls wait while the client's `onlineWhen` is not met. */
+  #isHeld = false;
 
   constructor(context: ServiceContext, scope: Scope, require: AdmissionRule, onChange: () => void) {
     this.#context = context;
@@ -60,6 +62,7 @@ export class Dispatcher {
 
   add(call: OutgoingCall, nowMs: number): void {
     this.open++;
+    this.#added++;
     this.openBytes += call.request.length;
     this.alarm.setBy(call.deadlineMs);
     this.links.use();
@@ -67,6 +70,13 @@ export class Dispatcher {
     if (server !== undefined) return this.#sendCall(call, server, nowMs);
     this.#enqueueCall(call);
     this.#sendWaitingCalls();
+  }
+
+  hold(isHeld: boolean): void {
+    const isReleased = this.#isHeld && !isHeld;
+    this.#isHeld = isHeld;
+    // The frames that follow a server's return come first, because it may be closing.
+    if (isReleased) atEndOfTurn(() => this.#sendWaitingCalls());
   }
 
   /**
@@ -78,7 +88,10 @@ export class Dispatcher {
   abandon(call: OutgoingCall, why: string, unsent: () => unknown, cause?: unknown): void {
     const { server } = call;
     if (server === undefined) this.#dequeueCall(call);
-    else this.#cancelOnServer(call, server);
+    else {
+      this.#cancelOnServer(call, server);
+      if (isTimeout(cause) || call.deadlineMs <= this.alarm.nowMs) this.#countFailure(server);
+    }
     const peer = server?.id ?? call.lostAt;
     this.#endCall(call, false, peer === undefined ? unsent() : noReply(this.#context, peer, why, cause));
   }
@@ -109,19 +122,25 @@ export class Dispatcher {
 
   // ── Sending ──
 
-  /** The server with the fewest open and recently failed calls, and among those the nearest. Undefined if none has room. */
+  /** A server that is due for a trial, or else the least busy one that is not ejected, and among those the nearest. Undefined if none has room. */
   #chooseServer(to: PeerId | undefined, nowMs: number): ServerLink | undefined {
+    if (this.#isHeld) return undefined;
+    const { ready } = this.links;
+    if (to !== undefined) return ready.find((server) => server.id === to && hasRoom(server));
+    let lowestRate = 1;
+    for (const { health } of ready) lowestRate = Math.min(lowestRate, health.failureRate);
     let best: ServerLink | undefined;
-    for (const server of this.links.ready) {
-      if (server.failuresUntilMs <= nowMs) server.failures = 0;
-      if ((to === undefined || to === server.id) && hasRoom(server) && (best === undefined || isBetter(server, best)))
-        best = server;
+    for (const server of ready) {
+      if (!hasRoom(server)) continue;
+      if (server.health.isTrialDue(nowMs, this.#added)) return server;
+      if (!server.health.isEjected(lowestRate) && (best === undefined || isBetter(server, best))) best = server;
     }
     return best;
   }
 
   #sendCall(call: OutgoingCall, server: ServerLink, nowMs: number): void {
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - nowMs));
+    if (server.health.isTrialDue(nowMs, this.#added)) server.health.onTrial(nowMs, this.#added);
     if (server.granted !== undefined) server.granted--;
     if (server.lastCall === 0) this.#used.add(server);
     server.lastCall = call.id;
@@ -189,6 +208,7 @@ export class Dispatcher {
     if (type < MESSAGE.reply || type > MESSAGE.notStarted || (call === undefined && !server.calls.has(id))) {
       throw message.unexpected();
     }
+    if (call === undefined && server.forgiven > 0) server.forgiven--;
     if (type === MESSAGE.notStarted) {
       if (server.granted === undefined) server.outbox.add(MESSAGE.wait);
       server.granted ??= 0;
@@ -196,18 +216,23 @@ export class Dispatcher {
     }
     if (type === MESSAGE.aborted) {
       const why = "its deadline passed, the server shut down, or this client no longer matches the server's `require`";
+      if (call !== undefined) this.#countFailure(server);
       return this.#retryOrFailCall(server, id, why);
     }
     // Decoded first: if that throws, the link closes with the call still on it.
     const isReply = type === MESSAGE.reply;
     const result = call && (isReply ? message.value() : errorOf(this.#context, server.id, call, message));
     server.calls.delete(id);
-    if (type === MESSAGE.failed) countFailure(server, this.alarm.nowMs);
-    else if (isReply && server.failures > 0) server.failures--;
     if (call === undefined) return;
+    if (isReply || type === MESSAGE.rejected) countSuccess(server);
+    else if (type === MESSAGE.failed && message.number !== FAILURE.repliesUnread) this.#countFailure(server);
     if (call.server !== server) this.#reassignCallTo(server, call);
     if (isReply) this.#onReply(call, result);
     else this.#endCall(call, false, result);
+  }
+
+  #countFailure({ health }: ServerLink): void {
+    health.onFailure(this.alarm.nowMs, this.#added);
   }
 
   #onReply(call: OutgoingCall, value: unknown): void {
@@ -310,6 +335,7 @@ export class Dispatcher {
     const { links } = this;
     const hasServer = call.server !== undefined || (call.others?.length ?? 0) > 0;
     this.abandon(call, hasServer ? "its deadline passed" : "the connection broke", () => {
+      if (this.#isHeld && links.ready.length > 0) return tooFewServers(this.#context, links.ready.length);
       const isBusy = links.ready.some(({ id }) => call.to === undefined || call.to === id);
       return noServer(this.#context, isBusy ? "busy" : links.isDenied(call.to) ? "not-allowed" : "none", call.to);
     });
@@ -320,16 +346,13 @@ function hasRoom({ calls, concurrency, granted, link, outbox }: ServerLink): boo
   return calls.size < Math.min(concurrency, LIMITS.openCallsMax) && granted !== 0 && link.isOpen && !outbox.isFull;
 }
 
-function countFailure(server: ServerLink, nowMs: number): void {
-  if (server.failuresUntilMs <= nowMs) {
-    server.failures = 0;
-    server.failuresUntilMs = nowMs + FAILURES_COUNT_MS;
-  }
-  server.failures++;
+function countSuccess(server: ServerLink): void {
+  if (server.health.onSuccess())
+    server.forgiven = [...server.calls.values()].filter((call) => call === undefined).length;
 }
 
 function isBetter(a: ServerLink, b: ServerLink): boolean {
-  const extraLoad = a.calls.size + a.failures - b.calls.size - b.failures;
+  const extraLoad = a.calls.size - a.forgiven - (b.calls.size - b.forgiven);
   if (extraLoad !== 0) return extraLoad < 0;
   return a.rttMs === b.rttMs ? a.lastCall < b.lastCall : a.rttMs < b.rttMs;
 }

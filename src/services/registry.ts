@@ -14,14 +14,22 @@ import {
   whenAborted,
 } from "../env/index.ts";
 import { idOfName, type PeerId, type UniqueId } from "../identity/index.ts";
-import { ConnectionCap, checkCount, localLinks, type PeerLink, RULE_FIELDS } from "../matching/index.ts";
-import { type Endpoint, LinkRefused, type ProtocolHandler } from "../transport/index.ts";
+import {
+  ConnectionCap,
+  checkCount,
+  checkPeerCount,
+  localLinks,
+  type PeerLink,
+  RULE_FIELDS,
+} from "../matching/index.ts";
+import { type Endpoint, LinkRefused, type ProtocolHandler, SERVICE_CARRIER } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import { type ClientReport, LocalClient } from "./client.ts";
 import { newServiceCounters, type ServiceContext, type ServiceCounters } from "./context.ts";
 import { runtimeOf, type ServiceRuntime } from "./define.ts";
 import { decodeHello, encodeHello, NOTHING, SERVICE_PROTOCOL } from "./messages.ts";
 import { Server, type ServerOptions, type ServerReport } from "./server.ts";
+import { ServiceProblems } from "./service-problems.ts";
 import type { ServiceClient, Services } from "./types.ts";
 
 export type ServicesOptions = Pick<ServiceContext, "env" | "logger" | "problems" | "directory" | "onBug"> & {
@@ -38,6 +46,15 @@ export interface ServiceStats extends Readonly<ServiceCounters> {
   readonly running: number;
   readonly sent: number;
   readonly waiting: number;
+  /** The node reports `service-failing`. */
+  readonly isFailing: boolean;
+}
+
+/** What the clients and servers of one service share on this node. */
+interface SharedState {
+  readonly counters: ServiceCounters;
+  readonly problems: ServiceProblems;
+  users: number;
 }
 
 const NOT_SERVED = { code: CLOSE.streamNotFound, reason: "this node does not serve this service" };
@@ -54,7 +71,7 @@ export class ServiceRegistry implements Services {
   /** All servers that have not finished closing. */
   readonly #servers = new Map<Server, Handle>();
   readonly #clients = new Set<LocalClient>();
-  readonly #counters = new Map<string, { readonly counters: ServiceCounters; users: number }>();
+  readonly #shared = new Map<string, SharedState>();
   #state: "open" | "draining" | "closed" = "open";
 
   /** Create the registry before the endpoint listens. */
@@ -94,15 +111,16 @@ export class ServiceRegistry implements Services {
 
   connect<In, Reply>(definition: unknown, options: Parameters<Services["connect"]>[1] = {}): ServiceClient<In, Reply> {
     const service = runtimeOf(definition);
-    checkFields(options, "options", ["require", "timeoutMs"]);
+    checkFields(options, "options", ["require", "timeoutMs", "onlineWhen"]);
     const require = checkRule("require", options.require, RULE_FIELDS);
     const timeoutMs = checkTimeout(options.timeoutMs ?? LIMITS.callTimeoutMs);
+    const onlineWhen = options.onlineWhen === undefined ? undefined : checkPeerCount(options.onlineWhen, {});
     if (this.#state === "closed") throw mosaikError("closed", "the network is closed");
     if (this.#clients.size >= LIMITS.serviceClientsMax) {
       const message = `a node can have at most ${LIMITS.serviceClientsMax} service clients; call \`connect\` once and keep the client`;
       throw mosaikError("overloaded", message, { hidden: { rejected: [service.name] } });
     }
-    const client = new LocalClient(this.#openContext(service), { require, timeoutMs });
+    const client = new LocalClient(this.#openContext(service), { require, timeoutMs, onlineWhen });
     this.#clients.add(client);
     void client.closed.then(() => {
       this.#clients.delete(client);
@@ -128,13 +146,13 @@ export class ServiceRegistry implements Services {
   get statsOfEach(): ReadonlyMap<string, ServiceStats> {
     const { servers, clients } = this.inspect();
     const stats = new Map<string, ServiceStats>();
-    for (const [name, { counters }] of this.#counters) {
+    for (const [name, { counters, problems }] of this.#shared) {
       const isOwn = (report: { readonly name: string }): boolean => report.name === name;
       const own = { servers: servers.filter(isOwn), clients: clients.filter(isOwn) };
       const running = own.servers.reduce((sum, server) => sum + server.running, 0);
       const open = own.clients.reduce((sum, client) => sum + client.open, 0);
       const waiting = own.clients.reduce((sum, client) => sum + client.waiting, 0);
-      stats.set(name, { ...counters, ...own, running, sent: open - waiting, waiting });
+      stats.set(name, { ...counters, ...own, running, sent: open - waiting, waiting, isFailing: problems.isFailing });
     }
     return stats;
   }
@@ -142,6 +160,13 @@ export class ServiceRegistry implements Services {
   get hasClosingServer(): boolean {
     for (const server of this.#servers.keys()) if (server.isClosing) return true;
     return false;
+  }
+
+  /** Called once per second. */
+  checkProblems(): void {
+    if (this.#state !== "open") return;
+    const lacking = new Set([...this.#clients].map((client) => LocalClient.nameIfWithoutServer(client)));
+    for (const [name, { problems }] of this.#shared) problems.check(lacking.has(name));
   }
 
   get hasServers(): boolean {
@@ -209,27 +234,36 @@ export class ServiceRegistry implements Services {
   #openContext(service: ServiceRuntime): ServiceContext {
     const { env, logger, problems, directory, onBug } = this.#o;
     const id = this.idOf(service.name);
-    const shared = this.#counters.get(service.name) ?? { counters: newServiceCounters(env), users: 0 };
-    shared.users++;
-    this.#counters.set(service.name, shared);
-    return {
-      ...{ env, logger, problems, directory, onBug, id, service, counters: shared.counters },
+    const known = this.#shared.get(service.name);
+    const counters = known?.counters ?? newServiceCounters(env);
+    const context: ServiceContext = {
+      ...{ env, logger, problems, directory, onBug, id, service, counters },
       isServedBy: (peer) =>
         peer === directory.selfId ? this.#serving.has(id) : directory.get(peer)?.services?.includes(id) === true,
       dial: (peer, signal) => (peer === directory.selfId ? this.#dialLocal(id) : this.#dialServer(id, peer, signal)),
     };
+    const shared = known ?? { counters, problems: new ServiceProblems(context), users: 0 };
+    shared.users++;
+    this.#shared.set(service.name, shared);
+    return context;
   }
 
   #closeContext(name: string): void {
-    const shared = this.#counters.get(name);
-    if (shared !== undefined && --shared.users === 0) this.#counters.delete(name);
+    const shared = this.#shared.get(name);
+    if (shared === undefined || --shared.users > 0) return;
+    shared.problems.close();
+    this.#shared.delete(name);
   }
 
   #dialServer(service: UniqueId, id: PeerId, signal: AbortSignal): Promise<PeerLink> {
     const { endpoint, directory } = this.#o;
     return this.#connectionCap.run(id, signal, () => {
-      const addresses = directory.get(id)?.addresses ?? [];
-      return endpoint.dial({ id, addresses }, SERVICE_PROTOCOL, { signal, payload: () => encodeHello(service) });
+      const { addresses = [], multiplexesServices: isCarried = false } = directory.get(id) ?? {};
+      return endpoint.dial({ id, addresses }, SERVICE_PROTOCOL, {
+        signal,
+        isCarried,
+        payload: () => encodeHello(service),
+      });
     });
   }
 
@@ -252,6 +286,7 @@ export class ServiceRegistry implements Services {
       versionMin: 1,
       versionMax: 1,
       features: 0,
+      carrier: SERVICE_CARRIER,
       accept: ({ payload }) =>
         serverOf(payload) === undefined ? { refuse: NOT_SERVED.code, reason: NOT_SERVED.reason } : { payload: NOTHING },
       onLink: (link) => {

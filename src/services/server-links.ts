@@ -6,6 +6,7 @@ import { CLOSE } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";
+import { ServerHealth } from "./server-health.ts";
 
 /** Round trips are measured until the client has made no call for this long. */
 const MEASURE_MS = 60_000;
@@ -25,9 +26,9 @@ export interface ServerLink {
   rttMs: number;
   /** The id of the last call, so that servers that are equal in all else take turns. */
   lastCall: number;
-  /** Recent failed calls, less one for each reply after them. They count as open calls until `failuresUntilMs`. */
-  failures: number;
-  failuresUntilMs: number;
+  readonly health: ServerHealth;
+  /** Abandoned `calls` that no longer count as load, because the server has recovered while their handlers still hang. */
+  forgiven: number;
 }
 
 interface ServerDial extends Dial {
@@ -151,8 +152,8 @@ export class ServerLinks {
       granted: undefined,
       rttMs: context.directory.peer(dial.id)?.rttMs ?? Number.POSITIVE_INFINITY,
       lastCall: 0,
-      failures: 0,
-      failuresUntilMs: 0,
+      health: new ServerHealth(),
+      forgiven: 0,
     };
     dial.server = server;
     const isInUse = (): boolean => this.#dialer.isCurrent(dial) || this.#draining.has(server);

@@ -47,28 +47,31 @@ export interface Services {
    *
    * @param options.require - the servers to use. Default: all
    * @param options.timeoutMs - the timeout of calls that do not set one. Default 10,000
+   * @param options.onlineWhen - how many servers must take calls for the client to be online. Until then, calls wait. Default: one
    * @throws `overloaded`: this node already has 256 clients
    * @throws `bad-option`, `closed`
    */
   connect<Request, Reply, In, ReplyIn = Reply>(
     service: ServiceDefinition<Request, Reply, In, ReplyIn>,
-    options?: Options<{ require: AdmissionRule; timeoutMs: number }>,
+    options?: Options<{ require: AdmissionRule; timeoutMs: number; onlineWhen: PeerCount }>,
   ): ServiceClient<In, Reply>;
 }
 
 /** Calls a service. `close` fails the open calls and aborts their handlers. */
 export interface ServiceClient<In, Reply> extends Handle {
+  /** Whether the servers that take calls meet `onlineWhen`. False once the client is closed. */
+  readonly isOnline: boolean;
   /** The servers that take calls from this client. */
   readonly servers: readonly Peer[];
   readonly when: {
-    /** Resolves once `minimumOf` servers (default: one) match the rule and take calls. @throws `closed` */
+    /** Resolves once the client is online, or, with a rule, once `minimumOf` servers (default: one) match it and take calls. @throws `closed` */
     online(rule?: PeerCount & Wait): Promise<void>;
-    /** Resolves once no server takes calls. */
+    /** Resolves once the client is not online. */
     offline(options?: Wait): Promise<void>;
   };
   /**
-   * Calls the server with the fewest open calls from this client, and among those the nearest. Waits for a server
-   * until the deadline. The request is copied at the call.
+   * Calls the server with the fewest open calls from this client, and among those the nearest. Avoids servers that
+   * fail or time out. Waits for a server until the deadline. The request is copied at the call.
    *
    * @param options.to - call only this server
    * @throws `no-server`, `closed`, or the reason of `signal`: the call did not start

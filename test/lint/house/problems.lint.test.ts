@@ -53,6 +53,7 @@ test("every code of a problem has a test that reads its sentence, and one that s
     ...readSources("test/features/collections"),
     ...readSources("test/features/access"),
     ...readSources("test/features/queues"),
+    ...readSources("test/features/services"),
   ]) {
     walk(tree, (node) => {
       if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;

@@ -1,0 +1,62 @@
+/** How much the latest call weighs in a server's failure rate. */
+const WEIGHT = 0.2;
+/** The rate from which a server may be ejected. Three failures in a row exceed it. */
+const EJECTED_FROM = 0.45;
+/** The rate after a successful trial. One more failure ejects the server again. */
+const ON_PROBATION = 0.35;
+/** The rate below which earlier ejections are forgotten. */
+const RECOVERED_BELOW = 0.1;
+/** The pause before a trial, in time and in calls of the client. Both must pass, and both double with each trial. */
+const PAUSE = { firstMs: 1_000, maxMs: 30_000, firstCalls: 8, maxCalls: 32 } as const;
+
+/**
+ * Outlier detection for one server, as one client sees it. The failure rate moves with calls instead of time, and the pause
+ * before a trial counts calls too, so a client that calls once an hour avoids a broken server as well as a busy client does.
+ */
+export class ServerHealth {
+  /** A moving average from 0 to 1. */
+  failureRate = 0;
+  #hasLastFailed = false;
+  #trials = 0;
+  #trialAtMs = 0;
+  #trialAtCall = 0;
+
+  /**
+   * Whether the server fails much more often than the best one. The best one is therefore never ejected, and a failure that all
+   * servers share, such as overload, ejects none.
+   */
+  isEjected(lowestRate: number): boolean {
+    return this.failureRate >= EJECTED_FROM && this.failureRate > 2 * lowestRate;
+  }
+
+  /** Whether the next call should test a server that failed, even if it is ejected or looks busy. @param calls - all calls of the client */
+  isTrialDue(nowMs: number, calls: number): boolean {
+    return this.#hasLastFailed && nowMs >= this.#trialAtMs && calls > this.#trialAtCall;
+  }
+
+  onTrial(nowMs: number, calls: number): void {
+    this.#trials++;
+    this.#pause(nowMs, calls);
+  }
+
+  onFailure(nowMs: number, calls: number): void {
+    this.failureRate += WEIGHT * (1 - this.failureRate);
+    this.#hasLastFailed = true;
+    this.#pause(nowMs, calls);
+  }
+
+  /** Returns true if the call before this one failed. */
+  onSuccess(): boolean {
+    const hasRecovered = this.#hasLastFailed;
+    this.#hasLastFailed = false;
+    this.failureRate = Math.min(ON_PROBATION, this.failureRate * (1 - WEIGHT));
+    if (this.failureRate < RECOVERED_BELOW) this.#trials = 0;
+    return hasRecovered;
+  }
+
+  #pause(nowMs: number, calls: number): void {
+    const factor = 2 ** this.#trials;
+    this.#trialAtMs = nowMs + Math.min(PAUSE.maxMs, PAUSE.firstMs * factor);
+    this.#trialAtCall = calls + Math.min(PAUSE.maxCalls, PAUSE.firstCalls * factor);
+  }
+}
