@@ -142,6 +142,16 @@ const streamReport = object({
   peers: list(streamPeerReport),
 });
 
+/** The calls of one role in the last half minute. */
+export type RecentCallsReport = ReturnType<typeof recentCallsReport>;
+const recentCallsReport = object({
+  perSecond: number,
+  /** Handlers that failed, or calls that failed or got no answer in time. */
+  failedPerSecond: number,
+  /** A histogram without its empty buckets. Only callers measure durations. */
+  durations: list(object({ fromMs: number, toMs: number, count: number })),
+});
+
 export type ServiceReport = ReturnType<typeof serviceReport>;
 const serviceReport = object({
   name: text,
@@ -155,6 +165,8 @@ const serviceReport = object({
   inFlight: number,
   /** Calls that wait for a server. Always 0 on a server. */
   queued: number,
+  /** Version 0.3.0 does not report it. */
+  recent: optional(recentCallsReport),
 });
 
 export type AdmissionReport = ReturnType<typeof admissionReport>;

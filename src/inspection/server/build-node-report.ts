@@ -3,19 +3,13 @@ import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env
 import { type GroupRegistry, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
 import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { RelayServer } from "../../relay/index.ts";
-import type { ServiceRegistry, ServiceStats } from "../../services/index.ts";
+import type { ServiceRegistry } from "../../services/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { HistoryRecorder } from "../history-recorder.ts";
-import type {
-  CollectionsReport,
-  GroupReport,
-  NodeReport,
-  PeerReport,
-  ReportedProblem,
-  ServiceReport,
-} from "../node-report-schema.ts";
+import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "../node-report-schema.ts";
 import { problemKind } from "../problem-kinds.ts";
 import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
+import type { RecentServiceCounts } from "./recent-service-counts.ts";
 import type { RecentStreamCounts, ReportedStreams } from "./recent-stream-counts.ts";
 
 const REPORT_VERSION = 1;
@@ -24,10 +18,6 @@ const PEERS_MAX = 1_024;
 
 /** Collections that are listed in a report, and locks: of one group, and of all groups together. */
 const LISTED = { ofGroup: 64, ofAll: 1_024 } as const;
-
-const SERVICES_MAX = 128;
-/** The errors that no server counts. */
-const UNANSWERED = ["no-reply", "no-server", "overloaded"];
 
 /** The collections of a group in numbers, without the times that a report has. */
 type CollectionsNumbers = Omit<CollectionsReport, "locks"> & {
@@ -56,6 +46,7 @@ export interface ReportedNode {
   readonly history: HistoryRecorder;
   readonly streams: ReportedStreams;
   readonly streamHistory: RecentStreamCounts;
+  readonly serviceHistory: RecentServiceCounts;
   readonly services: Pick<ServiceRegistry, "statsOfEach">;
   /** A collection group's statistics, listing at most `listedMax` collections and locks. Undefined for other groups. */
   readonly collections: (group: UniqueId, listedMax: number) => CollectionsNumbers | undefined;
@@ -92,7 +83,7 @@ export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
     admission: reportAdmission(node.admission),
     rotation: node.secretHistory.report(inspector),
     ...node.streamHistory.report(node.streams),
-    ...reportServices(node.services.statsOfEach),
+    ...node.serviceHistory.report(node.services.statsOfEach),
   };
 }
 
@@ -168,21 +159,4 @@ function reportPeers({ directory, knownVoters, groups, admission, relay, links }
   for (const id of voters) add(id, directory.get(id));
   for (const { id } of directory.peers()) add(id, directory.get(id));
   return [...peers.values()];
-}
-
-/** The services of this node, once for each role that it has in them. */
-function reportServices(statsOfEach: ReadonlyMap<string, ServiceStats>): Pick<NodeReport, "services" | "serviceCount"> {
-  const all: ServiceReport[] = [];
-  for (const [name, stats] of statsOfEach) {
-    const { servers, clients, running, sent, waiting } = stats;
-    if (servers.length > 0) {
-      const { handled: calls, handledFailed: failed } = stats;
-      all.push({ name, role: "server", calls, failed, inFlight: running, queued: 0 });
-    }
-    if (clients.length > 0) {
-      const failed = UNANSWERED.reduce((total, code) => total + (stats.callErrors.get(code) ?? 0), 0);
-      all.push({ name, role: "caller", calls: stats.calls, failed, inFlight: sent, queued: waiting });
-    }
-  }
-  return { services: all.slice(0, SERVICES_MAX), serviceCount: all.length };
 }

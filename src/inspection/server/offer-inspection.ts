@@ -10,11 +10,12 @@ import { SecretHistory } from "./access-report.ts";
 import { type ReadableNode, readFor } from "./answer-collection-read.ts";
 import { type ReportedNode, reportGroup, reportOf } from "./build-node-report.ts";
 import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
+import { RecentServiceCounts } from "./recent-service-counts.ts";
 import { RecentStreamCounts } from "./recent-stream-counts.ts";
 
 /** A node that visitors may ask. */
 export interface InspectedNode
-  extends Omit<ReportedNode, "history" | "streamHistory" | "secretHistory" | "links">,
+  extends Omit<ReportedNode, "history" | "streamHistory" | "serviceHistory" | "secretHistory" | "links">,
     ReadableNode {
   readonly groups: ReportedNode["groups"];
   readonly scope: Scope;
@@ -36,15 +37,24 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
   const { clock, scope, logger, admission, problems, groups, streams, relay } = node;
   const history = new HistoryRecorder(clock);
   const streamHistory = new RecentStreamCounts();
+  const serviceHistory = new RecentServiceCounts(clock);
   const secretHistory = new SecretHistory(endpoint, node.directory.selfId);
   scope.everyAligned(LIMITS.historyIntervalMs, () => {
     history.record(groups.members);
     streamHistory.record(streams);
+    serviceHistory.record(node.services.statsOfEach);
     secretHistory.record();
   });
   const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection request failed because of a bug");
   const report = (topic: number, since: number, inspector: PeerId): object | undefined =>
-    answerOn(topic, since, inspector, { ...node, history, streamHistory, secretHistory, links: endpoint.links });
+    answerOn(topic, since, inspector, {
+      ...node,
+      history,
+      streamHistory,
+      serviceHistory,
+      secretHistory,
+      links: endpoint.links,
+    });
   const needsProof = (): boolean => endpoint.secrets.length > 0 || node.requiresTicket();
   const read: InspectionServerOptions["read"] = (link, request, signal) => readFor(link, request, node, signal);
   new InspectionServer({

@@ -110,21 +110,55 @@ describe("an inspection client", () => {
     for (let count = 0; count < 3; count++) client.call("hold").catch(() => {});
     await simulation.until(() => ada.metrics().includes('service="quote"} 5'), 1_000);
     const counts = { calls: 5, failed: 1, unanswered: 0, inFlight: 1, queued: 2 };
-    deepEqual((await look()).services, [{ name: "quote", servers: ["ada"], callers: ["bob"], ...counts }]);
+    const totals = (await look()).services.map(({ perSecond, failedPerSecond, p50Ms, p99Ms, ...rest }) => rest);
+    deepEqual(totals, [{ name: "quote", servers: ["ada"], callers: ["bob"], ...counts }]);
     const seriesOf = (text: string): string[] =>
       (text.match(/(?<=^mosaik_service_)(?!.*_(bucket|sum)).*/gm) ?? []).map((line) =>
         line.replace(/\{.*?(?:result="(.*?)",)?service="quote"\}/, " $1").replace("  ", " "),
       );
-    deepEqual(seriesOf(ada.metrics()), ["handlers_failed_total 1", "handlers_running 1", "handlers_started_total 5"]);
+    deepEqual(seriesOf(ada.metrics()), [
+      "failing 0",
+      "handlers_failed_total 1",
+      "handlers_running 1",
+      "handlers_started_total 5",
+    ]);
     deepEqual(seriesOf(bob.metrics()), [
       ...["call_seconds_count 4", "calls_in_flight 1", "calls_queued 2", "calls_total aborted 1"],
-      ...["calls_total call-failed 1", "calls_total call-rejected 1", "calls_total ok 2", "servers 1"],
+      ...["calls_total call-failed 1", "calls_total call-rejected 1", "calls_total ok 2", "failing 0", "servers 1"],
     ]);
     await simulation.sleep(10_000);
     deepEqual((await look()).services[0]?.unanswered, 3);
     await client.close();
     deepEqual([seriesOf(bob.metrics()), (await look()).services[0]?.callers], [[], []]);
   });
+
+  check(
+    "sees a failing service and one without a server, next to a healthy verdict",
+    async ({ simulation, look, visit }) => {
+      const [ada, bob] = [simulation.node("ada").network, simulation.node("bob").network];
+      const Quote = defineService("quote");
+      ada.services.serve(Quote, () => ada.clock.sleep(60).then(() => Promise.reject(new Error("down"))));
+      bob.services.connect(defineService("tax"));
+      const client = bob.services.connect(Quote);
+      for (let left = 80; left > 0; left--, await simulation.sleep(500)) client.call(1).catch(() => {});
+      const { verdict, problems, services } = await look();
+      deepEqual(
+        [verdict, ...problems.map(({ code, level }) => `${level} ${code}`).sort()],
+        ["well", "advisory no-server", "advisory service-failing", "advisory service-failing"],
+      );
+      const { perSecond, failedPerSecond, p50Ms } = services[0] ?? {};
+      deepEqual(
+        [perSecond, failedPerSecond, p50Ms].map((value) => Math.round(value ?? 0)),
+        [2, 2, 75],
+      );
+      // Clients of 0.2.0 and 0.3.0 take their verdict from `problems`.
+      const report = await (await visit("bob")).ask(TOPIC.report);
+      deepEqual(Reflect.get(report as object, "problems"), []);
+      await simulation.sleep(35_000);
+      const idle = (await look()).services[0];
+      deepEqual([idle?.calls, idle?.perSecond, idle?.p50Ms], [80, 0, null]);
+    },
+  );
 
   check("sees all nodes, and none of them sees it", async ({ simulation, look }) => {
     const { verdict, nodes, groups, problems } = await look();

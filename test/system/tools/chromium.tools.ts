@@ -332,6 +332,7 @@ function largeClusterStatus(groupCount: number, nameLength: number): DashboardDa
   }));
   const services = Array.from({ length: 3 }, (_, at) => ({
     ...{ name: nameOf("service", at), calls: 1_000_000, failed: at, unanswered: at, inFlight: 12, queued: at },
+    ...{ perSecond: 12_000, failedPerSecond: at * 4_000, p50Ms: 0.43, p99Ms: 2_400 },
     servers: nodes.slice(0, at * 5).map(({ name }) => name),
     callers: nodes.map(({ name }) => name),
   }));

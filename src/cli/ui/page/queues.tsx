@@ -52,7 +52,11 @@ export function Queues({ groups }: DashboardData) {
                 {oldestWaitingMs === undefined ? "–" : lengthOf(oldestWaitingMs)}
               </td>
               {COUNTS.map(([title, state]) => (
-                <td key={title} data-label={title} class="number">
+                <td
+                  key={title}
+                  data-label={title}
+                  class={state === "failed" && counts.failed > 0 ? "number down" : "number"}
+                >
                   {countOf(counts[state])}
                 </td>
               ))}
