@@ -29,6 +29,7 @@ export type ServiceInvariantName =
   | "call-survives-block"
   | "call-progress"
   | "call-leaks"
+  | "call-outlier"
   | "call-overload";
 
 /** Names of the invariants of access. */

@@ -9,6 +9,7 @@ import { PendingCalls } from "../nodes/waits.ts";
 import { FAULTS } from "../streams/plan.ts";
 import { BLOCKS, drawBlockMs } from "./blocks.ts";
 import { Caller } from "./caller.ts";
+import { expectHangingServerAvoided } from "./hanging-server.ts";
 import { CallLedger } from "./ledger.ts";
 import { type CallPlan, drawServicePlan, PATIENT_MS, SERVICES } from "./plan.ts";
 import { Server } from "./server.ts";
@@ -71,6 +72,7 @@ class ServiceRun {
     await this.#expectRecovery();
     if (!plan.isRolling) await this.#expectBlockSurvived();
     for (const caller of this.#allCallers) await this.#expectNoLeak(caller);
+    if (plan.servers.length > 1) await this.#hangServer();
     // Overloading a larger server takes too many calls.
     if (plan.concurrency <= 2) await this.#expectOverloadSurvived();
     this.stage.isOver = false;
@@ -144,6 +146,13 @@ class ServiceRun {
     await this.#expectRecovery();
   }
 
+  async #hangServer(): Promise<void> {
+    const caller = this.#random.pick(this.#allCallers);
+    const serverOn = (node: SimulatedNode): Server =>
+      this.#servers.get(node)?.[SERVICES.indexOf(caller.service)] as Server;
+    await expectHangingServerAvoided(this.stage, this.#random, caller, serverOn);
+  }
+
   /** Resets the link of one slow call each time it starts. Random faults almost never hit the same call four times. */
   async #chaseCall(): Promise<void> {
     const { simulation } = this.stage;
@@ -209,7 +218,7 @@ class ServiceRun {
     this.stage.isOver = true;
     await simulation.sleep(plan.isRolling ? 500 : SETTLE_MS);
     await simulation.until(() => ledger.isIdle, HEAL_MS, "all calls and handlers to end");
-    // A client counts an abandoned call as open until the server reports that its handler has returned, and a failed one for a second.
+    // A client counts an abandoned call as open until the server reports that its handler has returned.
     await simulation.sleep(1_100);
   }
 
@@ -257,6 +266,8 @@ class ServiceRun {
       return calls.flatMap(({ call }) => call.runs);
     };
     const who = `${caller.node.name} (${caller.service.definition.name})`;
+    // A server that failed during the faults may still be ejected, until a call succeeds there.
+    await Promise.all(servers.map((to) => caller.start({ ...PROBE, to }).ended));
     const used = new Set((await runsOf(servers.length)).map(({ server }) => server));
     if (used.size < servers.length)
       throw new RunViolation("call-leaks", `${who} spread ${servers.length} calls over ${used.size} idle servers`);

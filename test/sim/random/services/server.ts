@@ -15,6 +15,8 @@ export class Server {
   readonly #handle: Handle;
   readonly #block: (ms: number) => void;
   #running = 0;
+  /** Every handler waits for its signal, whatever the request asks for. */
+  isHanging = false;
 
   constructor(stage: ServiceRunContext, node: SimulatedNode, service: Service) {
     this.#stage = stage;
@@ -48,7 +50,7 @@ export class Server {
       simulation.world.fail(new RunViolation("call-concurrency", text));
     }
     const finish = (): Reply => this.#finish(run, request, reply);
-    if (request.behavior === "hang") return this.#untilAborted(call.signal).then(finish);
+    if (this.isHanging || request.behavior === "hang") return this.#untilAborted(call.signal).then(finish);
     // Makes the server yield, so that calls queue there. Its timers do not follow the jump of its clock, which would delay its own calls.
     if (request.workMs === 0 && !this.#stage.isCalm && !plan.callers.includes(server.name)) this.#block(5);
     return request.workMs === 0 ? finish() : pauseOf(server, request.workMs).then(finish);
