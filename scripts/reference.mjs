@@ -272,7 +272,10 @@ function commentOf(node, separator = " ") {
 /** The code of a declaration as in the source, without comments and bodies. Empty if it is long or has conditional types. */
 function codeOf(node) {
   const text = sourceOf(node);
-  const isLong = text.split("\n").length > 24 || / extends [^?]+\? /.test(text.replace(/<[^>]*>/g, ""));
+  // A list of codes is worth showing at any length.
+  const isLong =
+    text.split("\n").filter((line) => !/^ +\| "[\w-]+"$/.test(line)).length > 24 ||
+    / extends [^?]+\? /.test(text.replace(/<[^>]*>/g, ""));
   return isLong ? [] : ["```typescript", ...text.split("\n"), "```", ""];
 }
 

@@ -1,7 +1,7 @@
 import { atEndOfTurn, LIMITS } from "../env/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
-import { ByteReader, ByteWriter, DecodeError, inlineMessagePack, memoryOfLastValue } from "../wire/index.ts";
+import { ByteReader, ByteWriter, DecodeError, inlineMessagePack, type Link, memoryOfLastValue } from "../wire/index.ts";
 
 /** The protocol of the link between a client and a server. The client dials. */
 export const SERVICE_PROTOCOL = "mosaik/service/1";
@@ -149,7 +149,7 @@ export class MessageReader {
   }
 }
 
-type OutboxLink = Pick<PeerLink, "send" | "flush" | "queuedBytes">;
+type OutboxLink = Pick<PeerLink, "send" | "flush" | "queuedBytes"> & Pick<Link, "cork">;
 
 /** This many messages leave before the tick ends, so that the peer works on them while this node prepares the rest. */
 const MESSAGES_PER_FRAME = 32;
@@ -186,6 +186,7 @@ export class MessageOutbox {
     // A writer keeps its size, and an idle link must not hold megabytes.
     const isLarge = writer.length > 2 * LIMITS.serviceChunkBytes;
     if (isLarge) this.#writer = new ByteWriter(1_024);
+    this.#link.cork?.();
     this.#link.send(SERVICE_FRAME, isLarge ? writer.view() : writer.finishPooled());
     this.#link.flush();
   }

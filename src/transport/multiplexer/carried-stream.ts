@@ -4,7 +4,7 @@ import { type ByteStreamHandlers, DecodeError } from "../../wire/index.ts";
 import { KeyExporter } from "../key-exporter.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
 import type { CarrierKind } from "./carrier-kinds.ts";
-import { ROOM_BYTES_MIN, SendWindow } from "./send-window.ts";
+import { SendWindow } from "./send-window.ts";
 
 /** `onDrain` is called when only this many bytes wait. */
 const LOW_WATER_BYTES = LIMITS.streamHighWaterBytes / 4;
@@ -149,7 +149,7 @@ export class CarriedStream implements Connection {
     this.#waitingBytes -= length;
     this.#window.onSent(length);
     this.#dropSentPieces();
-    this.#carrier.sendBytes(this.id, first.subarray(0, length));
+    this.#carrier.sendBytes(this.id, length === first.length ? first : first.subarray(0, length));
     this.#leaving.push({ bytes: length, atBytes: this.#carrier.sentBytes });
     this.#leavingBytes += length;
     this.#endIfSent();
@@ -276,7 +276,7 @@ export class CarriedStream implements Connection {
   /** Acknowledges read bytes, so that the peer may send as many more. */
   #grantCredit(bytes: number): void {
     this.#read += bytes;
-    if (this.#read < ROOM_BYTES_MIN || this.#hasPeerEnded || this.#over !== undefined) return;
+    if (this.#read < this.#carrier.kind.creditBytes || this.#hasPeerEnded || this.#over !== undefined) return;
     this.#carrier.sendRoom(this.id, this.#read);
     this.#unread -= this.#read;
     this.#read = 0;

@@ -7,6 +7,13 @@ export interface CarrierKind {
   readonly protocol: Protocol;
   /** The receive window of each stream. */
   readonly windowBytes: number;
+  /** The send window on a slow connection. */
+  readonly windowBytesMin: number;
+  /**
+   * The receiver acknowledges read bytes once there are this many. That is rare enough to be cheap. It is also early
+   * enough for the sender to continue without stalling, even on a slow line.
+   */
+  readonly creditBytes: number;
   /** The send window of a stream until the pace of the connection is known. */
   readonly firstWindowBytes: number;
   /** The connection may use the circuits that relays reserve. */
@@ -22,6 +29,8 @@ export interface CarrierKind {
 export const GROUP_CARRIER: CarrierKind = {
   protocol: CARRIER_PROTOCOL,
   windowBytes: LIMITS.carriedWindowBytes,
+  windowBytesMin: LIMITS.carriedWindowBytesMin,
+  creditBytes: LIMITS.carriedPieceBytes,
   firstWindowBytes: LIMITS.carriedWindowBytesMin,
   isEssential: true,
   waitsForBlockedPeer: false,
@@ -33,6 +42,8 @@ export const GROUP_CARRIER: CarrierKind = {
 export const SERVICE_CARRIER: CarrierKind = {
   protocol: "mosaik/service-carrier/1",
   windowBytes: LIMITS.carriedServiceWindowBytes,
+  windowBytesMin: 4 * LIMITS.carriedWindowBytesMin,
+  creditBytes: 4 * LIMITS.carriedPieceBytes,
   firstWindowBytes: LIMITS.carriedServiceWindowBytes,
   isEssential: false,
   waitsForBlockedPeer: true,

@@ -133,9 +133,14 @@ export class Carrier implements CarriedStreamHost {
   }
 
   onReady(stream: CarriedStream): void {
-    this.#ready.add(stream);
-    this.#sendRoundRobin();
-    if (this.kind.writesImmediately) this.link.flush();
+    const { writesImmediately } = this.kind;
+    if (writesImmediately) this.link.cork?.();
+    // Usually no other stream waits, and one piece is all.
+    if (this.#isFull || this.#ready.size > 0 || stream.sendPiece()) {
+      this.#ready.add(stream);
+      this.#sendRoundRobin();
+    }
+    if (writesImmediately) this.link.flush();
   }
 
   sendBytes(id: number, bytes: Uint8Array): void {

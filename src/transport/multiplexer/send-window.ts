@@ -1,4 +1,4 @@
-import { type Clock, LIMITS } from "../../env/index.ts";
+import type { Clock } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { type CarrierKind, GROUP_CARRIER } from "./carrier-kinds.ts";
 
@@ -11,11 +11,6 @@ const IN_FLIGHT_US = 500_000;
 const BURST_US = 1_000;
 /** A measured rate expires after this time, because the connection may have slowed down. */
 const PACE_VALID_US = 1_000_000;
-/**
- * The receiver acknowledges read bytes once there are this many. That is rare enough to be cheap. It is also early
- * enough for the sender to continue without stalling, even on a slow line.
- */
-export const ROOM_BYTES_MIN: number = LIMITS.carriedPieceBytes;
 
 /**
  * The send window of a carried stream: the number of bytes that may be sent and not yet read by the receiver. 0 <=
@@ -52,7 +47,7 @@ export class SendWindow {
   /** Called when there are bytes to send after there were none. */
   begin(): void {
     // Fewer unread bytes than this may be read already, because the receiver acknowledges them only later.
-    if (this.#sent - this.#read >= ROOM_BYTES_MIN) return;
+    if (this.#sent - this.#read >= this.#kind.creditBytes) return;
     if (this.#clock.monotonicUs() - this.#reportedUs > PACE_VALID_US) this.#width = this.#kind.firstWindowBytes;
     // Bytes that were sent earlier may be read already, and would make the line look faster than it is.
     this.#startMeasuringRound(this.#sent);
@@ -74,8 +69,8 @@ export class SendWindow {
     if (tookUs < BURST_US || this.#read < untilRead) return;
     const width = Math.floor(((this.#read - fromRead) / tookUs) * IN_FLIGHT_US);
     // A few small messages show the round-trip time, but not the pace of the connection.
-    const isMeasured = this.#sent - fromRead >= LIMITS.carriedWindowBytesMin;
-    const widthMin = isMeasured ? LIMITS.carriedWindowBytesMin : Math.min(this.#width, this.#kind.firstWindowBytes);
+    const isMeasured = this.#sent - fromRead >= this.#kind.windowBytesMin;
+    const widthMin = isMeasured ? this.#kind.windowBytesMin : Math.min(this.#width, this.#kind.firstWindowBytes);
     this.#width = Math.min(this.#kind.windowBytes, Math.max(widthMin, width));
     this.#startMeasuringRound(this.#read);
   }
