@@ -20,7 +20,7 @@ import {
   type Wait,
   whenAborted,
 } from "../env/index.ts";
-import type { PeerId } from "../identity/index.ts";
+import type { PeerId, UniqueId } from "../identity/index.ts";
 import { COUNT_FIELDS, OnlineState } from "../matching/index.ts";
 import { type CallTrace, callTracer, type Span, validTraceContext } from "../tracing/index.ts";
 import { isTimeout } from "./call-errors.ts";
@@ -115,6 +115,10 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
   /** The name of the client's service, if no server takes its calls. */
   static nameIfWithoutServer(client: LocalClient): string | undefined {
     return client.#dispatcher.links.ready.length === 0 ? client.#context.service.name : undefined;
+  }
+
+  static serviceOf(client: LocalClient): UniqueId {
+    return client.#context.id;
   }
 
   get isOnline(): boolean {

@@ -258,13 +258,19 @@ export class ServiceRegistry implements Services {
   #dialServer(service: UniqueId, id: PeerId, signal: AbortSignal): Promise<PeerLink> {
     const { endpoint, directory } = this.#o;
     return this.#connectionCap.run(id, signal, () => {
-      const { addresses = [], multiplexesServices: isCarried = false } = directory.get(id) ?? {};
+      const { addresses = [], services = [], multiplexesServices } = directory.get(id) ?? {};
+      // Multiplexing makes a call about a sixth more expensive, and saves no socket if this is the only link.
+      const isCarried = multiplexesServices === true && (services.length > 1 || this.#clientCountOf(service) > 1);
       return endpoint.dial({ id, addresses }, SERVICE_PROTOCOL, {
         signal,
         isCarried,
         payload: () => encodeHello(service),
       });
     });
+  }
+
+  #clientCountOf(service: UniqueId): number {
+    return [...this.#clients].filter((client) => LocalClient.serviceOf(client) === service).length;
   }
 
   async #dialLocal(service: UniqueId): Promise<PeerLink> {

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
-import { failure, hold, nodes, Repeatable, serveName, underSeeds, Work } from "./kit.ts";
+import { failure, hold, nodes, onBothConnections, Repeatable, serveName, serveSecondIfSharing, Work } from "./kit.ts";
 
 const NO_DEADLINE = { timeoutMs: Number.POSITIVE_INFINITY };
 
@@ -30,7 +30,7 @@ async function running(sim: Simulation, ada: SimulatedNode, bob: SimulatedNode, 
 
 describe("a blocked server", () => {
   it("keeps its running call, and gets new ones only when it responds again", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held, client, ends } = await running(sim, ada, bob);
       const blocked = block(sim, ada, 45_000);
@@ -52,7 +52,7 @@ describe("a blocked server", () => {
     ["cyd", "ada"],
   ] as const) {
     it(`shares an idempotent call with another server, and the first reply wins (${winner})`, () =>
-      underSeeds(async (sim) => {
+      onBothConnections(async (sim) => {
         const [ada, bob, cyd] = await nodes(sim, "ada", "bob", "cyd");
         const { held, ends } = await running(sim, ada, bob, Repeatable);
         const runs = { ada: held, cyd: hold(cyd).held };
@@ -69,7 +69,7 @@ describe("a blocked server", () => {
   }
 
   it("does not get the repeat of its own idempotent call", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held, ends } = await running(sim, ada, bob, Repeatable);
       await block(sim, ada, 12_000);
@@ -92,7 +92,7 @@ describe("a call without a deadline", () => {
   };
   for (const [name, fault] of Object.entries(faults)) {
     it(`ends if ${name}`, () =>
-      underSeeds(async (sim) => {
+      onBothConnections(async (sim) => {
         const [ada, bob] = await nodes(sim, "ada", "bob");
         const { ends } = await running(sim, ada, bob);
         await fault(sim, ada, bob);
@@ -101,7 +101,7 @@ describe("a call without a deadline", () => {
   }
 
   it("is aborted if the caller's host is gone", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held } = await running(sim, ada, bob);
       bob.crash({ silent: true });
@@ -111,7 +111,7 @@ describe("a call without a deadline", () => {
 
 describe("a blocked caller", () => {
   it("keeps its running call", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held, ends } = await running(sim, ada, bob);
       await block(sim, bob, 45_000);
@@ -120,7 +120,7 @@ describe("a blocked caller", () => {
     }));
 
   it("reads a reply that arrived in time before it applies the deadline", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       serveName(ada, 20);
       const client = bob.network.services.connect(Work);
@@ -139,7 +139,7 @@ describe("a blocked caller", () => {
     }));
 
   it("sends no call to a server that died meanwhile", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob, cyd] = await nodes(sim, "ada", "bob", "cyd");
       for (const node of [ada, cyd]) serveName(node, 0);
       const client = bob.network.services.connect(Work);
@@ -157,11 +157,12 @@ describe("a relayed call", () => {
     await sim.addNode("relay", { relay: true });
     const ada = await sim.addNode("ada", {}, { nat: "left" });
     const bob = await sim.addNode("bob", {}, { nat: "right" });
+    serveSecondIfSharing(sim, ada);
     return { ada, bob, ...(await running(sim, ada, bob)) };
   }
 
   it("survives a block of either end", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const { ada, bob, held, ends } = await relayed(sim);
       await block(sim, ada, 20_000);
       await sim.sleep(3_000);
@@ -171,7 +172,7 @@ describe("a relayed call", () => {
     }));
 
   it("ends if the server's host is gone", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const { ada, ends } = await relayed(sim);
       ada.crash({ silent: true });
       equal(await ends(33_000), "no-reply");

@@ -2,11 +2,11 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineCell, defineService } from "../../../src/index.ts";
 import { simulate } from "../../../src/sim/index.ts";
-import { failure, hold, nodes, Repeatable, serveName, throttle, times, underSeeds, Work } from "./kit.ts";
+import { failure, hold, nodes, onBothConnections, Repeatable, serveName, throttle, times, Work } from "./kit.ts";
 
 describe("closing a server", () => {
   it("fails no call and runs none twice in a rolling restart", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [cyd, ada, bob] = await nodes(sim, "cyd", "ada", "bob");
       const runs = [ada, bob].map((node) => serveName(node, 20).requests);
       const client = cyd.network.services.connect(Work);
@@ -35,7 +35,7 @@ describe("closing a server", () => {
     }));
 
   it("passes on a call that arrives only after the link has closed", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const first = serveName(ada, 0);
       const client = bob.network.services.connect(Work);
@@ -48,7 +48,7 @@ describe("closing a server", () => {
     }));
 
   it("withdraws the server, waits for its calls, and aborts them if the signal does", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held, server } = hold(ada);
       const client = bob.network.services.connect(Work);
@@ -72,7 +72,7 @@ describe("closing a server", () => {
     }));
 
   it("aborts its calls after `timeoutMs`", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada] = await nodes(sim, "ada");
       const { held, server } = hold(ada);
       const failed = failure(ada.network.services.connect(Work).call(1), "no-reply", "unknown");
@@ -83,7 +83,7 @@ describe("closing a server", () => {
     }));
 
   it("lets clients reach its successor on the same node while a long call is still running", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held, server } = hold(ada);
       const clients = [ada, bob].map(({ network }) => network.services.connect(Work, { timeoutMs: 3_000 }));
@@ -100,7 +100,7 @@ describe("closing a server", () => {
 
   for (const isRead of [true, false]) {
     it(isRead ? "waits while a slow client reads its replies" : "does not wait for replies that nobody reads", () =>
-      underSeeds(async (sim) => {
+      onBothConnections(async (sim) => {
         const [ada, bob] = await nodes(sim, "ada", "bob");
         const { held, server } = hold(ada);
         const call = bob.network.services.connect(Work).call(1, { timeoutMs: 60_000 });
@@ -119,7 +119,7 @@ describe("closing a server", () => {
 
 describe("closing the network", () => {
   it("aborts handlers when its signal aborts", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada] = await nodes(sim, "ada");
       const { held } = hold(ada);
       const failed = failure(ada.network.services.connect(Work).call(1), "no-reply", "unknown");
@@ -132,7 +132,7 @@ describe("closing the network", () => {
     }));
 
   it("lets running handlers use collections and other services, even on the same node", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { services, collections, clock } = ada.network;
       const Double = defineService<number, number>("double");
@@ -170,7 +170,7 @@ describe("closing the network", () => {
     ));
 
   it("aborts handlers after five seconds", () =>
-    underSeeds(async (sim) => {
+    onBothConnections(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");
       const { held, server } = hold(ada);
       const failed = failure(bob.network.services.connect(Work).call(1), "no-reply", "unknown");

@@ -9,13 +9,30 @@ import {
 } from "../../../src/index.ts";
 import type { ServiceRegistry } from "../../../src/services/index.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import { underSeeds } from "../streams/scenario-kit.ts";
 
 export { blocker } from "../../sim/random/services/blocker.ts";
-export { underSeeds } from "../streams/scenario-kit.ts";
+export { underSeeds };
 
 export const Work = defineService<unknown, unknown>("work");
 /** The same service, for clients that may repeat its calls. */
 export const Repeatable = defineService<unknown, unknown>("work", { idempotent: true });
+
+const sharing = new WeakSet<Simulation>();
+
+/** Runs a scenario twice: with one service for each node, whose links have dedicated connections, and with two, whose links are multiplexed. */
+export async function onBothConnections(scenario: (sim: Simulation) => Promise<void>): Promise<void> {
+  await underSeeds(scenario);
+  await underSeeds((sim) => {
+    sharing.add(sim);
+    return scenario(sim);
+  });
+}
+
+/** Call it for nodes that `nodes` has not started. */
+export function serveSecondIfSharing(sim: Simulation, node: SimulatedNode): void {
+  if (sharing.has(sim)) node.network.services.serve(defineService("second"), () => {});
+}
 
 /** Starts nodes that are tagged with their names. */
 export async function nodes<const Names extends readonly string[]>(
@@ -24,6 +41,7 @@ export async function nodes<const Names extends readonly string[]>(
 ): Promise<{ [Index in keyof Names]: SimulatedNode }> {
   const started: SimulatedNode[] = [];
   for (const name of names) started.push(await sim.addNode(name, { tags: name }));
+  for (const node of started) serveSecondIfSharing(sim, node);
   return started as { [Index in keyof Names]: SimulatedNode };
 }
 

@@ -34,6 +34,16 @@ describe("services between two nodes", () => {
       equal(sim.wire.connectionCount, before);
     }));
 
+  it("share it among many clients of a single service", () =>
+    underSeeds(async (sim) => {
+      const [ada, bob] = await nodes(sim, "ada", "bob");
+      ada.network.services.serve(Echo, (value) => value);
+      await sim.sleep(10_000);
+      const before = sim.wire.connectionCount;
+      await Promise.all(times(10, (at) => bob.network.services.connect(Echo).call(at)));
+      equal(sim.wire.connectionCount, before + 1);
+    }));
+
   it("do not wait for each other's megabytes on a slow line", () =>
     underSeeds(async (sim) => {
       const { ada, held, work, echo } = await pair(sim);
