@@ -86,9 +86,14 @@ class Deploys {
   }
 
   /** Starts all members, and waits until all are online. */
-  async found<M extends AnyMachine>(names: readonly string[], machine: M, code?: GroupCode): Promise<Group<M>[]> {
+  async found<M extends AnyMachine>(
+    names: readonly string[],
+    machine: M,
+    code?: GroupCode,
+    options?: RoleOptions & OpenOptions,
+  ): Promise<Group<M>[]> {
     const groups: Group<M>[] = [];
-    for (const name of names) groups.push(await this.join(name, machine, undefined, code));
+    for (const name of names) groups.push(await this.join(name, machine, options, code));
     await this.#nodes.within(20_000, Promise.all(groups.map((group) => group.when.online())), "all are online");
     return groups;
   }
@@ -371,7 +376,9 @@ scenario(
   "a build that lacks a command that was sent says which build is needed and since when; nothing is lost, and the others go on",
   async (nodes) => {
     const deploys = new Deploys(nodes);
-    const [ada] = await deploys.found(NAMES, Wider);
+    // No snapshot may cover the command, because a build needs only the commands after its snapshot.
+    const options = { expect: 3, tuning: { ...TUNING, snapshotEveryEntries: 1_000 } };
+    const [ada] = await deploys.found(NAMES, Wider, CODE, options);
     equal((await (ada as Group<typeof Wider>).execute({ add: 5 })).result, 5);
     equal((await (ada as Group<typeof Wider>).execute({ take: 1 })).result, 4);
     const needed =

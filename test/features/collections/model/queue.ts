@@ -60,6 +60,7 @@ export class QueueModel {
   readonly #starts: { readonly key: string | undefined; readonly atMs: number; readonly tick: number }[] = [];
   /** For each key whose first job can start, the tick since which that has been so. */
   #readySince = new Map<string, number>();
+  readonly #parked = new Set<string>();
   #tick = 0;
 
   constructor(
@@ -170,10 +171,16 @@ export class QueueModel {
     const startable = this.startable();
     const priority = Math.min(...startable.map((job) => job.priority));
     const tied = startable.filter((job) => job.priority === priority);
-    const latestTurn = ({ key, tick }: ModelJob) => (key === undefined ? tick : (this.#readySince.get(key) as number));
-    const earliestTurn = ({ key, tick }: ModelJob) =>
-      key === undefined ? tick : (this.#starts.findLast((start) => start.key === key)?.tick ?? 0);
-    return tied.filter((job) => tied.every((other) => latestTurn(other) >= earliestTurn(job)));
+    const [plain] = tied.filter(({ key }) => key === undefined).sort((a, b) => a.tick - b.tick);
+    const keyed = tied.filter(({ key, tick }) => key !== undefined && tick < (plain?.tick ?? Number.POSITIVE_INFINITY));
+    // A key that has waited for a job without a key lines up again, once its priority is the best.
+    for (const job of tied) if (job.key !== undefined && !keyed.includes(job)) this.#parked.add(job.key);
+    for (const { key } of keyed)
+      if (this.#parked.delete(key as string)) this.#readySince.set(key as string, ++this.#tick);
+    if (keyed.length === 0) return plain === undefined ? [] : [plain];
+    const latestTurn = ({ key }: ModelJob) => this.#readySince.get(key as string) as number;
+    const earliestTurn = ({ key }: ModelJob) => this.#starts.findLast((start) => start.key === key)?.tick ?? 0;
+    return keyed.filter((job) => keyed.every((other) => latestTurn(other) >= earliestTurn(job)));
   }
 
   /** @param hasRace - it is not known which jobs became due before this start */
