@@ -76,7 +76,8 @@ describe("an unawaited call does not crash the process", () => {
     await simulate(
       async (sim) => {
         const { a } = await sim.group(Counter, ["a"]);
-        const sent = a.group.execute({ add: 1 });
+        // This group never forms, so the command cannot complete while the node closes.
+        const sent = a.network.groups.join("unformed", { machine: Counter, expect: 3 }).execute({ add: 1 });
         const waiting = a.network.clock.sleep(60_000);
         await a.network.close();
         deepEqual(
