@@ -43,6 +43,8 @@ export type On = <C extends object>(collection: C) => WritesOf<C>;
 export interface AttemptStep {
   readonly precondition: Precondition;
   readonly operationOf: (result: unknown) => Operation;
+  /** Called if the transaction has read nothing, so that it cannot conflict. */
+  readonly onBlind: (() => void) | undefined;
 }
 
 /** Runs a transaction, and retries it while concurrent writes invalidate its reads. See `CollectionGroup.transaction`. */
@@ -75,7 +77,9 @@ export function transact<R extends NotAsync>(
       if ("error" in ending) return failing(preconditionsWithin(draft, expired, []), ending.error);
       const { operations } = draft;
       if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
-      return { operations, notes: preconditionsWithin(draft, expired, operations), resultOf: () => ending.result };
+      const notes = preconditionsWithin(draft, expired, operations);
+      if (attempt?.onBlind !== undefined && notes.every(({ type }) => type === "lease")) attempt.onBlind();
+      return { operations, notes, resultOf: () => ending.result };
     };
   });
   const attempts = startedNow(request);

@@ -3,18 +3,32 @@ interface QueuedReport {
   readonly sent: Promise<void>;
 }
 
-/** The calls of `save` and `finish` of one attempt. They are sent one at a time, so that one which has to wait for room is not overtaken. */
+/** The calls of `save` and `finish` of one attempt. Each waits until it can no longer overtake the previous one. */
 export class AttemptWrites {
   /** Resolves once all calls so far have ended. Undefined if they have. */
   #last: Promise<void> | undefined;
   /** The last call, while it is a progress report that has not started. */
   #report: QueuedReport | undefined;
+  /** Set while the last call is a `save` with writes. Resolves once it is underway, or has ended. */
+  #underway: Promise<void> | undefined;
   /** The open calls whose failure fails the attempt. */
   readonly #decisive = new Set<Promise<unknown>>();
 
-  /** Adds a call that carries writes, or ends the job. */
-  add<T>(send: () => Promise<T>): Promise<T> {
-    const sent = this.#enqueue(send);
+  /** Adds a `save` with writes. @param send - calls its argument once the call has found room and cannot conflict. The next such call then follows it */
+  save(send: (onUnderway: () => void) => Promise<void>): Promise<void> {
+    let onUnderway = (): void => {};
+    const underway = new Promise<void>((resolve) => {
+      onUnderway = resolve;
+    });
+    const sent = this.add(() => send(onUnderway), this.#underway);
+    sent.then(onUnderway, onUnderway);
+    this.#underway = underway;
+    return sent;
+  }
+
+  /** Adds a call whose failure fails the attempt. @param after - what it waits for. By default, the end of all earlier calls */
+  add<T>(send: () => Promise<T>, after?: Promise<void>): Promise<T> {
+    const sent = this.#enqueue(send, after);
     const forget = (): boolean => this.#decisive.delete(sent);
     this.#decisive.add(sent);
     sent.then(forget, forget);
@@ -47,13 +61,15 @@ export class AttemptWrites {
     while (this.#last !== undefined) await this.#last;
   }
 
-  #enqueue<T>(send: () => Promise<T>): Promise<T> {
+  #enqueue<T>(send: () => Promise<T>, after?: Promise<void>): Promise<T> {
     this.#report = undefined;
-    const sent = this.#last === undefined ? send() : this.#last.then(send);
+    this.#underway = undefined;
+    const earlier = this.#last;
+    const sent = earlier === undefined ? send() : (after ?? earlier).then(() => send());
     const onEnded = (): void => {
       if (this.#last === last) this.#last = undefined;
     };
-    const last = sent.then(onEnded, onEnded);
+    const last = (after === undefined ? sent : Promise.allSettled([earlier, sent])).then(onEnded, onEnded);
     this.#last = last;
     return sent;
   }

@@ -1,5 +1,6 @@
 import {
   allowUnhandled,
+  atEndOfTurn,
   backoffMs,
   checkSynchronous,
   isBranded,
@@ -160,7 +161,7 @@ export class Attempt {
 
   #openJob(value: unknown): RunningJob {
     this.#job = new RunningJob(this, value);
-    this.#owner.hooks?.onStart(this.#job, this.slot.token);
+    this.#owner.hooks?.onStart(this.#job, this.record, this.slot.token);
     return this.#job;
   }
 
@@ -205,12 +206,13 @@ export class Attempt {
       const text = storedResult("progress", progress);
       this.#checkCall("save", write ?? writeNothing);
       if (wasLate) throw alreadyEnded("save");
-      const send = async (): Promise<void> => {
-        await this.#runJobTransaction("save", write ?? writeNothing, () => saveJob(parts.name, id, token, text));
+      const send = async (onUnderway?: () => void): Promise<void> => {
+        const operationOf = (): WriteAttempt => saveJob(parts.name, id, token, text);
+        await this.#runJobTransaction("save", write ?? writeNothing, operationOf, onUnderway);
         this.progress = text;
       };
       this.#writes ??= new AttemptWrites();
-      await (write === undefined ? this.#writes.report(send) : this.#writes.add(send));
+      await (write === undefined ? this.#writes.report(send) : this.#writes.save(send));
     };
     // Progress callbacks rarely await a report, and often fire once more at the end.
     return allowUnhandled(saving(), this.signal, (cause, signal) => {
@@ -264,8 +266,9 @@ export class Attempt {
     method: WriteMethod,
     write: (on: On) => unknown,
     operationOf: (result: unknown) => WriteAttempt,
+    onUnderway?: () => void,
   ): Promise<unknown> {
-    return this.#owner.backlog.send(() => this.#tryJobTransaction(method, write, operationOf), this.signal);
+    return this.#owner.backlog.send(() => this.#tryJobTransaction(method, write, operationOf, onUnderway), this.signal);
   }
 
   /** @returns the result of `write`, or `NOT_SENT` */
@@ -273,6 +276,7 @@ export class Attempt {
     method: WriteMethod,
     write: (on: On) => unknown,
     operationOf: (result: unknown) => WriteAttempt,
+    onUnderway: (() => void) | undefined,
   ): Promise<unknown> {
     const { access, parts } = this.#owner;
     const { signal } = this;
@@ -289,6 +293,9 @@ export class Attempt {
         throw error;
       }
     };
+    let hasFailed = false;
+    // A node without room rejects a write within the same turn.
+    const onBlind = onUnderway && ((): void => atEndOfTurn(() => hasFailed || onUnderway()));
     this.#finishing += isFinish;
     try {
       const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
@@ -297,10 +304,11 @@ export class Attempt {
         if (this.#wasDenied) throw this.#leaseLostError();
         return operationOf(result);
       };
-      const { result } = await transact(access, run, options, { precondition: note, operationOf: ifHeld });
+      const { result } = await transact(access, run, options, { precondition: note, operationOf: ifHeld, onBlind });
       this.#finishing -= isFinish;
       return result;
     } catch (error) {
+      hasFailed = true;
       this.#finishing -= isFinish;
       const job = this.#jobIfStillHeld();
       if (isFinish && job?.state === "done" && MosaikError.is(error, "outcome-unknown", "result-unavailable"))

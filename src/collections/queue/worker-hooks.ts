@@ -1,6 +1,6 @@
 import { queueMicrotask } from "../../env/index.ts";
 import type { CapturedContext } from "../../tracing/index.ts";
-import type { JobRecord, QueueCollection } from "../state/queue/index.ts";
+import { type JobRecord, type QueueCollection, WORKER_LOST } from "../state/queue/index.ts";
 import type { WorkSettings } from "./options.ts";
 import { jobFailed, resultOf } from "./outcome-codec.ts";
 import type { JobAttempt } from "./types.ts";
@@ -16,11 +16,13 @@ export const UNCOUNTED: LocalEnding = { type: "uncounted" };
 
 interface Watched {
   readonly job: JobAttempt<unknown>;
+  /** The job when the attempt started. */
+  readonly record: JobRecord;
   /** The token of its slot. */
   readonly token: number;
   local: LocalEnding | undefined;
-  /** The job after the group has ended the attempt. `unknown` if this member has missed that change. */
-  recorded: JobRecord | "unknown" | undefined;
+  /** The job after the group has ended the attempt. If this member has missed that change, it is `retried` or `unknown`. */
+  recorded: JobRecord | "retried" | "unknown" | undefined;
 }
 
 /**
@@ -42,8 +44,8 @@ export class WorkerHooks {
     this.#warnings = warnings;
   }
 
-  onStart(job: JobAttempt<unknown>, token: number): void {
-    this.#watched.set(nameOf(job.id, token), { job, token, local: undefined, recorded: undefined });
+  onStart(job: JobAttempt<unknown>, record: JobRecord, token: number): void {
+    this.#watched.set(nameOf(job.id, token), { job, record, token, local: undefined, recorded: undefined });
   }
 
   onEnded(id: string, token: number, local: LocalEnding): void {
@@ -66,7 +68,8 @@ export class WorkerHooks {
     for (const watched of this.#watched.values()) {
       const job = queue?.entries.get(watched.job.id);
       if (job?.isRunningAs(watched.token) === true) continue;
-      watched.recorded ??= job?.attempt?.token === watched.token ? job : "unknown";
+      watched.recorded ??=
+        job?.attempt?.token === watched.token ? job : isSameJob(watched.record, job) ? "retried" : "unknown";
       this.#callIfDecided(watched);
     }
   }
@@ -81,6 +84,11 @@ export class WorkerHooks {
     if (local === undefined || recorded === undefined) return;
     this.#watched.delete(nameOf(job.id, token));
     if (recorded === "unknown") return this.#callHook(job, local);
+    if (recorded === "retried") {
+      const error = local.type === "failed" ? local.error : jobFailed(this.#queue, job.id, WORKER_LOST);
+      const isLastAttempt = local.type === "failed" && local.isLastAttempt;
+      return this.#callHook(job, local.type === "uncounted" ? local : { type: "failed", error, isLastAttempt });
+    }
     const { state, failure, attempts, result } = recorded;
     // A `finish` may commit after its attempt was aborted.
     if (state === "done")
@@ -110,6 +118,10 @@ export class WorkerHooks {
     };
     queueMicrotask(() => void this.#context.run(call));
   }
+}
+
+function isSameJob({ serial, dueAtMs }: JobRecord, other: JobRecord | undefined): boolean {
+  return other?.serial === serial && other.dueAtMs === dueAtMs;
 }
 
 function nameOf(id: string, token: number): string {

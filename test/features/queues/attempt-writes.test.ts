@@ -1,7 +1,7 @@
 // `save` and `finish` when the node has no room to send, and when nothing awaits them.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { LIMITS } from "../../../src/env/index.ts";
-import { type CollectionGroup, defineMap, defineQueue, MosaikError } from "../../../src/index.ts";
+import { type CollectionGroup, defineList, defineMap, defineQueue, MosaikError } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { countsOf, Held, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
 
@@ -141,3 +141,35 @@ scenario("every warning of a worker is rate-limited", async (nodes) => {
   const warnings = nodes.log.filter(({ level, fields }) => level === "warn" && fields["queue"] === "jobs");
   deepEqual([warnings.length, new Set(warnings.map(({ message }) => message)).size], [6, 6]);
 });
+
+scenario(
+  "saves with writes share round trips, and keep their order through a full window and conflicts",
+  async (nodes) => {
+    const other = (await voter(nodes, "ada")).collection(Sums);
+    const group = await observer(nodes, "bob");
+    const [jobs, sums, steps] = [
+      group.collection(Jobs),
+      group.collection(Sums),
+      group.collection(defineList<number>("steps")),
+    ];
+    let floods = 0;
+    nodes.slownessUs = 5_000;
+    jobs.work(
+      async (job) => {
+        const saves = times(500, (step) =>
+          job.save(step, (on) => {
+            if (step === 100 && floods++ === 0) queueMicrotask(() => void flood(group));
+            if (step === 300) on(sums).set("copy", sums.get("busy") ?? 0);
+            on(steps).push(step);
+          }),
+        );
+        await Promise.all(saves);
+        return job.progress;
+      },
+      { attempts: 1, attemptTimeoutMs: 2_000 },
+    );
+    const running = jobs.run("x");
+    for (let round = 0; round < 100; round++) await other.increment("busy").then(() => nodes.sleep(2));
+    deepEqual([await running, [...steps]], [499, times(500, (step) => step)]);
+  },
+);

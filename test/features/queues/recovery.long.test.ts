@@ -196,3 +196,31 @@ scenario("`run` outlasts a partition that starts before its job is added, and ca
   nodes.heal();
   equal(await nodes.within(20_000, kept), "kept");
 });
+
+scenario(
+  "a worker that learns from a snapshot that its job was run again does not call `onCompleted`",
+  async (nodes) => {
+    const groups = await three(nodes);
+    const away = groups.findIndex((group) => !group.isLeader);
+    const [name, leader] = [NAMES[away] as string, groups.find((group) => group.isLeader) as CollectionGroup];
+    const [jobs, held, calls] = [leader.collection(Jobs), new Held<string, string>(), [] as string[]];
+    groups[away]?.collection(Jobs).work(held.handler, {
+      ...LEASE,
+      onCompleted: () => calls.push("completed"),
+      onFailed: (_, error) => calls.push(codeOf(error)),
+    });
+    await jobs.add("x", { id: "x" });
+    await soon(nodes, () => held.all.length === 1);
+    nodes.cut([name], NAMES.toSpliced(away, 1));
+    held.at(0).resolve("first");
+    jobs.work(() => "second");
+    await nodes.sleep(12_000);
+    for (let at = 0; at < 80; at++) await leader.collection(Sums).set("x", at);
+    nodes.heal();
+    await soon(nodes, () => calls.length > 0, 20_000);
+    deepEqual(
+      [snapshotsOf(nodes, name), summary(jobs, "x"), calls],
+      [1, "done 2 worker-lost", ["job-failed worker-lost"]],
+    );
+  },
+);
