@@ -289,7 +289,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     this.#access.assertAlone("schedule");
     checkStrictly(options, FIELDS.schedule);
     const { job } = this.#newJob(value, { ...options, id: textOf("id", id) });
-    return new QueueSchedule(this.#access.queues, this.name, job, nextTimeOf(next)).open();
+    return new QueueSchedule(this.#access.queues, this.#parts, job, nextTimeOf(next)).open();
   }
 
   unschedule(id: string, options: Deadline = NO_OPTIONS): Written {

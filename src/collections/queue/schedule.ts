@@ -1,7 +1,7 @@
 import { badOption, kindOf, mosaikError } from "../../env/index.ts";
 import type { CollectionsState, ItemChange } from "../state/index.ts";
 import { type JobSpec, queueIn, retryOptionOf, takeTime } from "../state/queue/index.ts";
-import { durationOf, timeOf } from "./options.ts";
+import { durationOf, type QueueParts, timeOf } from "./options.ts";
 import { QueueTask } from "./task.ts";
 import { needsVersion3Text, type QueueTaskHost } from "./task-host.ts";
 
@@ -66,6 +66,7 @@ export class QueueSchedule extends QueueTask {
   protected readonly role = "schedule";
   readonly #job: JobSpec;
   readonly #next: NextTime;
+  readonly #bytesMax: number;
   /** A new schedule includes the times that pass while this node joins the group. */
   #openedMs: number | undefined;
   #planned: { readonly afterMs: number; readonly dueMs: number } | undefined;
@@ -79,8 +80,14 @@ export class QueueSchedule extends QueueTask {
   }
 
   /** @throws what `next` throws */
-  constructor(host: QueueTaskHost, queue: string, job: JobSpec, next: NextTime) {
-    super(host, queue);
+  constructor(
+    host: QueueTaskHost,
+    { name, bytesMax }: Pick<QueueParts, "name" | "bytesMax">,
+    job: JobSpec,
+    next: NextTime,
+  ) {
+    super(host, name);
+    this.#bytesMax = bytesMax;
     this.interest = { mark: job.id };
     this.#job = job;
     this.#next = next;
@@ -128,7 +135,8 @@ export class QueueSchedule extends QueueTask {
   }
 
   #claimDueTime(dueAtMs: number, isFirst: boolean): Promise<unknown> {
-    return this.send([takeTime(this.queue, { ...this.#job, dueAtMs }, isFirst, this.host.owner)]);
+    const bytesMax = this.host.o.version() >= 3 ? this.#bytesMax : 0;
+    return this.send([takeTime(this.queue, { ...this.#job, dueAtMs }, isFirst, this.host.owner, bytesMax)]);
   }
 
   /** It stays open, because otherwise it would not run after the upgrade either. */

@@ -3,17 +3,23 @@ import { KIND } from "./kind-codes.ts";
 import { LayeredStore } from "./layered-store.ts";
 import { outrunsFollower } from "./list-operations.ts";
 import { fits } from "./memory-growth-check.ts";
-import { queueIn } from "./queue/collection.ts";
+import { type QueueCollection, queueIn } from "./queue/collection.ts";
 import { type AddJob, isAddJob } from "./queue/job-operations.ts";
 import {
+  ALL_ROOM,
   backlogBytesLeft,
   backlogBytesMax,
   ceilingBytesMax,
   drainRoom,
   type FullBacklog,
+  NEW_SCHEDULE_ROOM,
   overdraftBytesMax,
+  progressRoomOf,
+  type RoomShare,
+  UNRESERVED_ROOM,
 } from "./queue/memory-budget.ts";
-import { isWriteAttempt, type WriteAttempt } from "./queue/worker-operations.ts";
+import { isTakeTime } from "./queue/schedule-and-follow-operations.ts";
+import { isSave, isWriteAttempt, type WriteAttempt } from "./queue/worker-operations.ts";
 import { refuse, type Store } from "./store.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
@@ -56,18 +62,27 @@ export function checkCeiling(store: Store, types: OperationTypes, operations: re
     const { collection: name, kind } = operation;
     if (kind !== KIND.queue || isAddJob(operation)) continue;
     const [queue, bytesMax] = [queueIn(store, name), queueBytesMaxFor(store, operation)];
-    const room = Math.max(0, drainRoom(store, queue, bytesMax));
+    const room = Math.max(0, drainRoom(store, queue, bytesMax, roomShareOf(queue, operation)));
     if (growthMax <= room) continue;
     trial ??= tryQueueOperations(store, types, operations);
-    const backlogBytes = queueIn(trial, name)?.backlogBytes ?? 0;
-    if (backlogBytes - (queue?.backlogBytes ?? 0) <= room) continue;
-    if (bytesMax > 0 && backlogBytes > 2 * bytesMax) refuseBacklog({ name, bytesMax: 2 * bytesMax, of: "queue" });
+    const growth = (queueIn(trial, name)?.backlogBytes ?? 0) - (queue?.backlogBytes ?? 0);
+    if (growth <= room) continue;
+    const fitsGroup = growth <= drainRoom(store, queue, 0, roomShareOf(queue, operation));
+    if (fitsGroup) refuseBacklog({ name, bytesMax: 2 * bytesMax, of: "queue" });
     refuseBacklog({ name, bytesMax: ceilingBytesMax(store.bytesMax), of: "group" });
   }
 }
 
-/** The queue's limit, as the worker of the attempt has defined it, or else any worker. */
+function roomShareOf(queue: QueueCollection | undefined, operation: Operation): RoomShare {
+  const job = isSave(operation) ? queue?.entries.get(operation.key) : undefined;
+  if (queue !== undefined && job !== undefined) return progressRoomOf(queue, job);
+  if (!isTakeTime(operation)) return ALL_ROOM;
+  return operation.isFirst ? NEW_SCHEDULE_ROOM : UNRESERVED_ROOM;
+}
+
+/** The queue's limit, as the schedule or the worker of the attempt has defined it, or else any worker. */
 function queueBytesMaxFor(store: Store, operation: Operation): number {
+  if (isTakeTime(operation) && operation.bytesMax > 0) return operation.bytesMax;
   const queue = queueIn(store, operation.collection);
   const attempt = isWriteAttempt(operation) ? queue?.entries.get((operation as WriteAttempt).key)?.attempt : undefined;
   return (attempt && queue?.worker(attempt.worker)?.enlistment.bytesMax) ?? queue?.workersBytesMax ?? 0;

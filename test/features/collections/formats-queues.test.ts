@@ -12,6 +12,7 @@ import {
   type Operation,
 } from "../../../src/collections/state/index.ts";
 import * as q from "../../../src/collections/state/queue/index.ts";
+import { needsVersion3, readRecord, writeRecord } from "../../../src/collections/state/queue/record-codec.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
 import { type PeerId, UniqueId } from "../../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
@@ -105,6 +106,7 @@ const EXTRAS = { attempts: 3, backoffMs: 0, traceparent: "p", tracestate: "s" };
 /** What version 3 adds, and the bytes that follow each operation's collection. */
 const OF_VERSION_3: readonly (readonly [Operation, string])[] = [
   [q.addToQueue("jobs", job("a", { extras: EXTRAS }), "", 0), "00000010016104a3746561030101700173"],
+  [q.takeTime("jobs", { ...job("a").job, extras: undefined }, true, 9, 5), "03050900016104a3746561"],
   [q.pauseQueueFor("jobs", 1_000), "e807"],
   [q.removeSchedule("jobs", "a"), "0161"],
   [q.editInQueue("jobs", "a", { type: "value", value: VALUE }, 5), "01610004a374656105"],
@@ -174,6 +176,17 @@ test("the operations of version 3 keep their bytes", () => {
     equal(hexOf(writer.finish()), hex);
     deepEqual(type.read(new ByteReader(bytesOf(hex)), operation), operation);
   }
+});
+
+test("a retried job with a key keeps its bytes", () => {
+  const hex = "0101016104a3746561016b40070100000000000000000000";
+  const [record, writer] = [
+    new q.JobDraft({ ...job("a", { lane: "k" }).job, order: 1, retryOrder: 7 }),
+    new ByteWriter(),
+  ];
+  writeRecord(writer, record);
+  equal(hexOf(writer.finish()), hex);
+  deepEqual([readRecord(new ByteReader(bytesOf(hex))), needsVersion3(record)], [record, true]);
 });
 
 test("the recorded bytes cover every operation, record and state of job queues", () => {

@@ -234,3 +234,29 @@ scenario(
   },
   SEEDS,
 );
+
+for (const delayMs of [0, 200]) {
+  local(
+    `keys that are put back for ${delayMs} ms do not starve a job without a key, and keep their order`,
+    async (shop) => {
+      const [queue, held] = [shop.collection(defineQueue<string>("jobs")), new Held()];
+      await queue.addMany(
+        ["a1", "a2", "b1", "-1"].map((value) => ({ value, key: value === "-1" ? undefined : value[0] })),
+      );
+      const worker = queue.work(held.handler, { backoffMs: delayMs });
+      await shop.advance(1);
+      for (let round = 0; round < 4; round++) {
+        const { job, resolve, reject } = held.at(-1);
+        if (job.key === undefined) resolve();
+        else reject(job.key === "a" ? job.postpone(delayMs) : new Error("down"));
+        await shop.advance(0);
+        await shop.advance(300);
+        if (round === 1) await queue.add("-2");
+      }
+      match(held.values.join(" "), /^a1 b1 -1 (a1 b1|b1 a1)$/);
+      const closing = worker.close();
+      held.at(-1).resolve();
+      await closing;
+    },
+  );
+}

@@ -57,6 +57,9 @@ const WAYS: Record<string, (queue: Growing, group: CollectionGroup) => Promise<u
     queue.work(fail);
     for (let at = 0; at < 60; at++) queue.schedule(`${at}`, 2_000, LARGE);
   },
+  async "schedules without a worker"(queue) {
+    for (let at = 0; at < 60; at++) queue.schedule(`${at}`, 2_000, LARGE);
+  },
   async "a follower"(queue, group) {
     const list = group.collection(defineList<string>("list", { maxLength: 2 }));
     queue.follow(list);
@@ -123,6 +126,60 @@ scenario(
   },
   SEEDS,
 );
+
+for (const [limit, maxBytes] of [
+  ["its own limit", QUEUE_BYTES],
+  ["the group's", undefined],
+] as const) {
+  scenario(
+    `a queue that is full to ${limit} drains although the progress of all running jobs does not fit`,
+    async (nodes) => {
+      const group = await voter(nodes, "ada", { maxBytes: maxBytes === undefined ? 2 * QUEUE_BYTES : GROUP_BYTES });
+      const queue = group.collection(defineQueue<string, void, string>("jobs", { maxBytes }));
+      let left = 0;
+      while ((await outcomeOf(queue.add("v"))) !== "group-full") left++;
+      queue.work(
+        async ({ save }) => {
+          await save("p".repeat(700));
+          await nodes.sleep(100);
+          await save("p".repeat(1_800));
+          left--;
+        },
+        { concurrency: 100, attempts: 1 },
+      );
+      await soon(nodes, () => left === 0, 240_000);
+    },
+    SEEDS,
+  );
+}
+
+scenario(
+  "many failing followers together leave room for maps and locks",
+  async (nodes) => {
+    const group = await voter(nodes, "ada", { maxBytes: 4 * GROUP_BYTES });
+    const list = group.collection(defineList<string>("list"));
+    for (let at = 0; at < 300; at++) await list.push("x".repeat(1_000));
+    const queues = times(12, (at) => group.collection(defineQueue<string>(`jobs-${at}`)));
+    for (const queue of queues) queue.work(fail, { concurrency: 50 });
+    for (const queue of queues) {
+      queue.follow(list);
+      await nodes.sleep(300);
+    }
+    await group.collection(defineMap<string, string>("sessions")).set("ada", "x".repeat(GROUP_BYTES / 16));
+    await group.collection(defineLocks("locks")).run("key", () => {});
+  },
+  SEEDS,
+);
+
+local("more schedules than a queue holds leave room for the jobs of those that fit", async (shop) => {
+  const queue = shop.collection(defineQueue<string>("jobs", { maxBytes: 4_000 }));
+  let runs = 0;
+  queue.work(() => void runs++);
+  await shop.advance(1);
+  for (let at = 0; at < 40; at++) queue.schedule(`${at}`, 1_000, "v");
+  await shop.advance(3_000);
+  ok(runs > 0);
+});
 
 const idsOf = (queue: Pick<Queue<unknown>, "jobs">, state: "done" | "failed" | "cancelled" | "delayed") =>
   Array.from(queue.jobs(state), ({ id }) => id);

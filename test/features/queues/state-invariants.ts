@@ -98,7 +98,7 @@ function checkLanes(queue: QueueCollection, jobs: readonly JobRecord[]): void {
     const head = laned.find((job) => job.lane === lane.key);
     const canStart = head?.state === "waiting" && !lane.isFull && lane.restsUntilMs === 0;
     equal(lane.order > 0, canStart, "a lane is ready if its first job can start");
-    if (lane.isParked) equal(lane.order, head?.order, "a parked lane has the order of its first job");
+    if (lane.isParked) equal(lane.order, head?.dueOrder, "a parked lane has the order of its first job");
     if (canStart) equal(lane.priority, head.priority, "a lane has the priority of its first job");
   }
   const keyless = open.filter((job) => job.lane === undefined && job.state === "waiting");

@@ -1,7 +1,7 @@
 import { backoffMs, LIMITS } from "../../../env/index.ts";
 import type { QueueCollection } from "./collection.ts";
 import type { QueueEdit } from "./edit.ts";
-import { deleteJob, endJob, replaceJob } from "./job-lifecycle.ts";
+import { deleteJob, endJob, replaceJob, requeue } from "./job-lifecycle.ts";
 import { drainRoom, recordBytes, withDetailIfRoom } from "./memory-budget.ts";
 import { nextStartMs, startsLeft, withStarts } from "./rate-limit.ts";
 import {
@@ -60,7 +60,7 @@ export function takeJobs(edit: QueueEdit, registration: Registration, wanted: nu
 /** Whether a job without a key, and of the same priority, became due before the lane's first job. */
 function isBehindPlainJob(queue: QueueCollection, { key, priority }: LaneRecord): boolean {
   const { first } = queue.indexes.ready;
-  return first?.priority === priority && first.order < (queue.headOf(key) as JobRecord).order;
+  return first?.priority === priority && first.order < (queue.headOf(key) as JobRecord).dueOrder;
 }
 
 /** A lane does not know its limits, so it may be ready although this worker's limits are reached. It is then only set aside. */
@@ -143,7 +143,7 @@ function mayKeepResult(
 }
 
 /**
- * @param delayMs - undefined if the job was handed back. Otherwise a job without a key goes behind the others, or a few could starve the rest
+ * @param delayMs - undefined if the job was handed back. Otherwise it goes behind the others, or a few could starve the rest
  * @param failure - undefined if the attempt does not count
  */
 function putBack(
@@ -156,7 +156,7 @@ function putBack(
   const job = new JobDraft(known);
   job.state = delayMs ? "delayed" : "waiting";
   job.wakeAtMs = delayMs ? edit.store.nowMs + delayMs : 0;
-  if (delayMs === 0 && job.lane === undefined) job.order = edit.nextOrder();
+  if (delayMs === 0) requeue(edit, job, job.lane !== undefined);
   if (failure === undefined) job.attempts--;
   else job.failure = failure;
   edit.putJob(known, job);

@@ -59,6 +59,8 @@ export class QueueCollection implements Collection {
   finishedBytes = 0;
   /** The memory of the failed jobs. */
   failedBytes = 0;
+  /** The memory of the progress of the jobs that have not ended. */
+  progressBytes = 0;
   /** The subjects in the leader's schedules. They are not replicated. */
   #wallAlarm: { readonly expiresAt: number } | undefined;
   #groupAlarm: { readonly dueMs: number } | undefined;
@@ -219,7 +221,8 @@ export class QueueCollection implements Collection {
 
   fork(): QueueCollection {
     const copy = new QueueCollection(this.name, new LayeredMap(this.entries), forkIndexes(this.indexes));
-    const { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes, failedBytes } = this;
+    const { changedAt, isPaused, pausedUntilMs, lastOrder, starts, bytes, finishedBytes, failedBytes, progressBytes } =
+      this;
     return Object.assign(copy, {
       changedAt,
       isPaused,
@@ -229,6 +232,7 @@ export class QueueCollection implements Collection {
       bytes,
       finishedBytes,
       failedBytes,
+      progressBytes,
     });
   }
 
@@ -287,6 +291,7 @@ export class QueueCollection implements Collection {
       case "job":
         change(indexes[record.state], record, sign);
         if (record.state === "failed") this.failedBytes += sign * bytes;
+        if (!record.hasEnded) this.progressBytes += sign * record.progress.length;
         if (record.hasEnded) this.#indexEndedJob(record, sign, bytes);
         else if (record.lane !== undefined && record.holdsPlace) change(indexes.laned, record, sign);
         else if (record.state === "waiting") change(indexes.ready, record, sign);

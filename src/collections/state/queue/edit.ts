@@ -80,9 +80,9 @@ export class QueueEdit {
     if (open + running === 0 && starts.endsMs <= this.store.timeMs) return before && this.put(before, undefined);
     const head = this.queue.headOf(key);
     const isReady = head?.state === "waiting" && !isFull && restsUntilMs === 0;
-    const isParked = isReady && (change.isParked ?? (base.isParked && base.order === head.order));
+    const isParked = isReady && (change.isParked ?? (base.isParked && base.order === head.dueOrder));
     const keepsTurn = base.order > 0 && !base.isParked && change.yields !== true;
-    const order = !isReady ? 0 : isParked ? head.order : keepsTurn ? base.order : this.nextOrder();
+    const order = !isReady ? 0 : isParked ? head.dueOrder : keepsTurn ? base.order : this.nextOrder();
     const priority = head?.priority ?? 0;
     this.put(before, { type: "lane", key, open, running, priority, order, isParked, isFull, restsUntilMs, starts });
   }

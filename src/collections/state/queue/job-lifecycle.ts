@@ -48,9 +48,15 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
   const job = new JobDraft(known);
   job.state = "waiting";
   job.wakeAtMs = 0;
-  if (!known.holdsPlace) job.order = edit.nextOrder();
+  requeue(edit, job, known.holdsPlace);
   job.dueAtMs = dueAtOnRetry(edit, known);
   edit.putJob(known, job);
+}
+
+/** Puts a job behind those that are due. @param holdsPlace - it stays ahead of the later jobs with its key */
+export function requeue(edit: QueueEdit, job: JobDraft, holdsPlace: boolean): void {
+  if (!holdsPlace) job.order = edit.nextOrder();
+  else if (edit.store.version >= 3) job.retryOrder = edit.nextOrder();
 }
 
 /** `retry` ends a delay early. A time that has passed, or that a handler has seen, stays, because it may be part of an idempotency key. */

@@ -92,9 +92,9 @@ export function dropFinished(
   }
 }
 
-/** Called after an operation that has grown a queue, but does not carry its limit. */
-export function dropFinishedAfterGrowth(edit: QueueEdit): void {
-  if (edit.store.version >= 3) dropFinished(edit, { bytesMax: edit.queue.workersBytesMax });
+/** Called after an operation that has grown a queue. @param bytesMax - the queue's limit, if the operation carries it */
+export function dropFinishedAfterGrowth(edit: QueueEdit, bytesMax = 0): void {
+  if (edit.store.version >= 3) dropFinished(edit, { bytesMax: bytesMax || edit.queue.workersBytesMax });
 }
 
 /** @param leftBytes - what the backlog has left below the ceiling */

@@ -1,3 +1,5 @@
+import { LIMITS } from "../../../env/index.ts";
+import { KIND } from "../kind-codes.ts";
 import { textBytes } from "../memory-costs.ts";
 import type { Store } from "../store.ts";
 import type { QueueCollection } from "./collection.ts";
@@ -44,14 +46,36 @@ export function ceilingBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * (15 / 16));
 }
 
-/** What a queue may add to the group. Beyond `limitOf`, it may grow until it is as large as the free memory, so that it still runs in a nearly full group. */
-export function groupRoom(
-  store: Store,
-  queue: QueueCollection | undefined,
-  limitOf: (bytesMax: number) => number,
-): number {
-  const ofSmallQueue = Math.floor((store.bytesMax - store.bytes - (queue?.backlogBytes ?? 0)) / 2);
-  return Math.max(backlogBytesLeft(store, limitOf), ofSmallQueue);
+/**
+ * What a queue may add to the group beyond its usual limit, so that it still runs in a nearly full group. It may grow until it is as large as the free
+ * memory. The last thirty-second is open only while all queues together are that small, or each of many would take half of what is left.
+ */
+export function smallQueueRoom(store: Store, queue: QueueCollection | undefined): number {
+  const freeBytes = store.bytesMax - store.bytes;
+  if (freeBytes === Number.POSITIVE_INFINITY) return freeBytes;
+  const halfOfRest = (usedBytes: number): number => Math.floor((freeBytes - usedBytes) / 2);
+  const [own, spare] = [halfOfRest(queue?.backlogBytes ?? 0), freeBytes - Math.floor(store.bytesMax / 32)];
+  if (own <= Math.max(0, spare)) return own;
+  let allBytes = 0;
+  for (const one of store.all) if (one.kind === KIND.queue) allBytes += (one as QueueCollection).backlogBytes;
+  return Math.max(spare, halfOfRest(allBytes));
+}
+
+/** How much of the room below a limit some growth may use, given the part at its end that is reserved for one job. */
+export type RoomShare = (roomBytes: number, reservedBytes: number) => number;
+
+export const ALL_ROOM: RoomShare = (roomBytes) => roomBytes;
+export const UNRESERVED_ROOM: RoomShare = (roomBytes, reservedBytes) => roomBytes - reservedBytes;
+/** New schedules stop earlier than their jobs, or they could leave no room for any of those. */
+export const NEW_SCHEDULE_ROOM: RoomShare = (roomBytes, reservedBytes) => roomBytes - 2 * reservedBytes;
+
+/**
+ * A job may save into the reserve unless the progress of others already reaches into it. So the job that has saved last can always go on, and free its
+ * memory. Otherwise half-finished jobs could fill all the room, and each would wait for the others.
+ */
+export function progressRoomOf(queue: QueueCollection, { progress }: JobRecord): RoomShare {
+  const isAlone = queue.progressBytes === progress.length;
+  return (roomBytes, reservedBytes) => (isAlone || roomBytes + progress.length >= reservedBytes ? roomBytes : 0);
 }
 
 /**
@@ -60,9 +84,17 @@ export function groupRoom(
  *
  * @param bytesMax - the queue's limit, or 0
  */
-export function drainRoom(store: Store, queue: QueueCollection | undefined, bytesMax: number): number {
-  const inGroup = groupRoom(store, queue, ceilingBytesMax);
-  return bytesMax === 0 ? inGroup : Math.min(inGroup, 2 * bytesMax - (queue?.backlogBytes ?? 0));
+export function drainRoom(
+  store: Store,
+  queue: QueueCollection | undefined,
+  bytesMax: number,
+  share = ALL_ROOM,
+): number {
+  const roomOf = (roomBytes: number, reservedBytes: number): number =>
+    share(roomBytes, Math.min(Math.floor(reservedBytes), LIMITS.jobResultBytesMax));
+  const belowCeiling = roomOf(backlogBytesLeft(store, ceilingBytesMax), store.bytesMax / 32);
+  const inGroup = Math.max(belowCeiling, smallQueueRoom(store, queue));
+  return bytesMax === 0 ? inGroup : Math.min(inGroup, roomOf(2 * bytesMax - (queue?.backlogBytes ?? 0), bytesMax / 4));
 }
 
 /** The failure of a job, with only its reason if the rest does not fit. @param bytesMax - the queue's limit, or 0 */

@@ -122,17 +122,25 @@ export function needsVersion3(record: SnapshotRecord): boolean {
   if (record.type === "worker") return record.enlistment.keepCounts !== undefined;
   if (record.type === "facts") return record.pausedUntilMs > 0;
   // A job with extras has a serial, but it may be the replacement of one that has none.
-  return record.type === "job" && (record.serial > 0 || record.next?.extras !== undefined);
+  return (
+    record.type === "job" && (record.serial > 0 || record.retryOrder !== undefined || record.next?.extras !== undefined)
+  );
 }
 
-/** A flag in the byte of a job's state. Since version 3. */
+/** Flags in the byte of a job's state. Since version 3. */
+const HAS_RETRY_ORDER = 0x40;
 const HAS_SERIAL = 0x80;
 
 function writeJob(writer: ByteWriter, job: JobRecord): void {
-  const { attempt, endedAtMs, next } = job;
+  const { attempt, endedAtMs, next, retryOrder } = job;
   writeSpec(writer, job);
-  writer.u8(JOB_STATES.indexOf(job.state) | (job.serial > 0 ? HAS_SERIAL : 0));
+  writer.u8(
+    JOB_STATES.indexOf(job.state) |
+      (job.serial > 0 ? HAS_SERIAL : 0) |
+      (retryOrder === undefined ? 0 : HAS_RETRY_ORDER),
+  );
   if (job.serial > 0) writer.varint(job.serial);
+  if (retryOrder !== undefined) writer.varint(retryOrder);
   writer.varint(job.order).varint(job.position).varint(job.addedAtMs);
   writer.varint(job.wakeAtMs).varint(job.blockers).varint(job.attempts).latin1(job.progress).latin1(job.result);
   writeFailure(writer, job.failure);
@@ -147,8 +155,9 @@ function writeJob(writer: ByteWriter, job: JobRecord): void {
 function readJob(reader: ByteReader): JobRecord {
   const job = new JobDraft(readSpec(reader));
   const flagged = reader.u8();
-  const code = flagged & ~HAS_SERIAL;
-  if (flagged !== code) job.serial = reader.varint();
+  const code = flagged & ~(HAS_SERIAL | HAS_RETRY_ORDER);
+  if (flagged & HAS_SERIAL) job.serial = reader.varint();
+  if (flagged & HAS_RETRY_ORDER) job.retryOrder = reader.varint();
   const state = JOB_STATES[code];
   if (state === undefined) throw new DecodeError("unknown job state");
   job.state = state;

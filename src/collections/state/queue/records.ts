@@ -85,6 +85,8 @@ export class JobDraft implements JobSpec {
   next: JobSpec | undefined;
   /** Only declared, so that a job without it has no slot for it. */
   declare extras?: JobExtras | undefined;
+  /** For a job with a key that was retried or postponed: its place among the jobs without a key, from when it became due again. Since version 3. */
+  declare retryOrder?: number;
 
   constructor(from: JobSpec & Partial<JobRecord>) {
     this.id = from.id;
@@ -108,6 +110,7 @@ export class JobDraft implements JobSpec {
     this.endedAtMs = from.endedAtMs;
     this.next = from.next;
     if (from.extras !== undefined) this.extras = from.extras;
+    if (from.retryOrder !== undefined) this.retryOrder = from.retryOrder;
   }
 
   get type(): "job" {
@@ -118,6 +121,10 @@ export class JobDraft implements JobSpec {
   }
   get hasEnded(): boolean {
     return this.endedAtMs !== undefined;
+  }
+  /** The order in which it last became due. */
+  get dueOrder(): number {
+    return this.retryOrder ?? this.order;
   }
   /** Later jobs with its key must wait for it. */
   get holdsPlace(): boolean {
@@ -144,7 +151,7 @@ export interface LaneRecord {
   readonly priority: number;
   /** Its turn among the other lanes and the jobs without a key. 0 while it has no job that can start. */
   readonly order: number;
-  /** It takes no turns until the older jobs without a key have started, and `order` is that of its first job. Since version 3. */
+  /** It takes no turns until the older jobs without a key have started, and `order` is the `dueOrder` of its first job. Since version 3. */
   readonly isParked: boolean;
   /** It has reached its limit of running jobs. */
   readonly isFull: boolean;

@@ -26,10 +26,10 @@ import {
   backlogBytesLeft,
   bulkBytesMax,
   bulkQueueBytesMax,
-  groupRoom,
   markBytes,
   newJobBytes,
   overdraftBytesMax,
+  smallQueueRoom,
   withDetailIfRoom,
 } from "./memory-budget.ts";
 import {
@@ -49,6 +49,8 @@ export interface TakeTime extends Operation {
   readonly job: JobSpec;
   readonly isFirst: boolean;
   readonly owner: number;
+  /** The queue's memory limit. 0: none, or unknown. Since version 3. */
+  readonly bytesMax: number;
 }
 /** Starts to follow a list after the position `since`, unless the queue already follows it. The answer is false if it is not a list. */
 export interface StartFollowing extends Operation {
@@ -78,9 +80,11 @@ const COMMON = { command: "write", kinds: [kind], isDuty: true };
 /** A follower with fewer open jobs may use some of the memory that producers leave free. Otherwise a long list could block the queue that shortens it. */
 const OPEN_JOBS_MIN = 256;
 const PREFIX_BYTES_MAX = 64;
+/** The flags of `TakeTime`. */
+const TIME = { first: 1, limited: 2 } as const;
 
-export function takeTime(collection: string, job: JobSpec, isFirst: boolean, owner: number): TakeTime {
-  return { code: 55, kind, collection, job, isFirst, owner };
+export function takeTime(collection: string, job: JobSpec, isFirst: boolean, owner: number, bytesMax = 0): TakeTime {
+  return { code: 55, kind, collection, job, isFirst, owner, bytesMax };
 }
 export function startFollowing(collection: string, list: string, since: number, owner: number): StartFollowing {
   return { code: 56, kind, collection, list, since, owner };
@@ -95,7 +99,10 @@ export function followedJob(prefix: string, number: number, { value }: ListItem,
 
 /** The memory that a follower may add to a queue now. @param bytesMax - the queue's limit, or 0 */
 export function followerRoom(store: Store, queue: QueueCollection, bytesMax: number, version: number): number {
-  const overdraft = version < 3 ? store.bytesMax - store.bytes : groupRoom(store, queue, overdraftBytesMax);
+  const overdraft =
+    version < 3
+      ? store.bytesMax - store.bytes
+      : Math.max(backlogBytesLeft(store, overdraftBytesMax), smallQueueRoom(store, queue));
   const inGroup = queue.openCount < OPEN_JOBS_MIN ? overdraft : backlogBytesLeft(store, bulkBytesMax);
   // An idle queue below its limit takes one item of any size. Otherwise a large item would block the list forever.
   const isIdle = queue.openCount === 0 && queue.backlogBytes < bytesMax;
@@ -119,23 +126,25 @@ const time = operationType<TakeTime>({
   ...COMMON,
   code: 55,
   keyOf: ({ job }) => job.id,
-  write: (writer, { job, isFirst, owner }) => writeSpec(writer.bool(isFirst).varint(owner), job),
-  read: (reader, { collection }) => ({
-    code: 55,
-    kind,
-    collection,
-    isFirst: reader.bool(),
-    owner: reader.varint(),
-    job: readSpec(reader),
-  }),
+  write(writer, { job, isFirst, owner, bytesMax }) {
+    writer.u8((isFirst ? TIME.first : 0) | (bytesMax > 0 ? TIME.limited : 0));
+    if (bytesMax > 0) writer.varint(bytesMax);
+    writeSpec(writer.varint(owner), job);
+  },
+  read(reader, { collection }) {
+    const flags = reader.u8();
+    if (flags >= 2 * TIME.limited) throw new DecodeError("unknown schedule flag");
+    const [bytesMax, owner] = [flags & TIME.limited ? reader.varint() : 0, reader.varint()];
+    return takeTime(collection, readSpec(reader), (flags & TIME.first) > 0, owner, bytesMax);
+  },
   growthOf: (_, { job }) => newJobBytes(job) + markBytes(job.id),
-  apply: (store, { collection, job, isFirst, owner }) =>
+  apply: (store, { collection, job, isFirst, owner, bytesMax }) =>
     QueueEdit.run(store, collection, (edit) => {
       const mark = edit.queue.mark(false, job.id);
       if (isFirst ? mark !== undefined : mark === undefined || mark.timeMs >= job.dueAtMs) return true;
       edit.put(mark, { type: "mark", isList: false, name: job.id, timeMs: job.dueAtMs, owner });
       if (!isFirst) addJob(edit, job, true);
-      dropFinishedAfterGrowth(edit);
+      dropFinishedAfterGrowth(edit, bytesMax);
       return true;
     }),
 });
@@ -225,6 +234,10 @@ function addItems(edit: QueueEdit, list: ListCollection, from: number, { picks, 
 }
 
 export const SOURCE_OPERATIONS = [time, start, items];
+
+export function isTakeTime(operation: Operation): operation is TakeTime {
+  return operation.code === time.code;
+}
 
 export function isStartFollowing(operation: Operation): operation is StartFollowing {
   return operation.code === start.code;

@@ -216,6 +216,10 @@ const finish = operationType<WriteAttempt>({
 
 export const WORKER_OPERATIONS = [register, work, save, finish, wake];
 
+export function isSave(operation: Operation): operation is WriteAttempt {
+  return operation.code === save.code;
+}
+
 export function isWriteAttempt({ code }: Operation): boolean {
   return code === save.code || code === finish.code;
 }
