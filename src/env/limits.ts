@@ -359,6 +359,8 @@ export const LIMITS = {
   jobAfterMax: 10_000,
   /** The jobs that one worker runs concurrently. */
   jobConcurrencyMax: 10_000,
+  /** The calls of `save` with writes that one attempt may have open. */
+  jobOpenSavesMax: 10_000,
   workersPerQueueMax: 1_024,
   /** The jobs that one command takes, reports, wakes or drops. */
   jobsPerCommandMax: 1_024,

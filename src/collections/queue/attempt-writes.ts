@@ -1,3 +1,5 @@
+import { LIMITS, mosaikError } from "../../env/index.ts";
+
 interface QueuedReport {
   send: () => Promise<void>;
   readonly sent: Promise<void>;
@@ -16,6 +18,10 @@ export class AttemptWrites {
 
   /** Adds a `save` with writes. @param send - calls its argument once the call has found room and cannot conflict. The next such call then follows it */
   save(send: (onUnderway: () => void) => Promise<void>): Promise<void> {
+    if (this.#decisive.size >= LIMITS.jobOpenSavesMax) {
+      const text = `this job already has ${LIMITS.jobOpenSavesMax} open calls of \`save\` with writes: await them`;
+      throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
+    }
     let onUnderway = (): void => {};
     const underway = new Promise<void>((resolve) => {
       onUnderway = resolve;
