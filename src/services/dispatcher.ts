@@ -9,7 +9,7 @@ import { DeadlineTimer } from "./deadline-timer.ts";
 import { StallDetector } from "./event-loop-block-detector.ts";
 import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
-import { type ServerLink, ServerLinks } from "./server-links.ts";
+import { isAwaited, type ServerLink, ServerLinks } from "./server-links.ts";
 
 /** How often an idempotent call is sent again after its link broke or its server became unresponsive. */
 const REPEATS_MAX = 2;
@@ -28,6 +28,8 @@ export class Dispatcher {
   readonly alarm: DeadlineTimer;
   readonly #context: ServiceContext;
   readonly #wakeUp: StallDetector;
+  /** Set while calls wait for the trial of an ejected server. */
+  readonly #trialAlarm: DeadlineTimer;
   /** The calls that wait, by `to`, so that a call for an absent server delays no others. No queue is empty. */
   readonly #queues = new Map<PeerId | undefined, CallQueue>();
   /** Links with open calls, or that may get some. */
@@ -50,6 +52,10 @@ export class Dispatcher {
     this.#context = context;
     this.alarm = new DeadlineTimer(context.env.clock, scope, (nowMs) => this.#expireDueCalls(nowMs));
     this.#wakeUp = new StallDetector(scope, this.alarm, () => this.#sendWaitingCalls());
+    this.#trialAlarm = new DeadlineTimer(context.env.clock, scope, () => {
+      this.#sendWaitingCalls();
+      return Number.POSITIVE_INFINITY;
+    });
     this.links = new ServerLinks({
       ...{ context, scope, require, onChange },
       onMessage: (server, message) => this.#onMessage(server, message),
@@ -128,19 +134,30 @@ export class Dispatcher {
     const { ready } = this.links;
     if (to !== undefined) return ready.find((server) => server.id === to && hasRoom(server));
     let lowestRate = 1;
-    for (const { health } of ready) lowestRate = Math.min(lowestRate, health.failureRate);
+    for (const server of ready) if (!isJammed(server)) lowestRate = Math.min(lowestRate, server.health.failureRate);
     let best: ServerLink | undefined;
     for (const server of ready) {
       if (!hasRoom(server)) continue;
       if (server.health.isTrialDue(nowMs, this.#added)) return server;
       if (!server.health.isEjected(lowestRate) && (best === undefined || isBetter(server, best))) best = server;
     }
-    return best;
+    return best ?? this.#chooseEjectedServer(nowMs);
+  }
+
+  /** For calls that would have to wait. They do not wait for further calls to make a trial due, because none may come. */
+  #chooseEjectedServer(nowMs: number): ServerLink | undefined {
+    for (const server of this.links.ready) {
+      if (!hasRoom(server)) continue;
+      const { health } = server;
+      if (nowMs >= health.trialAtMs || (health.isDoubtful && !isAwaited(server))) return server;
+      this.#trialAlarm.setBy(health.trialAtMs);
+    }
+    return undefined;
   }
 
   #sendCall(call: OutgoingCall, server: ServerLink, nowMs: number): void {
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - nowMs));
-    if (server.health.isTrialDue(nowMs, this.#added)) server.health.onTrial(nowMs, this.#added);
+    server.health.onCall(nowMs, this.#added);
     if (server.granted !== undefined) server.granted--;
     if (server.lastCall === 0) this.#used.add(server);
     server.lastCall = call.id;
@@ -279,7 +296,10 @@ export class Dispatcher {
       if (call?.server !== server) continue;
       const responsive = call.others?.find(({ link }) => !link.isSilent);
       if (responsive !== undefined) this.#reassignCallTo(responsive, call);
-      else if (this.#retryCall(server, call)) call.others = [...(call.others ?? []), server];
+      else if (this.#retryCall(server, call)) {
+        call.others = [...(call.others ?? []), server];
+        this.#countFailure(server);
+      }
     }
     this.#sendWaitingCalls();
   }
@@ -295,6 +315,7 @@ export class Dispatcher {
 
   #onClosed(server: ServerLink): void {
     this.#used.delete(server);
+    if (isAwaited(server)) this.#countFailure(server);
     for (const id of [...server.calls.keys()]) this.#retryOrFailCall(server, id, "the connection broke");
     this.#sendWaitingCalls();
   }
@@ -344,6 +365,11 @@ export class Dispatcher {
 
 function hasRoom({ calls, concurrency, granted, link, outbox }: ServerLink): boolean {
   return calls.size < Math.min(concurrency, LIMITS.openCallsMax) && granted !== 0 && link.isOpen && !outbox.isFull;
+}
+
+/** Whether handlers that outlived their calls hold all slots. The server's failure rate then stands still, however low it is. */
+function isJammed(server: ServerLink): boolean {
+  return server.health.hasLastFailed && server.calls.size >= server.concurrency && !isAwaited(server);
 }
 
 function countSuccess(server: ServerLink): void {

@@ -2,6 +2,8 @@
 const WEIGHT = 0.2;
 /** The rate from which a server may be ejected. Three failures in a row exceed it. */
 const EJECTED_FROM = 0.45;
+/** The rate below which an ejection may be bad luck. Six failures in a row exceed it. */
+const DOUBTFUL_BELOW = 0.7;
 /** The rate after a successful trial. One more failure ejects the server again. */
 const ON_PROBATION = 0.35;
 /** The rate below which earlier ejections are forgotten. */
@@ -16,9 +18,10 @@ const PAUSE = { firstMs: 1_000, maxMs: 30_000, firstCalls: 8, maxCalls: 32 } as 
 export class ServerHealth {
   /** A moving average from 0 to 1. */
   failureRate = 0;
-  #hasLastFailed = false;
+  hasLastFailed = false;
+  /** When the pause before the next trial ends, in time. */
+  trialAtMs = 0;
   #trials = 0;
-  #trialAtMs = 0;
   #trialAtCall = 0;
 
   /**
@@ -29,26 +32,33 @@ export class ServerHealth {
     return this.failureRate >= EJECTED_FROM && this.failureRate > 2 * lowestRate;
   }
 
-  /** Whether the next call should test a server that failed, even if it is ejected or looks busy. @param calls - all calls of the client */
-  isTrialDue(nowMs: number, calls: number): boolean {
-    return this.#hasLastFailed && nowMs >= this.#trialAtMs && calls > this.#trialAtCall;
+  /** Whether failures that all servers share, such as those of bad requests, may have hit this one by chance. */
+  get isDoubtful(): boolean {
+    return this.failureRate < DOUBTFUL_BELOW;
   }
 
-  onTrial(nowMs: number, calls: number): void {
+  /** Whether the next call should test a server that failed, even if it is ejected or looks busy. @param calls - all calls of the client */
+  isTrialDue(nowMs: number, calls: number): boolean {
+    return this.hasLastFailed && nowMs >= this.trialAtMs && calls > this.#trialAtCall;
+  }
+
+  /** Starts the next pause if this call is a trial. For a call that would have to wait, time alone ends the pause of an ejected server. */
+  onCall(nowMs: number, calls: number): void {
+    if (!this.isTrialDue(nowMs, this.failureRate >= EJECTED_FROM ? Number.POSITIVE_INFINITY : calls)) return;
     this.#trials++;
     this.#pause(nowMs, calls);
   }
 
   onFailure(nowMs: number, calls: number): void {
     this.failureRate += WEIGHT * (1 - this.failureRate);
-    this.#hasLastFailed = true;
+    this.hasLastFailed = true;
     this.#pause(nowMs, calls);
   }
 
   /** Returns true if the call before this one failed. */
   onSuccess(): boolean {
-    const hasRecovered = this.#hasLastFailed;
-    this.#hasLastFailed = false;
+    const hasRecovered = this.hasLastFailed;
+    this.hasLastFailed = false;
     this.failureRate = Math.min(ON_PROBATION, this.failureRate * (1 - WEIGHT));
     if (this.failureRate < RECOVERED_BELOW) this.#trials = 0;
     return hasRecovered;
@@ -56,7 +66,7 @@ export class ServerHealth {
 
   #pause(nowMs: number, calls: number): void {
     const factor = 2 ** this.#trials;
-    this.#trialAtMs = nowMs + Math.min(PAUSE.maxMs, PAUSE.firstMs * factor);
+    this.trialAtMs = nowMs + Math.min(PAUSE.maxMs, PAUSE.firstMs * factor);
     this.#trialAtCall = calls + Math.min(PAUSE.maxCalls, PAUSE.firstCalls * factor);
   }
 }

@@ -62,6 +62,8 @@ export class ServerLinks {
   readonly #dialer: DialingSide<ServerDial>;
   /** Links that only wait for answers, so that their peers can be dialled again. Each has a timer that reviews it. */
   readonly #draining = new Map<ServerLink, Timer>();
+  /** Outlives a link, because a server that blocks or crashes loses its link with each failure. */
+  readonly #health = new Map<PeerId, ServerHealth>();
   #stopMeasuring: (() => void) | undefined;
   #isUsed = true;
 
@@ -84,6 +86,8 @@ export class ServerLinks {
     scope.every(MEASURE_MS, () => {
       if (!this.#isUsed) this.#stopMeasuringRoundTrips();
       this.#isUsed = false;
+      for (const id of this.#health.keys())
+        if (!this.#dialer.dials.has(id) && !context.isServedBy(id)) this.#health.delete(id);
     });
     this.#dialer.start(context.directory.serving(context.id));
   }
@@ -143,6 +147,8 @@ export class ServerLinks {
 
   #onLink(dial: ServerDial, link: PeerLink): void {
     const { context, onRoom } = this.#o;
+    const health = this.#health.get(dial.id) ?? new ServerHealth();
+    this.#health.set(dial.id, health);
     const server: ServerLink = {
       id: dial.id,
       link,
@@ -152,7 +158,7 @@ export class ServerLinks {
       granted: undefined,
       rttMs: context.directory.peer(dial.id)?.rttMs ?? Number.POSITIVE_INFINITY,
       lastCall: 0,
-      health: new ServerHealth(),
+      health,
       forgiven: 0,
     };
     dial.server = server;
@@ -216,6 +222,8 @@ export class ServerLinks {
   /** The dialer now treats the link as closed, so it no longer disconnects it if the server stops matching. A timer does. */
   #beginDraining(server: ServerLink, code: number): void {
     if (this.#draining.has(server)) return;
+    // A server that closes in good order may return with a fix.
+    if (code !== CLOSE.keepAliveTimeout) this.#health.delete(server.id);
     const review = (): void => {
       const isTrusted = !this.#dialer.inspect().some((view) => view.peer === server.id && isRejected(view));
       if (!isAwaited(server) || !isTrusted) void this.#endDraining(server);
@@ -247,8 +255,9 @@ export class ServerLinks {
 }
 
 /** Whether a caller still waits for an answer from this server. */
-function isAwaited({ calls }: ServerLink): boolean {
-  return [...calls.values()].some((call) => call !== undefined);
+export function isAwaited({ calls }: ServerLink): boolean {
+  for (const call of calls.values()) if (call !== undefined) return true;
+  return false;
 }
 
 /** Whether this client's rule rejects a server. */

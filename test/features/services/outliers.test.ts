@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Call, Rejection } from "../../../src/index.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
-import { nodes, times, underSeeds, Work } from "./kit.ts";
+import { nodes, Repeatable, times, underSeeds, Work } from "./kit.ts";
 
 type Handler = (call: Call) => unknown;
 
@@ -68,6 +68,62 @@ describe("outlier detection", () => {
       const { client, calls } = await cluster(sim, hang, hang, hang);
       await calls(20, 10);
       deepEqual(await calls(1, 0, () => Promise.allSettled(times(6, () => client.call(1)))), [2, 2, 2]);
+    }));
+
+  for (const service of [Work, Repeatable]) {
+    it(`remembers a server that blocks until it loses its link${service === Work ? "" : ", if calls are repeated"}`, () =>
+      underSeeds(async (sim) => {
+        const [ada, bob, cyd] = await nodes(sim, "ada", "bob", "cyd");
+        let blocks = 0;
+        ada.network.services.serve(Work, async () => {
+          blocks++;
+          ada.pause();
+          await sim.sleep(15_000);
+          ada.resume();
+        });
+        const client = cyd.network.services.connect(service);
+        for (let left = 3; left > 0; left--, await sim.sleep(20_000)) await client.call(1).catch(() => {});
+        bob.network.services.serve(Work, () => "ok");
+        await client.when.online({ minimumOf: 2 });
+        await Promise.allSettled(times(4, () => client.call(1)));
+        equal(blocks, 3);
+      }));
+  }
+
+  /** The nearest server has one slot, which the first call takes forever. The other fails this many calls. */
+  async function withFullServer(sim: Simulation, failures: number, firstTimeoutMs: number) {
+    const [ada, bob] = await nodes(sim, "ada", "bob");
+    let runs = 0;
+    ada.network.services.serve(Work, () => new Promise(() => {}), { concurrency: 1 });
+    bob.network.services.serve(Work, (_, call) => (++runs <= failures ? fail : reply)(call));
+    const client = ada.network.services.connect(Work);
+    await client.when.online({ minimumOf: 2 });
+    client.call(1, { timeoutMs: firstTimeoutMs }).catch(() => {});
+    await sim.sleep(200);
+    return async (count: number, timeoutMs: number): Promise<unknown[]> => {
+      const results: unknown[] = [];
+      while (results.length < count) results.push(await client.call(1, { timeoutMs }).catch(({ code }) => code));
+      return results;
+    };
+  }
+
+  it("ejects none for the sake of a server whose slots are all stuck", () =>
+    underSeeds(async (sim) => {
+      const calls = await withFullServer(sim, 10, 100);
+      deepEqual(await calls(11, 500), [...times(10, () => "call-failed"), "ok"]);
+    }));
+
+  it("lets no call wait for a full server after a few failures of the other", () =>
+    underSeeds(async (sim) => {
+      const calls = await withFullServer(sim, 4, 60_000);
+      deepEqual(await calls(5, 500), [...times(4, () => "call-failed"), "ok"]);
+    }));
+
+  it("gives a waiting call to an ejected server after the pause, without further calls", () =>
+    underSeeds(async (sim) => {
+      const calls = await withFullServer(sim, 6, 60_000);
+      deepEqual(await calls(7, 200), [...times(6, () => "call-failed"), "no-server"]);
+      deepEqual(await calls(1, 5_000), ["ok"]);
     }));
 
   it("still sends an ejected server the calls that name it", () =>
