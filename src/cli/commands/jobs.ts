@@ -11,7 +11,7 @@ const OPTIONS = {
   limit: { type: "string", value: "20", help: "list, schedules: rows (list without --state: 5)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
-  "older-than": { type: "string", value: "7d", help: "delete: only jobs of at least this age" },
+  "older-than": { type: "string", value: "7d", help: "delete: only jobs ended (or else added) this long ago" },
   weak: { type: "boolean", help: "list, show, schedules: read even without a quorum" },
   typed: TYPED_OPTION,
 } as const;
@@ -33,12 +33,9 @@ export const jobs = defineCommand({
   choices: Object.keys(ACTIONS),
   summary: "lists, shows, retries, cancels or deletes jobs",
   details: `
-\`list\` prints a queue's counts and jobs, and \`show\` one job with its failure. \`retry\`
-restarts failed or cancelled jobs, and makes delayed ones due. \`cancel\` ends jobs, even
-running ones, and \`delete\` also removes them. \`schedules\` lists the queue's schedules,
-and \`unschedule\` removes some. Each action that changes a queue replicates the group.
-
-A job's age counts from when it ended, or else from when it was added.
+\`list\` and \`show\` print jobs. \`retry\` restarts failed or cancelled ones, and makes delayed
+ones due. \`cancel\` ends jobs, even running ones, and \`delete\` also removes them. \`schedules\`
+lists schedules, and \`unschedule\` removes some. Each change replicates the group.
 
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 a
 change was sent but its outcome is unknown.`,
