@@ -9,6 +9,10 @@ const release = await latestRelease();
 
 scenario("a rollback keeps the TTL that was left", async (nodes) => {
   const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
+  // A group that this code forms starts at a version that the release cannot open.
+  const first = await nodes.start("ada", { disk, create: release.createNode });
+  await first.collections.join("shop", { expect: 1 }).collection(Codes).set("first", "1");
+  await first.close();
   const network = await nodes.start("ada", { disk });
   const before = network.collections.join("shop", { expect: 1 });
   await before.collection(Codes).set("reset", "4711", { ttlMs: 60_000 });

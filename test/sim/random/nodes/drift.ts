@@ -55,9 +55,13 @@ async function play(acts: LastActs, builds: Builds, { node, isReported }: Drift)
   // A member that dies before it has stored the state of the majority comes back with its former state, until the states are compared again.
   const isMended = async (): Promise<boolean> =>
     (await areEqual(acts)) && !simulation.nodes.some((one) => hasSnapshotPending(one));
-  await simulation.until(isMended, MEND_MS).catch(() => {
+  const fail = (): never => {
     throw new RunViolation("replicas-differ", `the replicas are not equal again after ${node.name} drifted`);
-  });
+  };
+  await simulation.until(() => areEqual(acts), MEND_MS).catch(fail);
+  // A snapshot of the wrong state at the log's last index can be replaced only at the next entry.
+  if (simulation.nodes.some(hasSnapshotPending)) await group.execute({ note: false }, { timeoutMs: 10_000 });
+  await simulation.until(isMended, MEND_MS).catch(fail);
   await expect("who differed is online again", () => cast.isOnline(node));
 }
 
