@@ -390,6 +390,7 @@ export class LeaderDuties {
     };
     logger.info(fields, change.type === "add" ? "adding a voter" : "removing a voter");
     if (change.type === "remove") voterManager.onRemoved(change, this.history);
+    else voterManager.onAdded(change);
     appender.changeVoters(change.voters);
     this.#o.driver.wake();
   }

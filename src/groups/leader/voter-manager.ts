@@ -106,6 +106,8 @@ export class VoterManager {
   #leaving: ReadonlySet<MemberId> = new Set();
   /** Learners that had caught up when a voter left. They skip the waiting time, because a group of three survives no failure until one is promoted. */
   #successors = new Set<MemberId>();
+  /** Members that got the vote of a closing voter, for as long as a different one is missing. Their promotion has not made the group whole. */
+  readonly #standIns = new Set<MemberId>();
   /** Learners that missed a roll call. They never skip the waiting time, or they would delay those that answer. */
   readonly #silent = new Set<MemberId>();
 
@@ -177,6 +179,7 @@ export class VoterManager {
   isVacantFor(peer: PeerId): boolean | undefined {
     if (this.#barred.has(peer)) return false;
     if (this.#unknown.has(peer)) return undefined;
+    for (const member of this.#standIns) if (peerOf(member) === peer) return true;
     return this.#isGrowing || this.#vacancies.has(peer);
   }
 
@@ -200,6 +203,10 @@ export class VoterManager {
     this.#reachableTicks.set(member, 0);
     this.#successors.delete(member);
     this.#silent.add(member);
+  }
+
+  onAdded({ member, isUrgent }: MembershipChange): void {
+    if (isUrgent === true) this.#standIns.add(member);
   }
 
   /** Only a voter that was replaced or written off waits longer for its next promotion. */
@@ -279,6 +286,11 @@ export class VoterManager {
     // A member that lost its vote while it was away may not know that yet.
     const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));
     this.#isGrowing = hasRoomFor(spares);
+    if (this.#standIns.size > 0) {
+      // A dead voter that no learner can replace is not worth waiting for.
+      const hopeless = candidates.length > 0 ? [] : this.#deadVoters(view);
+      if (missing.every((voter) => hopeless.includes(voter))) this.#standIns.clear();
+    }
     const isThere = (voter: MemberId): boolean =>
       voter === self || view.others.some((seen) => memberOf(seen) === voter);
     this.#isComplete = voters.every(isThere) && !hasRoomFor(candidates.map(memberOf));

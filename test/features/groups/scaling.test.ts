@@ -102,6 +102,19 @@ for (const [count, expect] of [
   });
 }
 
+scenario("a new member that gets a closing voter's vote is not ready while another voter is missing", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  await fleet.start(namesOf(3));
+  await fleet.of("a").transferLeadership(nodes.network("a").peerId);
+  fleet.kill("b");
+  await fleet.join(["d"]);
+  await nodes.sleep(2_000);
+  await fleet.close(["c"]);
+  await fleet.join(["c"]);
+  await nodes.within(40_000, nodes.network("d").when.ready());
+  deepEqual(fleet.voters, { names: ["a", "c", "d"], count: 3 });
+});
+
 scenario("a close does not wait if no vote can move", async (nodes) => {
   const fleet = new Fleet(nodes);
   await fleet.start(namesOf(3));
