@@ -76,7 +76,7 @@ function seenOf(job: Info) {
   };
 }
 
-function expectedOf({ tick, after, keeps, awaits, replacement, wakeAtMs, ...job }: ModelJob) {
+function expectedOf({ tick, retryTick, after, keeps, awaits, replacement, wakeAtMs, ...job }: ModelJob) {
   return { ...job, dueAtMs: job.state === "delayed" ? wakeAtMs : job.dueAtMs };
 }
 

@@ -28,6 +28,8 @@ export interface ModelJob {
   wakeAtMs: number;
   /** The tick at which it was added, became due, or ended. */
   tick: number;
+  /** For a job with a key that was retried: the tick at which it became due again. */
+  retryTick?: number | undefined;
   after: readonly string[];
   /** The jobs of `after` that it keeps from being dropped, and those that it still waits for. */
   keeps: string[];
@@ -172,7 +174,8 @@ export class QueueModel {
     const priority = Math.min(...startable.map((job) => job.priority));
     const tied = startable.filter((job) => job.priority === priority);
     const [plain] = tied.filter(({ key }) => key === undefined).sort((a, b) => a.tick - b.tick);
-    const keyed = tied.filter(({ key, tick }) => key !== undefined && tick < (plain?.tick ?? Number.POSITIVE_INFINITY));
+    const plainTick = plain?.tick ?? Number.POSITIVE_INFINITY;
+    const keyed = tied.filter(({ key, tick, retryTick = tick }) => key !== undefined && retryTick < plainTick);
     // A key that has waited for a job without a key lines up again, once its priority is the best.
     for (const job of tied) if (job.key !== undefined && !keyed.includes(job)) this.#parked.add(job.key);
     for (const { key } of keyed)
@@ -266,19 +269,21 @@ export class QueueModel {
   #place(job: ModelJob): void {
     job.state = job.awaits.length > 0 ? "blocked" : job.dueAtMs > job.addedAtMs ? "delayed" : "waiting";
     job.wakeAtMs = job.dueAtMs;
+    job.retryTick = undefined;
     job.tick = ++this.#tick;
     this.#noteKeys();
   }
 
   #makeDue(job: ModelJob): void {
-    if (!holdsPlace(job)) job.tick = ++this.#tick;
+    if (holdsPlace(job)) job.retryTick = ++this.#tick;
+    else job.tick = ++this.#tick;
     job.state = "waiting";
   }
 
   #putBack(job: ModelJob, delayMs: number | undefined): void {
     if (job.replacement !== undefined) return this.#replace(job, ...job.replacement);
     Object.assign(job, { state: delayMs ? "delayed" : "waiting", wakeAtMs: this.nowMs + (delayMs ?? 0) });
-    if (delayMs === 0 && job.key === undefined) job.tick = ++this.#tick;
+    if (delayMs === 0) job[job.key === undefined ? "tick" : "retryTick"] = ++this.#tick;
   }
 
   #end(job: ModelJob, state: JobState, outcome: Outcome): void {
