@@ -144,7 +144,7 @@ check("a visitor gets whole documents, however long, one after the other", async
   deepEqual(await visit.ask(4, 70_000), { topic: 4, since: 70_000 });
 });
 
-check("what has no answer is refused, and the node goes on", async ({ node, inspector, bugs }) => {
+check("an unanswerable question is rejected, and the node keeps running", async ({ node, inspector, bugs }) => {
   const bug = new Error("a bug");
   const address = await node((topic) => {
     if (topic === 3) throw bug;
@@ -342,43 +342,46 @@ check("a read that waits ends when its visitor goes, or asks for more", async ({
   deepEqual([count, bugs], [2, []]);
 });
 
-check("an answer may take long while it goes on, and one that stops is late", async ({ env, other, inspector }) => {
-  const pieces = ['{"version":1,"kind":"map","pos', 'ition":9,"size":0', ',"items":[]}'];
-  let count = pieces.length;
-  const answer = async (link: Link, id: number): Promise<void> => {
-    for (const [at, piece] of pieces.slice(0, count).entries()) {
-      await sleep(env, 2_000);
-      link.send(INSPECTION_FRAME.answer, Uint8Array.of(id, Number(at === 2), ...Buffer.from(piece)));
-    }
-  };
-  const address = await other(INSPECTION_PROTOCOL, (link, id) => void answer(link, id));
-  const visit = await inspector().visit(undefined, [address], never());
-  const report = {
-    id: visit.id,
-    name: "ada",
-    groups: [{ id: REQUEST.group, state: "online" }],
-    addresses: [],
-    peers: [],
-  };
-  const surveyor = {
-    poll: async () => ({ reports: [report], unasked: [] }),
-    visitOf: () => (visit.isOpen ? visit : undefined),
-  };
-  const reader = new CollectionReader(env, surveyor as unknown as Surveyor, REQUEST.group, undefined);
-  const request = { ...REQUEST, known: undefined };
-  equal((await reader.read(request, never())).position, 9);
-  count = 1;
-  // The second time its link is closed.
-  await rejects(reader.read(request, never()), { failure: "not-read", message: /^ada does not answer/ });
-  const again = await inspector().visit(undefined, [address], never());
-  const fresh = new CollectionReader(
-    env,
-    { ...surveyor, visitOf: () => again } as unknown as Surveyor,
-    REQUEST.group,
-    undefined,
-  );
-  await rejects(fresh.read(request, never()), { failure: "not-read", message: "ada did not answer in time" });
-});
+check(
+  "a slow answer continues while it makes progress, and a stalled one times out",
+  async ({ env, other, inspector }) => {
+    const pieces = ['{"version":1,"kind":"map","pos', 'ition":9,"size":0', ',"items":[]}'];
+    let count = pieces.length;
+    const answer = async (link: Link, id: number): Promise<void> => {
+      for (const [at, piece] of pieces.slice(0, count).entries()) {
+        await sleep(env, 2_000);
+        link.send(INSPECTION_FRAME.answer, Uint8Array.of(id, Number(at === 2), ...Buffer.from(piece)));
+      }
+    };
+    const address = await other(INSPECTION_PROTOCOL, (link, id) => void answer(link, id));
+    const visit = await inspector().visit(undefined, [address], never());
+    const report = {
+      id: visit.id,
+      name: "ada",
+      groups: [{ id: REQUEST.group, state: "online" }],
+      addresses: [],
+      peers: [],
+    };
+    const surveyor = {
+      poll: async () => ({ reports: [report], unasked: [] }),
+      visitOf: () => (visit.isOpen ? visit : undefined),
+    };
+    const reader = new CollectionReader(env, surveyor as unknown as Surveyor, REQUEST.group, undefined);
+    const request = { ...REQUEST, known: undefined };
+    equal((await reader.read(request, never())).position, 9);
+    count = 1;
+    // The second time its link is closed.
+    await rejects(reader.read(request, never()), { failure: "not-read", message: /^ada does not answer/ });
+    const again = await inspector().visit(undefined, [address], never());
+    const fresh = new CollectionReader(
+      env,
+      { ...surveyor, visitOf: () => again } as unknown as Surveyor,
+      REQUEST.group,
+      undefined,
+    );
+    await rejects(fresh.read(request, never()), { failure: "not-read", message: "ada did not answer in time" });
+  },
+);
 
 check("a large read takes as long as its reader", async ({ node, link, env }) => {
   let made = 0;

@@ -477,7 +477,7 @@ export class SimulatedNode {
 
   resume(): void {
     if (!this.isPaused) return;
-    this.#addToTrace("goes on");
+    this.#addToTrace("resumes");
     this.machine.resume();
   }
 

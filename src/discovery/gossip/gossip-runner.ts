@@ -202,7 +202,7 @@ export class GossipRunner {
         return this.#duplicateIdentity.heard(effect.above, effect.addresses);
       case "refused":
         return logger.debug({ peer: effect.id, reason: effect.reason }, "rejected a peer's catalog update");
-      case "begun-anew":
+      case "entry-restarted":
         return logger.warn({ aheadMs: effect.aheadMs }, "the clock was set back; this node is announcing itself again");
       default:
         effect satisfies never;

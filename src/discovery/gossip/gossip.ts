@@ -50,7 +50,7 @@ export type GossipEffect =
   | { readonly type: "rival"; readonly above: EntryVersion; readonly addresses: readonly string[] | undefined }
   | { readonly type: "refused"; readonly id: PeerId; readonly reason: RejectReason }
   /** Our clock was set back, so our entry has a new start. */
-  | { readonly type: "begun-anew"; readonly aheadMs: number };
+  | { readonly type: "entry-restarted"; readonly aheadMs: number };
 
 export interface GossipInit {
   readonly catalog: Catalog;
@@ -251,7 +251,10 @@ export class Gossip {
     const aheadMs = this.#local.aheadMs(now.wallMs);
     const effects: GossipEffect[] = [];
     if (aheadMs > 0) {
-      effects.push({ type: "begun-anew", aheadMs }, ...this.#setAndSpreadOwnEntry(this.#local.restart(now.wallMs)));
+      effects.push(
+        { type: "entry-restarted", aheadMs },
+        ...this.#setAndSpreadOwnEntry(this.#local.restart(now.wallMs)),
+      );
     }
     for (const id of this.#linkedLives.keys()) if (!this.#init.isNeighbour(id)) this.#linkedLives.delete(id);
     for (const id of neighbours) {
