@@ -1,4 +1,3 @@
-import { types } from "node:util";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 
 /**
@@ -106,6 +105,13 @@ export interface ErrorDetails {
    * @outcome `not-applied` for a write or a transaction that needed the lease
    */
   "lease-lost": { readonly token: number };
+  /**
+   * The group no longer knows the session of a gateway's client, because the session was idle for two minutes, or the group was restored or
+   * restarted empty. `mosaik/client` opens a new session, and sends the calls again if that is safe.
+   *
+   * @outcome `not-applied`, or `unknown` if an earlier attempt may have arrived
+   */
+  "session-expired": object;
   /**
    * A job that `run` waited for has failed, or was cancelled or deleted. It is also the reason of a job's `signal` after a cancellation or a timeout.
    * The other fields are those of a `JobFailure`.
@@ -426,10 +432,6 @@ export function wrongCall(option: string, message: string): MosaikError<"bad-opt
  * differs from the one that Node's modules throw.
  */
 export function isError(value: unknown): value is Error {
-  return (
-    types.isNativeError(value) ||
-    value instanceof Error ||
-    // The reason of `AbortSignal.timeout`.
-    Object.prototype.toString.call(value) === "[object DOMException]"
-  );
+  // The reason of `AbortSignal.timeout` is a `DOMException`.
+  return value instanceof Error || /^\[object (Error|DOMException)]$/.test(Object.prototype.toString.call(value));
 }

@@ -2,12 +2,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../index.ts";
 import type { CollectionReader, ReadCollection, ReadError, ReadItem, storedValue } from "../../inspection/index.ts";
 import { HOW_TO_SHOW } from "../../settings/index.ts";
+import { tagged } from "../../typed-json/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { KEY_TYPE_OPTION, possibleKeys, unclearKey } from "../key-arguments.ts";
 import { jsonText, oneLine } from "../output.ts";
-import { TYPED_OPTION, tagged } from "../typed-json.ts";
+import { TYPED_OPTION } from "../typed-json.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const GRACE_MS = 500;

@@ -1,9 +1,9 @@
 import type { QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
+import { tagged } from "../../typed-json/index.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { jsonText, oneLine } from "../output.ts";
-import { tagged } from "../typed-json.ts";
 import { readFailureOf } from "./get.ts";
 import type { JobsOptions } from "./jobs.ts";
 import { JOB_COLUMNS, lengthOf, queueTable, table } from "./status-text.ts";

@@ -1,9 +1,10 @@
 import type { Consumer, Network } from "../../index.ts";
+import { tagged } from "../../typed-json/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { jsonText } from "../output.ts";
 import { countOf } from "../settings.ts";
-import { parseValue, TYPED_OPTION, tagged } from "../typed-json.ts";
+import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 
 export const listen = defineCommand({
   name: "listen",

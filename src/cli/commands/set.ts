@@ -1,11 +1,12 @@
 import type { Key, ReplicatedMap } from "../../index.ts";
+import { bytesOf } from "../../typed-json/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { asPeer } from "../join-network.ts";
 import { KEY_TYPE_OPTION, keyIn, knownKey, possibleKeys } from "../key-arguments.ts";
 import { AS_IS, type CollectionUse, checkUse, openCollections } from "../open-collections.ts";
 import { durationMs } from "../settings.ts";
-import { bytesOf, needsTags, parseValue, TYPED_OPTION } from "../typed-json.ts";
+import { needsTags, parseValue, TYPED_OPTION } from "../typed-json.ts";
 
 const IF_POSITION = {
   type: "string",

@@ -6,8 +6,9 @@ import { keyIn, possibleKeys } from "../../../src/cli/key-arguments.ts";
 import { jsonText, Output } from "../../../src/cli/output.ts";
 import { withProgress } from "../../../src/cli/progress.ts";
 import { durationMs } from "../../../src/cli/settings.ts";
-import { parseValue, tagged } from "../../../src/cli/typed-json.ts";
+import { parseValue } from "../../../src/cli/typed-json.ts";
 import type { Key } from "../../../src/index.ts";
+import { tagged } from "../../../src/typed-json/index.ts";
 
 describe("a value", () => {
   it("is rejected if a number would lose digits", () => {

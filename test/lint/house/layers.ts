@@ -11,6 +11,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   wire: 0.2,
   metrics: 0.2,
   tracing: 0.2,
+  "typed-json": 0.2,
   raft: 1,
   transport: 1,
   storage: 2,

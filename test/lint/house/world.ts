@@ -92,6 +92,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/collections\/queue\/schedule\.ts$/, names: names("Date") },
   // Dates are values that are encoded and decoded.
   { path: /^src\/wire\/value-(kinds|reader|writer)\.ts$/, names: names("Date") },
+  { path: /^src\/typed-json\/tags\.ts$/, names: names("Date globalThis") },
   // Only the types of requests, which the program's own server takes.
   { path: /^src\/http\/handler\.ts$/, names: names("node:http") },
   // Packages that use a store say by dates when something ends.
