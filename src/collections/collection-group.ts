@@ -67,6 +67,14 @@ export function collectionGroup(
   return new Handle(group, member, timeoutMs, release);
 }
 
+type Internals = Readonly<{ group: Group<CollectionsMachine>; member: CollectionsMember; access: Access }>;
+const INTERNALS = new WeakMap<CollectionGroup, Internals>();
+
+/** What a gateway needs of a handle. Undefined for any other value. */
+export function internalsOf(handle: CollectionGroup): Internals | undefined {
+  return INTERNALS.get(handle);
+}
+
 /** Implements `CollectionGroup`, and delegates the common methods to the underlying `Group`. */
 class Handle implements CollectionGroup {
   readonly #group: Group<CollectionsMachine>;
@@ -85,6 +93,7 @@ class Handle implements CollectionGroup {
     const matches = (condition: () => boolean, wait: Wait = {}): Promise<void> =>
       this.#access.allowUnhandled(this.#waitForCondition(condition, wait), wait);
     this.when = requireCalls({ ...group.when, matches });
+    INTERNALS.set(this, { group, member, access: this.#access });
     bindMethods(this);
     showAs(this, () => JSON.parse(JSON.stringify(group)));
   }

@@ -1,6 +1,7 @@
 import { badOption, checkFields, checkName, logIgnoredOption, type Options } from "../env/index.ts";
 import type { Access } from "./member/access-types.ts";
 import { readsOf, type WriteMethods } from "./read-only.ts";
+import type { RemoteMethods } from "./remote-methods.ts";
 import type { Kind } from "./state/index.ts";
 
 /** What a `define…` function returns: the name of a collection, and how to read and write it. */
@@ -20,6 +21,8 @@ export interface FollowedList {
 interface Parts<Collection> {
   readonly kind: Kind;
   readonly writes: WriteMethods<keyof NoInfer<Collection>>;
+  /** Undefined if a gateway cannot serve it. */
+  readonly remote?: RemoteMethods<NoInfer<Collection>>;
   /** True if its values have a custom codec. */
   readonly hasCodec?: boolean;
   /** Set for a queue. */
@@ -77,6 +80,13 @@ export function openCollection<C>(
   const view = parts.view(access);
   ORIGINS.set(view, { parts, owner: access.owner });
   return options?.readOnly === true ? (readsOf(view, parts.writes?.names) as C) : view;
+}
+
+/** @throws `bad-option` for a definition from a copy of an earlier release */
+export function remoteMethodsOf<C>(definition: CollectionDefinition<C>): RemoteMethods<C> {
+  const { remote } = Reflect.get(definition, PARTS) as Parts<C>;
+  if (remote === undefined) throw badOption("collections", "must be defined with mosaik 0.4.0 or newer");
+  return remote;
 }
 
 /** Returns a view of the same collection through a different `Access`. @throws `bad-option` if the value is not a collection */

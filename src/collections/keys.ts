@@ -14,6 +14,8 @@ export function checkKey(key: unknown): Key {
     return key === 0 ? 0 : key;
   }
   if (typeof key !== "bigint") throw badOption("key", `must be a string, a number or a bigint, got ${kindOf(key)}`);
+  // Printing millions of digits would block the event loop.
+  if (BigInt.asIntN(64 * LIMITS.collectionKeyBytesMax, key) !== key) throw tooLong("far more");
   if (`${key}`.length > LIMITS.collectionKeyBytesMax) throw tooLong(`${key}`.length);
   return key;
 }
@@ -32,7 +34,7 @@ function checkText(key: string): string {
   return key;
 }
 
-function tooLong(bytes: number): Error {
+function tooLong(bytes: number | string): Error {
   return badOption("key", `must be at most ${LIMITS.collectionKeyBytesMax} bytes, got ${bytes}`);
 }
 

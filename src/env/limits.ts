@@ -364,6 +364,25 @@ export const LIMITS = {
   workersPerQueueMax: 1_024,
   /** The jobs that one command takes, reports, wakes or drops. */
   jobsPerCommandMax: 1_024,
+
+  /** The body of a request to a gateway, and the time that it may take to arrive. */
+  remoteRequestBytesMax: 2 * MiB,
+  remoteArrivalMs: 10_000,
+  /** The results of one request's reads. A watcher may be as far behind. */
+  remoteReplyBytesMax: 4 * MiB,
+  remotePageItemsMax: 1_000,
+  /** The checks of a remote transaction, and its writes. */
+  remoteTransactionStepsMax: 8_192,
+  /** The open requests of one gateway, and the memory of their bodies and unsent replies. */
+  remoteRequestsMax: 8_192,
+  remoteBufferedBytesMax: 64 * MiB,
+  /** A request's `timeoutMs`, and a call's `waitMs`. */
+  remoteTimeoutMsMax: 60_000,
+  remoteLeaseMsMax: 300_000,
+  /** `seq` and `claim`. */
+  remoteNumberMax: 2 ** 40,
+  /** The name of a session or a worker. */
+  remoteNameLengthMax: 128,
   /** The queues of one group that get their own label in a node's metrics. The others are added up. */
   queuesInMetricsMax: 100,
   /** Changes to a map, set or cell that are queued for one watcher. Beyond this, only the last change per key is kept. */

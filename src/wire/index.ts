@@ -85,6 +85,7 @@ export {
   type LinkProofs,
   NAME_OR_SECRET,
 } from "./handshake.ts";
+export { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "./hash-flood-guard.ts";
 export { exact, extensible, kindsOf, type MessageCodec, type TaggedMessage, taggedDecoder } from "./message-table.ts";
 export type { ValueForm } from "./messagepack-tokens.ts";
 export {

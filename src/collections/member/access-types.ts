@@ -5,6 +5,7 @@ import type { QueueTaskHost } from "../queue/task-host.ts";
 import type { Collection, Kind, Operation, Precondition, StoredEntry, WriteAnswer } from "../state/index.ts";
 import type { CacheHeadroom } from "./cache-headroom.ts";
 import type { Leases } from "./leases.ts";
+import type { Refused } from "./rejection-errors.ts";
 import type { TransactionDraft } from "./transaction-draft.ts";
 import type { ChangeBuffer } from "./watches.ts";
 
@@ -25,6 +26,8 @@ export interface Request<R> {
   readonly resultOf: (answer: WriteAnswer) => R;
   /** The result if a condition does not hold. Without it the call rejects. */
   readonly otherwise?: { readonly result: R } | undefined;
+  /** Makes a result of any final rejection. */
+  readonly resultOfRefusal?: (refused: Refused) => R;
   /** It was computed from the state, so it is computed again after a conflict. */
   readonly isComputed?: boolean;
   /** It was validated against the replica, so it is built again if it had to wait for this member to come online. */
@@ -34,7 +37,7 @@ export interface Request<R> {
   /** Set if its notes hold positions: see `Access.history`. They then count as changed once it aborts. */
   readonly history?: AbortSignal | undefined;
   /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
-  readonly failure?: { readonly error: unknown };
+  readonly failure?: { readonly error: unknown } | undefined;
   /** The `failure` is final once this process writes this key again, because a retry would apply after that later write. */
   readonly orderedAt?: { readonly collection: string; readonly key: Key };
   /** It removes items that only its answer holds afterwards. */
@@ -54,6 +57,10 @@ export interface Access {
   readonly timeoutMs: number;
   /** Writes go to a transaction's draft. */
   readonly isDraft?: true;
+  /** The calls come from a gateway's client, which cannot see this node's log, so unknown options are rejected. */
+  readonly isRemote?: true;
+  /** The id for a job that is added without one. Undefined: a random one. */
+  readonly newJobId?: () => string | undefined;
   readonly logger: Logger;
   /** Records how the application has defined a collection. */
   onOpened?(name: string, definition: Opened & { readonly bytesMax?: number }): void;

@@ -498,7 +498,9 @@ function shortWaitOf(waitMs: number): number | undefined {
 }
 
 /** The result of a call that the group rejected permanently. @throws its error, if its result cannot express the rejection */
-function resultOfRefusal<R>({ operations, otherwise, failure, values }: Request<R>, refused: Refused): R {
+export function resultOfRefusal<R>(request: Request<R>, refused: Refused): R {
+  if (request.resultOfRefusal !== undefined) return request.resultOfRefusal(refused);
+  const { operations, otherwise, failure, values } = request;
   const { reason, data } = refused;
   const name = operations[0]?.collection ?? "";
   if (failure !== undefined && reason === "lease-lost" && data === NEVER.position) {

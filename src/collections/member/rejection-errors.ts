@@ -45,6 +45,10 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       const text = `incrementing a value of \`${name}\` would result in ${data}, which is outside the range of safe integers: store a bigint with \`update\``;
       return mosaikError("bad-option", text, { outcome: "not-applied", details: { option: "by" } });
     }
+    case "too-large": {
+      const text = `the items that one request removes from \`${name}\` may have at most ${data} bytes, so this call removed none: remove fewer at a time`;
+      return mosaikError("too-large", text, { ...init, details: { bytesMax: data as number } });
+    }
     default:
       return mosaikError("overloaded", "too many calls are waiting for the same keys: retry later", init);
   }

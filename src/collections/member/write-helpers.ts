@@ -1,9 +1,17 @@
-import { badOption, checkOptions, type Deadline, kindOf, logIgnoredOption, type Options } from "../../env/index.ts";
+import {
+  badOption,
+  checkFields,
+  checkOptions,
+  type Deadline,
+  kindOf,
+  logIgnoredOption,
+  type Options,
+} from "../../env/index.ts";
 import type { Key } from "../keys.ts";
 import { type Lease, LeaseProof } from "../lease.ts";
 import type { WriteOptions, Written } from "../options.ts";
 import type { Operation, Precondition } from "../state/index.ts";
-import { encodedSpecBytesMax, type JobSpec } from "../state/queue/index.ts";
+import { encodedSpecBytesMax, type JobSpec, outcomeBytes, type SlotReport } from "../state/queue/index.ts";
 import type { Access, Request } from "./access-types.ts";
 
 // The path from a call to its command, for all collections: validate the options, encode the values once, then send.
@@ -44,6 +52,7 @@ export function checkMethodOptions(access: Access, method: Method, options: unkn
   }
   if (options === NO_OPTIONS) return;
   if (hasOnlyPlainOptions(options, takes)) return;
+  if (access.isRemote === true) return checkFields(options, "options", takes);
   checkOptions(options, takes, {
     method: access.isDraft ? `on(…).${name}` : name,
     logger: access.logger,
@@ -211,6 +220,8 @@ export function encodedBytesMax(step: Operation | Precondition): number {
   };
   let bytes = 40 + Buffer.byteLength(collection) + Buffer.byteLength(String(key ?? "")) + (value?.length ?? 0);
   for (const item of values ?? []) bytes += item.length + 3;
+  if ("reports" in step)
+    for (const { outcome } of step.reports as readonly SlotReport[]) bytes += 32 + outcomeBytes(outcome);
   if ("job" in step) bytes += encodedSpecBytesMax(step.job as JobSpec);
   return bytes;
 }

@@ -86,6 +86,12 @@ export function defineQueue<V, Result = void, Progress = unknown, In = V>(
   return defineCollection<Queue<V, Result, Progress, In>>(name, {
     kind: KIND.queue,
     writes: { ...WRITES, names: [...WRITES.names, JOB_EDITOR] },
+    remote: {
+      reads: { get: 1, counts: 0, isPaused: 0 },
+      writes: { add: 1, cancel: 1, retry: 1, delete: 1, pause: 0, resume: 0 },
+      pages: { jobs: { arity: 1, rows: ({ view }, state: JobState) => view.jobs(state) } },
+      queue: parts,
+    },
     hasCodec: codec !== undefined,
     keepDoneMs: settings.keepDoneMs,
     bytesMax: settings.bytesMax,
@@ -328,7 +334,8 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   #newJob(value: In, options: JobOptions): NewJob {
     if (value === undefined)
       throw badOption("value", "must not be undefined: use `null` for a job that needs no value");
-    const id = options.id === undefined ? this.#access.queues.newId() : textOf("id", options.id);
+    const id =
+      options.id === undefined ? (this.#access.newJobId?.() ?? this.#access.queues.newId()) : textOf("id", options.id);
     return newJobOf(id, this.#parts.values.encode(value), options, this.#wallMs);
   }
 

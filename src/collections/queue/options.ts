@@ -9,6 +9,7 @@ import {
   type NewJob,
   NO_EXTRAS,
   NO_JOBS,
+  type Registration,
   type Retention,
   type StoredLimit,
 } from "../state/queue/index.ts";
@@ -144,6 +145,29 @@ export function workSettingsOf(options: WorkOptions): WorkSettings {
     leaseMs: Math.min(leaseMsOf(leaseMs), TIMER_MS_MAX),
     onCompleted,
     onFailed,
+  };
+}
+
+export function registrationOf(
+  parts: QueueParts,
+  settings: WorkSettings,
+  id: number,
+  peer: Registration["peer"],
+): Registration {
+  const { limit, limitPerKey, keepDoneMs, keepFailedMs, keepCounts, bytesMax } = parts;
+  const { leaseMs, concurrency, attempts } = settings;
+  return {
+    id,
+    peer,
+    leaseMs,
+    concurrency,
+    attempts,
+    limit,
+    limitPerKey,
+    keepDoneMs,
+    keepFailedMs,
+    keepCounts,
+    bytesMax,
   };
 }
 

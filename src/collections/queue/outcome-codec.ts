@@ -35,8 +35,13 @@ export function resultOf(text: string): unknown {
   return text === "" ? undefined : decodeMessagePack(bytesOf(text), 2);
 }
 
-/** Describes whatever a handler has thrown. Never throws. @param prefix - goes before the message */
-export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
+/**
+ * Describes whatever a handler has thrown. Never throws.
+ *
+ * @param prefix - goes before the message
+ * @param text - replaces the message
+ */
+export function storedFailure(thrown: unknown, prefix = "", text?: string): StoredFailure {
   const { reason, data, message, stack } = describe(thrown);
   const labels = labelsOf(thrown);
   const dataBytes = encodedBytes(data);
@@ -44,7 +49,10 @@ export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
   const note = keepsData
     ? ""
     : `(its \`data\` is not plain data of at most ${PART_BYTES.data} bytes, and was left out) `;
-  const kept = { reason: cut(reason, PART_BYTES.reason), message: cut(prefix + note + message, PART_BYTES.message) };
+  const kept = {
+    reason: cut(reason, PART_BYTES.reason),
+    message: cut(prefix + note + (text ?? message), PART_BYTES.message),
+  };
   const labelBytes = Object.keys(labels).length * (PART_BYTES.label + 10);
   const usedBytes =
     PART_BYTES.fields + labelBytes + Buffer.byteLength(kept.reason + kept.message) + (keepsData ? dataBytes : 0);

@@ -10,6 +10,7 @@ import {
   HANDED_BACK,
   type JobRecord,
   nextStartMs,
+  outcomeBytes,
   type QueueCollection,
   type QueueRecord,
   queueIn,
@@ -28,7 +29,7 @@ import { AttemptFailures } from "./attempt-failures.ts";
 import { mayShareKeyWithNext } from "./idempotency-key.ts";
 import { LaneReview } from "./lane-review.ts";
 import { LocalRateLimits } from "./local-rate-limits.ts";
-import { type QueueParts, retentionAt, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
+import { type QueueParts, registrationOf, retentionAt, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
 import { SendBacklog } from "./send-backlog.ts";
 import { GRACE_MS, QueueTask } from "./task.ts";
 import { WorkerHooks } from "./worker-hooks.ts";
@@ -394,28 +395,13 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   #newRegistration(): Registration {
-    const { limit, limitPerKey, keepDoneMs, keepFailedMs, keepCounts, bytesMax } = this.parts;
-    const { concurrency, attempts } = this.settings;
     const leaseMs = this.host.o.isSoleProcess ? TIMER_MS_MAX : this.settings.leaseMs;
-    const [id, peer] = [this.host.newNumber(), this.host.o.peer];
-    return {
-      id,
-      peer,
-      leaseMs,
-      concurrency,
-      attempts,
-      limit,
-      limitPerKey,
-      keepDoneMs,
-      keepFailedMs,
-      keepCounts,
-      bytesMax,
-    };
+    return registrationOf(this.parts, { ...this.settings, leaseMs }, this.host.newNumber(), this.host.o.peer);
   }
 }
 
 /** The worker with the smallest share of busy slots, and then the one that has waited longest. One that has missed a renewal is skipped. */
-function nextWorker({ indexes }: QueueCollection, timeMs: number): WorkerRecord | undefined {
+export function nextWorker({ indexes }: QueueCollection, timeMs: number): WorkerRecord | undefined {
   const shareOf = ({ running, enlistment }: WorkerRecord): number => running / enlistment.concurrency;
   let first: WorkerRecord | undefined;
   for (const worker of indexes.workers.leading(() => true)) {
@@ -430,8 +416,7 @@ function fittingReports(reports: readonly SlotReport[], queueBytesMax: number): 
   const bytesMax = Math.min(BATCH_BYTES_MAX, queueBytesMax / 4 || BATCH_BYTES_MAX);
   let bytes = 0;
   const count = reports.findIndex(({ outcome }, at) => {
-    bytes +=
-      outcome?.type === "done" ? outcome.result.length : outcome?.type === "failed" ? outcome.failure.detail.length : 0;
+    bytes += outcomeBytes(outcome);
     return (bytes > bytesMax && at > 0) || at === LIMITS.jobsPerCommandMax;
   });
   return count < 0 ? reports.length : count;

@@ -100,6 +100,14 @@ export class CallResults {
     this.#start = 0;
   }
 
+  /** Drops all outcomes of a session, which has no doubtful ones. */
+  clear(): void {
+    this.#calls = [];
+    this.#outcomes = [];
+    this.#start = 0;
+    this.#addBytes(-this.bytes);
+  }
+
   /** The values that are kept, with the positions of their commands. */
   *sizes(): Generator<{ readonly position: number; readonly bytes: number }> {
     for (const [, outcome] of this.items()) {

@@ -1,5 +1,6 @@
 import { CallResults } from "./call-results.ts";
 import type { Write } from "./command-types.ts";
+import { SESSION, Sessions } from "./sessions.ts";
 
 /** An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes. */
 const FORGET_AFTER_MS = 600_000;
@@ -27,11 +28,17 @@ export function newClient(id: number, heardMs: number, onGrowth: (bytes: number)
 
 /** The processes that write to the group, each identified by a random number. */
 export class Clients {
+  /** Has the clients that are remote. A session is added before its client is opened. */
+  readonly sessions = new Sessions();
   readonly #clients = new Map<number, Client>();
-  /** The memory of the values that are kept for all clients. */
+  /** The memory of the values that are kept for all clients, except for sessions. */
   #keptBytes = 0;
   /** The sender of the last command, which nearly always sent the next one too. */
   #latest: Client | undefined;
+
+  readonly #onGrowth = (bytes: number): void => {
+    this.#keptBytes += bytes;
+  };
 
   get size(): number {
     return this.#clients.size;
@@ -55,9 +62,7 @@ export class Clients {
   }
 
   open(id: number, heardMs: number): Client {
-    const client = newClient(id, heardMs, (bytes) => {
-      this.#keptBytes += bytes;
-    });
+    const client = newClient(id, heardMs, this.#isRemote(id) ? undefined : this.#onGrowth);
     this.#clients.set(id, client);
     this.#latest = client;
     return client;
@@ -66,12 +71,13 @@ export class Clients {
   /** Forgets the oldest values that are kept, if there are too many. */
   shed(): void {
     if (this.#keptBytes <= KEPT_BYTES_MAX) return;
-    const sizes = [...this.#clients.values()].flatMap(({ answers }) => [...answers.sizes()]);
+    const members = [...this.#clients.values()].filter(({ id }) => !this.#isRemote(id));
+    const sizes = members.flatMap(({ answers }) => [...answers.sizes()]);
     let left = this.#keptBytes;
     const last = sizes
       .sort((a, b) => a.position - b.position)
       .find(({ bytes }) => (left -= bytes) <= KEPT_BYTES_MAX / 2);
-    for (const { answers } of this.#clients.values()) answers.shed(last?.position ?? Number.POSITIVE_INFINITY);
+    for (const { answers } of members) answers.shed(last?.position ?? Number.POSITIVE_INFINITY);
   }
 
   /** The time of the client's last command, or a time long ago for an unknown client. */
@@ -82,12 +88,26 @@ export class Clients {
   /** When the client is forgotten if it stays idle. Undefined if it is forgotten already. */
   dueOf(client: object): number | undefined {
     const { id, heardMs, leaseMsMax } = client as Client;
-    return this.#clients.get(id) === client ? heardMs + Math.max(leaseMsMax, FORGET_AFTER_MS) : undefined;
+    const idleMs = this.#isRemote(id) ? SESSION.forgetAfterMs : FORGET_AFTER_MS;
+    return this.#clients.get(id) === client ? heardMs + Math.max(leaseMsMax, idleMs) : undefined;
   }
 
   remove(id: number): void {
-    this.#keptBytes -= this.#clients.get(id)?.answers.bytes ?? 0;
+    if (this.#isRemote(id)) this.sessions.remove(id);
+    else this.#keptBytes -= this.#clients.get(id)?.answers.bytes ?? 0;
     this.#clients.delete(id);
     this.#latest = undefined;
+  }
+
+  /** For an export. The clients stay, so that their locks last as long as their leases. */
+  endSessions(): void {
+    for (const { id, answers } of this.all) {
+      if (this.#isRemote(id)) answers.clear();
+      this.sessions.remove(id);
+    }
+  }
+
+  #isRemote(id: number): boolean {
+    return this.sessions.get(id) !== undefined;
   }
 }

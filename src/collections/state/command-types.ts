@@ -47,6 +47,14 @@ export interface Write {
   readonly waitMs?: number | undefined;
   /** The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`. Since version 2. */
   readonly wallMs?: number | undefined;
+  /** Set if a gateway sends the command for a remote client. Since version 3. */
+  readonly session?: SessionWrite["session"] | undefined;
   readonly notes: readonly Precondition[];
   readonly operations: readonly Operation[];
+}
+
+/** A command of a remote client. Its `call` is 0 for a renewal. See `applySessionWrite`. */
+export interface SessionWrite extends Write {
+  /** `hash` is that of the `Session`. The command is skipped after `notAfterMs`, in group time. */
+  readonly session: { readonly hash: string; readonly notAfterMs: number };
 }

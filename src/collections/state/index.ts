@@ -10,7 +10,7 @@
 export { type CachePut, cacheBytesMax } from "./cache-operations.ts";
 export type { CallOutcome } from "./call-results.ts";
 export type { Collection, ContentItem } from "./collection.ts";
-export type { LeasePrecondition, Operation, Precondition, Write, WriteAnswer } from "./command-types.ts";
+export type { LeasePrecondition, Operation, Precondition, SessionWrite, Write, WriteAnswer } from "./command-types.ts";
 export type { ExpirySchedule } from "./expiry-schedule.ts";
 export { textOfKey } from "./key-map.ts";
 export { type KeyWaitQueue, type Needs, type QueuedCall, SILENT_MS, TURN_MS } from "./key-wait-queue.ts";
@@ -39,6 +39,7 @@ export {
   EXPIRED_KEYS_MAX,
   expire,
   forgetClient,
+  isUrgent,
   setBound,
   stayInLine,
 } from "./maintenance-operations.ts";
@@ -60,6 +61,8 @@ export {
   unrankKeys,
 } from "./ranking-operations.ts";
 export { RepeatEncoder, type UnconditionalWrite } from "./repeated-writes.ts";
+export { checkAnswerFits, type SessionVerdict } from "./session-commands.ts";
+export { SESSION, valueBytes } from "./sessions.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./state-machine.ts";

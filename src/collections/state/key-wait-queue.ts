@@ -71,13 +71,15 @@ export class KeyWaitQueue {
    * @returns false if the line is full
    */
   join(
-    { client, first: number, waitMs = SILENT_MS }: Pick<Write, "client" | "first" | "waitMs">,
+    { client, first: number, waitMs = SILENT_MS, session }: Pick<Write, "client" | "first" | "waitMs" | "session">,
     needs: Needs,
     { position, timeMs }: Pick<Store, "position" | "timeMs">,
   ): boolean {
     const id = idOf(client, number);
     const known = this.#places.get(id);
-    if (known === undefined && this.#places.size >= LIMITS.linePlacesMax) return false;
+    // Remote clients leave half of the places to members.
+    const placesMax = session === undefined ? LIMITS.linePlacesMax : LIMITS.linePlacesMax / 2;
+    if (known === undefined && this.#places.size >= placesMax) return false;
     const heardMs = heardMsOf(waitMs, timeMs);
     if (known === undefined) this.add({ client, number, order: position, needs, heardMs, turnMs: undefined });
     else if (isSameKey(known.needs, needs)) known.heardMs = heardMs;

@@ -123,7 +123,7 @@ export function isMaintenance({ notes, operations }: Write): boolean {
 const LEASE_CODES: readonly number[] = [31, 32, 33, 34, 50, 51, 58, expireType.code, forget.code, bound.code];
 
 /** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
-export function isUrgent({ notes, operations }: Write): boolean {
+export function isUrgent({ notes, operations }: Pick<Write, "notes" | "operations">): boolean {
   return notes.length === 0 && operations.every(({ code }) => LEASE_CODES.includes(code));
 }
 

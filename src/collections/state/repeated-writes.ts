@@ -74,7 +74,7 @@ export function applyRepeats(
   reader.varint();
   const sharedFrom = reader.position;
   const isFirstAttempt = reader.varint() === 0;
-  skipTiming(reader);
+  if (!skipTiming(reader)) return;
   if (!isFirstAttempt || !reader.skipAscii(COUNTS) || !isKeyOperation(reader.peek()) || !state.acceptsRepeats) return;
   const sharedTo = reader.position;
   for (reader.seek(firstEnd); reader.peek() === 1; ) {

@@ -12,11 +12,12 @@ import { KeyedCollection } from "./keyed-collection.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kind-registry.ts";
 import { hasRoom, type MemoryLimit, noRoom } from "./memory-limit.ts";
+import { SESSION, type Session } from "./sessions.ts";
 import { CollectionsState } from "./state.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
 // A snapshot is a sequence of parts. Each starts with its type.
-const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4, version: 5 } as const;
+const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4, version: 5, session: 6 } as const;
 const PART_BYTES = 64 * 1024;
 
 /**
@@ -26,7 +27,11 @@ const PART_BYTES = 64 * 1024;
 export function captureState(state: CollectionsState): Iterable<Uint8Array> {
   const { timeMs, position, bytes, version } = state;
   const bounds = [...state.bounds];
-  const clients = [...state.clients.all].map((client) => ({ ...client, answers: client.answers.items() }));
+  const clients = [...state.clients.all].map((client): CapturedClient => {
+    const { id, heardMs, leaseMsMax, answers } = client;
+    const session = state.clients.sessions.get(id);
+    return { id, heardMs, leaseMsMax, answers: answers.items(), session: session && { ...session } };
+  });
   const places = [...state.line.all].map((place) => ({ ...place }));
   const lapses = captureExpiredLeases(state.lapses, PART.lapses, PART_BYTES);
   const collections = [...state.all].map((collection) => ({
@@ -119,6 +124,7 @@ function readPart(reader: ByteReader, state: CollectionsState, room: MemoryLimit
   const type = reader.u8();
   if (type === PART.facts) readFacts(reader, state, room);
   else if (type === PART.version) state.version = reader.varint();
+  else if (type === PART.session) state.clients.sessions.add(reader.varint(), readSession(reader));
   else if (type === PART.client) readClient(reader, state.clients);
   else if (type === PART.place) state.line.add(readPlace(reader));
   else if (type === PART.lapses) {
@@ -170,12 +176,21 @@ function readItems(reader: ByteReader, state: CollectionsState): void {
 
 interface CapturedClient extends Omit<Client, "answers"> {
   readonly answers: ReturnType<CallResults["items"]>;
+  readonly session: Session | undefined;
 }
 
 function* encodeClient(
   writer: ByteWriter,
-  { id, heardMs, leaseMsMax, answers }: CapturedClient,
+  { id, heardMs, leaseMsMax, answers, session }: CapturedClient,
 ): Generator<Uint8Array, void, void> {
+  if (session !== undefined)
+    yield writer
+      .u8(PART.session)
+      .varint(id)
+      .latin1(session.hash)
+      .varint(session.seq)
+      .varint(session.answerBytes)
+      .finish();
   const begin = (): ByteWriter => writer.u8(PART.client).varint(id).varint(heardMs).varint(leaseMsMax);
   begin();
   for (const answer of answers) {
@@ -185,6 +200,10 @@ function* encodeClient(
     begin();
   }
   yield writer.finish();
+}
+
+function readSession(reader: ByteReader): Session {
+  return { hash: reader.latin1(SESSION.hashBytes), seq: reader.varint(), answerBytes: reader.varint() };
 }
 
 function isCount(value: unknown): value is number {

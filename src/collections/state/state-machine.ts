@@ -108,8 +108,9 @@ class Machine implements StateMachine<Write, StateQuery, WriteAnswer, Collection
     return captureState(this.#state);
   }
 
-  /** See `TriableMachine`. A restored group does not need the record of lapses or the locks of leased keys, which 0.2.0 cannot read. */
+  /** See `TriableMachine`. A restored group does not need sessions, the record of lapses or the locks of leased keys, which 0.2.0 cannot read. */
   downgrade(): number {
+    this.#state.clients.endSessions();
     for (const queue of this.#state.queues.values()) if (queue.needsVersion3) return 3;
     this.#state.version = Math.min(this.#state.version, 2);
     if (needsVersion2(this.#state)) return 2;

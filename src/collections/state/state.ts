@@ -15,7 +15,7 @@ import {
 import { keptOutcome } from "./call-results.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
-import type { Operation, Precondition, Write, WriteAnswer } from "./command-types.ts";
+import type { Operation, Precondition, SessionWrite, Write, WriteAnswer } from "./command-types.ts";
 import { ExpiredLeases } from "./expired-leases.ts";
 import { ExpirySchedule } from "./expiry-schedule.ts";
 import { KeyWaitQueue, type Needs } from "./key-wait-queue.ts";
@@ -33,6 +33,7 @@ import { QueueCollection } from "./queue/collection.ts";
 import { expireInQueue } from "./queue/maintenance.ts";
 import { isStartFollowing } from "./queue/schedule-and-follow-operations.ts";
 import { isWriteAttempt } from "./queue/worker-operations.ts";
+import { applySessionWrite } from "./session-commands.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 import type { Timed } from "./timed-queue.ts";
@@ -103,7 +104,8 @@ export class CollectionsState extends Store {
     if (version >= 2) this.lapses.completeFrom ??= position;
     this.timeMs = Math.max(this.timeMs, timeMs);
     this.wallMs = write.wallMs ?? -1;
-    this.client = this.clients.recordWrite(write, this.timeMs) ?? this.#registerClient(write);
+    if (write.session !== undefined) return this.#applyInSession(write as SessionWrite);
+    this.client = this.clients.recordWrite(write, this.timeMs) ?? this.registerClient(write);
     const { answers } = this.client;
     if (this.line.size > 0 && version >= 2) this.line.dropAbandoned(this.timeMs);
     try {
@@ -120,6 +122,14 @@ export class CollectionsState extends Store {
       if (!isInLine) this.line.leave(write.client, write.first);
       throw refusal;
     }
+  }
+
+  #applyInSession(write: SessionWrite): WriteAnswer {
+    if (this.line.size > 0) this.line.dropAbandoned(this.timeMs);
+    const verdict = applySessionWrite(this, this.#types, write, () => this.#applyWrite(write));
+    this.schedule.sweep();
+    this.deadlines.sweep();
+    return verdict;
   }
 
   /** False while every command has to go through `apply`: calls wait for their turns, or memory is counted as in version 1. */
@@ -329,7 +339,7 @@ export class CollectionsState extends Store {
     return this.find(collection)?.dueOf(key, subject, this.clients);
   }
 
-  #registerClient({ client: id }: Write): Client {
+  registerClient({ client: id }: Write): Client {
     const client = this.clients.open(id, this.timeMs);
     this.schedule.add({ collection: "", key: id, subject: client });
     return client;
@@ -364,8 +374,10 @@ export class CollectionsState extends Store {
   }
 
   /** Rejects a command whose reads are out of date. */
-  #rejectFailedPrecondition(write: Write, { type, position }: Precondition): never {
-    if (type === "lease") refuse("lease-lost", position);
+  #rejectFailedPrecondition(write: Write, note: Precondition): never {
+    if (note.type === "lease") refuse("lease-lost", note.position);
+    // A remote transaction runs again after a failed check, but not after a failed `ifPosition`.
+    if (write.session !== undefined) refuse("conflict", write.notes.indexOf(note));
     if (write.isRepeated) this.line.join(write, this.#keysNeededBy(write), this);
     refuse("conflict");
   }

@@ -5,12 +5,13 @@ import { readKey, writeKey } from "../keys.ts";
 import type { Operation, Precondition, Write } from "./command-types.ts";
 import type { Kind } from "./kind-codes.ts";
 import type { OperationType } from "./operation-type.ts";
+import { SESSION } from "./sessions.ts";
 
 /** Doubtful calls of one client whose answers the group keeps. */
 const DOUBTFUL_MAX = 64;
 
 /** Bits of one byte. */
-const FLAG = { repeated: 1, waits: 2, clock: 4 } as const;
+const FLAG = { repeated: 1, waits: 2, clock: 4, session: 8 } as const;
 const PRECONDITION = { key: 0, whole: 1, lease: 2 } as const;
 
 /** The types of operations that a build knows, by their codes. */
@@ -83,18 +84,22 @@ export function writeCodec(types: OperationTypes): InlineCodec<Write> {
 
 export function writeTiming(
   writer: ByteWriter,
-  { isRepeated, waitMs = 0, wallMs }: Pick<Write, "isRepeated" | "waitMs" | "wallMs">,
+  { isRepeated, waitMs = 0, wallMs, session }: Pick<Write, "isRepeated" | "waitMs" | "wallMs" | "session">,
 ): void {
-  writer.u8((isRepeated ? FLAG.repeated : 0) | (waitMs > 0 ? FLAG.waits : 0) | (wallMs === undefined ? 0 : FLAG.clock));
+  const flags =
+    (isRepeated ? FLAG.repeated : 0) | (waitMs > 0 ? FLAG.waits : 0) | (wallMs === undefined ? 0 : FLAG.clock);
+  writer.u8(session === undefined ? flags : flags | FLAG.session);
   if (waitMs > 0) writer.varint(waitMs);
   if (wallMs !== undefined) writer.varint(wallMs);
+  if (session !== undefined) writer.latin1(session.hash).varint(session.notAfterMs);
 }
 
-/** Skips what `writeTiming` wrote, in a command that is known to be valid. */
-export function skipTiming(reader: ByteReader): void {
+/** Skips what `writeTiming` wrote, in a command that is known to be valid. @returns false for the command of a session, which is not skipped */
+export function skipTiming(reader: ByteReader): boolean {
   const flags = reader.u8();
   if ((flags & FLAG.waits) !== 0) reader.varint();
   if ((flags & FLAG.clock) !== 0) reader.varint();
+  return (flags & FLAG.session) === 0;
 }
 
 export function writeOperationHead(writer: ByteWriter, { code, kind, collection }: Operation): void {
@@ -109,14 +114,16 @@ function readWrite(reader: ByteReader, types: OperationTypes): Write {
   const settled = call - reader.varint(call);
   const first = call - reader.varint(call);
   const flags = reader.u8();
-  if (flags > (FLAG.repeated | FLAG.waits | FLAG.clock)) throw new DecodeError("unknown command flag");
+  if (flags > (FLAG.repeated | FLAG.waits | FLAG.clock | FLAG.session)) throw new DecodeError("unknown command flag");
   const isRepeated = (flags & FLAG.repeated) !== 0;
   const waitMs = (flags & FLAG.waits) === 0 ? undefined : reader.varint();
   const wallMs = (flags & FLAG.clock) === 0 ? undefined : reader.varint();
+  const session =
+    (flags & FLAG.session) === 0 ? undefined : { hash: reader.latin1(SESSION.hashBytes), notAfterMs: reader.varint() };
   const doubtful = readList(reader, DOUBTFUL_MAX, 1, readDoubtful, call);
   const notes = readList(reader, LIMITS.transactionStepsMax, 3, readPrecondition, undefined);
   const operations = readList(reader, LIMITS.transactionStepsMax, 3, readOperation, types);
-  return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, notes, operations };
+  return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, session, notes, operations };
 }
 
 const NOTHING: readonly never[] = [];

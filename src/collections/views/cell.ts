@@ -45,6 +45,7 @@ export function defineCell<V, In = V>(
   return defineCollection(name, {
     kind: KIND.cell,
     writes: CELL_WRITES,
+    remote: { reads: { get: 0, entry: 0 }, writes: { set: 1, delete: 0 }, watch: "value" },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new CellView(access, new Entries(access, parts), values),
@@ -61,6 +62,7 @@ export function defineOnce<V, In = V>(
   return defineCollection(name, {
     kind: KIND.once,
     writes: ONCE_WRITES,
+    remote: { reads: { get: 0 }, writes: { set: 1 } },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new OnceView(access, new Entries(access, parts), values),

@@ -1,4 +1,4 @@
-import { badOption, checkNotPromise, type Subscription } from "../../env/index.ts";
+import { badOption, checkNotPromise, kindOf, type Subscription } from "../../env/index.ts";
 import type { Schema } from "../../wire/index.ts";
 import { type Key, parseKey } from "../keys.ts";
 import type { Access, Request } from "../member/access-types.ts";
@@ -30,6 +30,7 @@ import {
   type WriteOptions,
   type Written,
 } from "../options.ts";
+import type { PageMethod } from "../remote-methods.ts";
 import {
   type Add,
   addToKey,
@@ -91,6 +92,11 @@ export class Entries<K extends Key, V, In> {
   /** All entries, in order of insertion. */
   *all(): Generator<StoredEntry, void, void> {
     for (const entry of this.#readCollection()?.entries.values() ?? []) if (this.#isUnexpired(entry)) yield entry;
+  }
+
+  /** Like `all`, but later writes do not affect the iteration. */
+  *captured(): Generator<StoredEntry, void, void> {
+    for (const entry of this.#readCollection()?.items() ?? []) if (this.#isUnexpired(entry)) yield entry;
   }
 
   get(key: K): StoredEntry | undefined {
@@ -271,7 +277,7 @@ export class Entries<K extends Key, V, In> {
         "codec",
         "cannot be combined with `increment`, because the group cannot decode the numbers: use `update`",
       );
-    if (!Number.isFinite(by)) throw badOption("by", `must be a finite number, got ${by}`);
+    if (!Number.isFinite(by)) throw badOption("by", `must be a finite number, got ${kindOf(by)}`);
     return by;
   }
 
@@ -283,6 +289,14 @@ export class Entries<K extends Key, V, In> {
   #checkKey(key: K): Key {
     return parseKey(this.#parts.name, this.#parts.keys, key);
   }
+}
+
+/** A page of entries for a gateway. */
+export function entryPage<K extends Key, V, In>(
+  parts: EntriesParts<K, V, In>,
+  itemOf: (entry: StoredEntry) => unknown,
+): PageMethod<unknown> {
+  return { options: ["prefix"], rows: ({ access }) => new Entries(access, parts).captured(), itemOf };
 }
 
 const OR_NAN = { result: Number.NaN };

@@ -20,6 +20,7 @@ import { writeMethods } from "../read-only.ts";
 import {
   KIND,
   type ListCollection,
+  type ListItem,
   type Push,
   pushItem,
   spliceItems,
@@ -95,6 +96,17 @@ export function defineList<V, In = V>(
   return defineCollection(name, {
     kind: KIND.list,
     writes: WRITES,
+    remote: {
+      reads: { length: 0, at: 1, changedAt: 0 },
+      writes: { push: 1, pop: 0, shift: 0, splice: 3 },
+      pages: {
+        values: {
+          rows: ({ access }) => (access.read(name, KIND.list) as ListCollection | undefined)?.sequence ?? [],
+          itemOf: ({ value }: ListItem) => values.decode(value),
+        },
+      },
+      watch: "list",
+    },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
     followed: { name, lengthMax: parts.lengthMax, codec: options.codec },

@@ -52,11 +52,16 @@ export function defineLocks<K extends Key = string>(
   if (!Number.isSafeInteger(permits) || permits < 1 || permits > LIMITS.lockPermitsMax) {
     throw badOption("permits", `must be a whole number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
   }
+  const lockRequestOf = (key: unknown, givenMs?: number): LockRequest => {
+    const leaseMs = leaseMsOf(givenMs ?? LEASE_MS);
+    return { collection: name, key: parseKey(name, keys, key as K), leaseMs, permits };
+  };
   return defineCollection(name, {
     kind: KIND.locks,
     writes: WRITES,
+    remote: { reads: { holders: 1 }, lockRequestOf },
     ignored: unknownIn(options, ["keys", "permits"]),
-    view: (access) => new LocksView<K>(access, name, permits, keys),
+    view: (access) => new LocksView<K>(access, name, lockRequestOf, keys),
   });
 }
 
@@ -70,16 +75,18 @@ const METHOD = {
   run: { name: "run", takes: WAIT, spelling: WAIT },
 } satisfies Record<string, Method>;
 
+type RequestOf = (key: unknown, leaseMs?: number) => LockRequest;
+
 class LocksView<K extends Key> implements Locks<K> {
   readonly #access: Access;
   readonly #name: string;
-  readonly #permits: number;
+  readonly #requestOf: RequestOf;
   readonly #keys: Schema<K> | undefined;
 
-  constructor(access: Access, name: string, permits: number, keys: Schema<K> | undefined) {
+  constructor(access: Access, name: string, requestOf: RequestOf, keys: Schema<K> | undefined) {
     this.#access = access;
     this.#name = name;
-    this.#permits = permits;
+    this.#requestOf = requestOf;
     this.#keys = keys;
   }
 
@@ -133,8 +140,7 @@ class LocksView<K extends Key> implements Locks<K> {
   /** @throws `bad-option` */
   #makeRequest(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
     checkMethodOptions(this.#access, method, options);
-    const leaseMs = leaseMsOf(options.leaseMs ?? LEASE_MS);
-    return { collection: this.#name, key: parseKey(this.#name, this.#keys, key), leaseMs, permits: this.#permits };
+    return this.#requestOf(key, options.leaseMs);
   }
 }
 

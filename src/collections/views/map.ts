@@ -15,7 +15,7 @@ import type {
 import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
-import { Entries } from "./entries.ts";
+import { Entries, entryPage } from "./entries.ts";
 
 /** An entry of a map or a cell. */
 export type MapEntry<V> = Readonly<{
@@ -92,6 +92,16 @@ export function defineMap<K extends Key = string, V = unknown, In = V>(
   return defineCollection(name, {
     kind: KIND.map,
     writes: WRITES,
+    remote: {
+      reads: { get: 1, has: 1, entry: 1, size: 0 },
+      writes: { set: 2, delete: 1, clear: 0, touch: 1, increment: 2 },
+      pages: {
+        keys: entryPage(parts, ({ key }) => key),
+        values: entryPage(parts, ({ value }) => values.decode(value)),
+        entries: entryPage(parts, ({ key, value }) => [key, values.decode(value)]),
+      },
+      watch: "entries",
+    },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["keys", "schema", "codec"]),
     view: (access): ReplicatedMap<K, V, In> => new MapView(access, new Entries(access, parts), values),

@@ -92,9 +92,17 @@ export function definePriorityQueue<K extends Key = string, V = unknown, In = V>
   }
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, keys, values, sizeMax: capacity ?? 0 };
-  return defineCollection(name, {
+  return defineCollection<PriorityQueue<K, V, In>>(name, {
     kind: KIND.ranking,
     writes: WRITES,
+    remote: {
+      reads: { get: 1, size: 0, min: 0, max: 0 },
+      writes: { set: 1, update: 2, delete: 1, deleteRange: 1, takeMin: 0, takeMax: 0 },
+      pages: {
+        range: { options: ["from", "below", "descending"], rows: ({ view }, range: Range) => view.range(range) },
+      },
+      watch: "entries",
+    },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["keys", "schema", "codec", "capacity"]),
     view: (access) => new PriorityQueueView(access, parts),

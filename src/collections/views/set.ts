@@ -6,7 +6,7 @@ import type { KeyOptions, LeaseOptions, Lifetime, WatchOptions, WriteOptions, Wr
 import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
-import { Entries } from "./entries.ts";
+import { Entries, entryPage } from "./entries.ts";
 
 /** A key that was added to a set or removed from it. `isAfterGap` marks the first event after changes were merged or dropped. */
 export type SetChange<K> = Readonly<
@@ -42,6 +42,12 @@ export function defineSet<K extends Key = string>(
   return defineCollection(name, {
     kind: KIND.set,
     writes: WRITES,
+    remote: {
+      reads: { has: 1, size: 0 },
+      writes: { add: 1, delete: 1, clear: 0 },
+      pages: { keys: entryPage(parts, ({ key }) => key) },
+      watch: "entries",
+    },
     ignored: unknownIn(options, ["keys"]),
     view: (access) => new SetView(new Entries(access, parts)),
   });

@@ -94,7 +94,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/wire\/value-(kinds|reader|writer)\.ts$/, names: names("Date") },
   { path: /^src\/typed-json\/tags\.ts$/, names: names("Date globalThis") },
   // Only the types of requests, which the program's own server takes.
-  { path: /^src\/http\/handler\.ts$/, names: names("node:http") },
+  { path: /^src\/(http\/handler|gateway\/node-http)\.ts$/, names: names("node:http") },
   // Packages that use a store say by dates when something ends.
   { path: /^src\/adapters\//, names: names("Date") },
   // Tickets say by dates when they end. Their time comes from `runningEnv`.

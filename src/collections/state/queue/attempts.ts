@@ -32,6 +32,15 @@ export type AttemptOutcome =
   /** It does not count either, and the job keeps its place. */
   | { readonly type: "returned" };
 
+/** The size of an outcome's result or failure. */
+export function outcomeBytes(outcome: AttemptOutcome | undefined): number {
+  return outcome?.type === "done"
+    ? outcome.result.length
+    : outcome?.type === "failed"
+      ? outcome.failure.detail.length
+      : 0;
+}
+
 /** How many jobs the queue's own limits let a worker start now. */
 export function startsAllowed(queue: QueueCollection, { limit }: Registration, timeMs: number): number {
   if (queue.isPaused) return 0;

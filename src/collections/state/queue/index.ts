@@ -5,6 +5,7 @@ export {
   HANDED_BACK,
   JOB_BACKOFF,
   lossOf,
+  outcomeBytes,
   startsAllowed,
   WORKER_LOST,
 } from "./attempts.ts";

@@ -1,0 +1,112 @@
+import { badOption, checkFields, LIMITS, type MosaikError, mosaikError, wrongCall } from "../../env/index.ts";
+import type { Positioned } from "../../groups/index.ts";
+import type { Request } from "../member/access-types.ts";
+import { countOf } from "../queue/options.ts";
+import type { SessionId } from "./ids.ts";
+import type { Page } from "./pages.ts";
+
+export type Call = readonly [collection: string, method: string, ...input: unknown[]];
+
+/** An answer with a position is final. An error without one describes only this attempt. */
+export type Answer =
+  | { readonly position: number; readonly result: unknown }
+  | { readonly position?: number; readonly error: unknown };
+
+type Names = true | readonly string[] | undefined;
+export type Permissions = Readonly<{ id: string; read?: Names; write?: Names }>;
+
+/** One request, as its calls see it. */
+export interface Caller {
+  readonly grant: Permissions;
+  readonly calls: readonly Call[];
+  readonly session: SessionId | undefined;
+  readonly seq: number | undefined;
+  /** The group time after which its commands are skipped. It is fixed on arrival, so a gateway that freezes later cannot extend it. */
+  readonly notAfterMs: number;
+  /** Its deadline, on the monotonic clock. A `waitMs` moves it. */
+  endMs: number;
+  /** Aborts when the incarnation that it arrived in has ended. */
+  readonly history: AbortSignal;
+  /** Aborts when it should stop waiting, because the client has left or the gateway closes. */
+  readonly interruption: () => AbortSignal;
+  /** The memory of the items that it has removed, if it has no session to count them. */
+  answerBytes: number;
+}
+
+/** One call of a request. */
+export interface CallContext {
+  readonly caller: Caller;
+  readonly index: number;
+  /** The replica includes every write that was acknowledged before this call. */
+  readonly isCurrent: boolean;
+}
+
+export interface WriteStep {
+  readonly type: "write";
+  readonly index: number;
+  readonly request: Request<unknown>;
+  /** Set for a transaction: a conflict at one of this many first notes gives the result `false`. */
+  readonly checks?: number;
+  /** Cleans up before the caller learns that its lease is lost. */
+  readonly onLeaseLost?: () => Promise<unknown>;
+}
+
+/** How to run a call. */
+export type Step =
+  | WriteStep
+  | { readonly type: "read"; readonly isStrong?: true; readonly read: () => unknown }
+  | { readonly type: "page"; readonly open: () => Page }
+  /** It sends its own commands, after the request's earlier writes. If it is repeatable, its result may be dropped like that of a read. */
+  | { readonly type: "task"; readonly isRepeatable?: true; readonly run: () => Promise<Positioned<unknown>> }
+  /** The replica may be too old to decide, so plan the call again with `isCurrent`. */
+  | { readonly type: "stale" };
+
+/** A hidden collection and a missing one give the same error. @param found - what the gateway exposes under this name */
+export function checkAllowed<T>(grant: Permissions, need: "read" | "write", name: unknown, found: T | undefined): T {
+  const isGranted = includes(grant.write, name) || (need === "read" && includes(grant.read, name));
+  if (isGranted && found !== undefined) return found;
+  throw notAllowed(`this token may not ${need} ${quoted(name)}, or the gateway does not expose it`);
+}
+
+function includes(names: Names, name: unknown): boolean {
+  return names === true || names?.includes(name as string) === true;
+}
+
+export function notAllowed(reason: string): MosaikError {
+  return mosaikError("not-allowed", reason, { outcome: "not-applied", details: { reason } });
+}
+
+/** Quotes a name that a client has sent, for an error message. */
+export function quoted(name: unknown): string {
+  return typeof name === "string" ? JSON.stringify(name.slice(0, LIMITS.nameBytesMax)) : "a name that is not a string";
+}
+
+export function checkArity([, method, ...input]: Call, max: number): void {
+  if (input.length > max) throw wrongCall(method, `\`${method}\` takes at most ${max} arguments, got ${input.length}`);
+}
+
+/** Returns the options that follow `arity` other arguments. Only their names are validated. */
+export function optionsOf(call: Call, arity: number, known: readonly string[]): Readonly<Record<string, unknown>> {
+  checkArity(call, arity + 1);
+  const options = call[2 + arity] ?? {};
+  checkFields(options, "options", known);
+  return options as Record<string, unknown>;
+}
+
+export function flagOf(option: string, flag: unknown = false): boolean {
+  if (typeof flag === "boolean") return flag;
+  throw badOption(option, "must be `true` or `false`");
+}
+
+export function waitMsOf(waitMs: unknown = 0): number {
+  return countOf("waitMs", typeof waitMs === "number" ? Math.ceil(waitMs) : waitMs, 0, LIMITS.remoteTimeoutMsMax);
+}
+
+export function checkRemoteLease(leaseMs: number): void {
+  const max = LIMITS.remoteLeaseMsMax;
+  if (leaseMs > max) throw badOption("leaseMs", `must be at most ${max} for a remote client, got ${leaseMs}`);
+}
+
+export function overloaded(cause: string, fix = "retry later"): MosaikError {
+  return mosaikError("overloaded", `${cause}: ${fix}`, { outcome: "not-applied" });
+}

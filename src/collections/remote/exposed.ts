@@ -1,0 +1,123 @@
+import { badOption, kindOf, wrongCall } from "../../env/index.ts";
+import { type CollectionDefinition, openCollection, remoteMethodsOf } from "../definition.ts";
+import type { Key } from "../keys.ts";
+import type { Access, Request } from "../member/access-types.ts";
+import type { RemoteMethods } from "../remote-methods.ts";
+import type { Collection } from "../state/index.ts";
+import { type Call, checkArity, flagOf, quoted } from "./calls.ts";
+
+export type AnyView = Record<string, unknown>;
+
+/** What differs between the calls that a view validates. */
+export type WriteScope = Required<Pick<Access, "peek" | "newJobId">>;
+
+/** Options of a member's writes that a remote one cannot have. */
+const LOCAL_OPTIONS = {
+  signal: "it cannot be sent",
+  timeoutMs: "set it on the request",
+  leaseMs: "use `ttlMs`, and renew it with `touch`",
+};
+
+/** A collection that a gateway exposes. It has an ordinary view, whose writes are captured instead of sent, so validation stays in one place. */
+export class Exposed {
+  readonly name: string;
+  readonly methods: RemoteMethods<AnyView>;
+  readonly view: AnyView;
+  readonly access: Access;
+  #scope: WriteScope | undefined;
+  #request: Request<unknown> | undefined;
+  #lastRead: { key: Key | undefined; collection: Collection | undefined } | undefined;
+
+  constructor(definition: CollectionDefinition<unknown>, base: Access) {
+    const overrides: Partial<Access> = {
+      isRemote: true,
+      tryWrite: () => undefined,
+      isWriting: () => false,
+      peek: (name) => this.#scope?.peek(name),
+      newJobId: () => this.#scope?.newJobId(),
+      write: (request) => {
+        this.#request = request();
+        return undefined as never;
+      },
+      read: (name, kind, key) => {
+        const collection = base.read(name, kind, key);
+        if (this.#lastRead !== undefined) this.#lastRead = { key, collection };
+        return collection;
+      },
+    };
+    this.access = Object.assign(Object.create(base), overrides);
+    this.view = openCollection(definition, this.access) as AnyView;
+    this.name = definition.name;
+    this.methods = remoteMethodsOf(definition as CollectionDefinition<AnyView>);
+  }
+
+  read(call: Call): unknown {
+    const [, method, ...input] = call;
+    checkArity(call, this.methods.reads[method] as number);
+    const member = this.view[method];
+    return typeof member === "function" ? member.apply(this.view, input) : member;
+  }
+
+  /** Validates the key of a transaction's check. @returns its stored form, and the position of its last write */
+  locate(given: unknown): { readonly key: Key; readonly position: number } {
+    const method = ["has", "get"].find((name) => isListed(this.methods.reads, name));
+    if (method === undefined)
+      throw badOption("checks", `cannot name ${quoted(this.name)}, because it has no entries with keys`);
+    this.#lastRead = { key: undefined, collection: undefined };
+    try {
+      const found = Reflect.apply(this.view[method] as () => unknown, this.view, [given]);
+      const { key, collection } = this.#lastRead as { key: Key; collection?: Collection };
+      // An entry can be stored although it has expired.
+      const isAbsent = found === (method === "has" ? false : undefined);
+      return { key, position: isAbsent ? 0 : (collection?.positionOf(key) ?? 0) };
+    } finally {
+      this.#lastRead = undefined;
+    }
+  }
+
+  /** Validates a write. @returns what it asks of the group, and its unchecked `lease` option */
+  capture(call: Call, scope: WriteScope): { readonly request: Request<unknown>; readonly lease: unknown } {
+    const [, method, ...input] = call;
+    const { writes } = this.methods;
+    if (!isListed(writes, method))
+      throw wrongCall("method", `${quoted(method)} is not a write of ${quoted(this.name)}`);
+    const arity = writes?.[method] as number;
+    if (input.length <= arity) return { request: this.#requestOf(method, input, scope), lease: undefined };
+    checkArity(call, arity + 1);
+    const { lease, keepLifetime, ...options } = remoteOptionsOf(input[arity] ?? {});
+    const request = this.#requestOf(method, input.with(arity, options), scope);
+    return { request: flagOf("keepLifetime", keepLifetime) ? keepingLifetime(request) : request, lease };
+  }
+
+  #requestOf(method: string, input: readonly unknown[], scope: WriteScope): Request<unknown> {
+    this.#scope = scope;
+    try {
+      Reflect.apply(this.view[method] as () => unknown, this.view, input);
+      return this.#request as Request<unknown>;
+    } finally {
+      this.#scope = undefined;
+      this.#request = undefined;
+    }
+  }
+}
+
+/** A client chooses the name, so inherited properties such as `constructor` must not count. */
+function isListed(methods: object | undefined, name: string): boolean {
+  return methods !== undefined && Object.hasOwn(methods, name);
+}
+
+function remoteOptionsOf(options: unknown): AnyView {
+  if (typeof options !== "object" || Object.getPrototypeOf(options) !== Object.prototype)
+    throw badOption("options", `must be an object, got ${kindOf(options)}`);
+  for (const [name, fix] of Object.entries(LOCAL_OPTIONS))
+    if ((options as AnyView)[name] !== undefined) throw badOption(name, `is not supported in a remote write: ${fix}`);
+  return options as AnyView;
+}
+
+function keepingLifetime(request: Request<unknown>): Request<unknown> {
+  const [operation] = request.operations;
+  if (operation === undefined || !("lifetime" in operation && "value" in operation))
+    throw badOption("keepLifetime", "applies only to the `set` of a map or a cell");
+  const kept = { ...operation, lifetime: operation.lifetime ?? "kept" };
+  return { ...request, operations: [kept] };
+}

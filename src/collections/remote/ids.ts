@@ -1,0 +1,33 @@
+// All gateways derive the same ids from a client's names, in every release. Each includes the grant, so one caller cannot act as another.
+import { createHash } from "node:crypto";
+import { SESSION } from "../state/index.ts";
+
+export interface SessionId {
+  readonly hash: string;
+  readonly client: number;
+}
+
+/** The ids of members have 48 bits, so they are all below this. */
+const FIRST_ID = 2 ** 52;
+
+export function sessionOf(grant: string, session: string): SessionId {
+  const hash = hashOf("session", grant, session);
+  return { hash: hash.toString("latin1", 0, SESSION.hashBytes), client: idOf(hash) };
+}
+
+export function workerIdOf(grant: string, worker: string): number {
+  return idOf(hashOf("worker", grant, worker));
+}
+
+/** Every copy of a call must give its jobs the same ids. @param count - counts the jobs of one transaction */
+export function jobIdOf({ hash }: SessionId, call: number, count: number): string {
+  return `${Buffer.from(hash, "latin1").toString("hex", 6)}-${call.toString(36)}-${count.toString(36)}`;
+}
+
+function hashOf(...parts: readonly string[]): Buffer {
+  return createHash("sha256").update(JSON.stringify(parts)).digest();
+}
+
+function idOf(hash: Buffer): number {
+  return FIRST_ID + Number(hash.readBigUInt64BE() >> 12n);
+}

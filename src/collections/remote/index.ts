@@ -1,0 +1,29 @@
+/**
+ * The calls of remote clients, on the member that runs their gateway. `RemoteCollections` turns a call into a `Step`, and `RemoteSender` sends
+ * the steps that write. Nothing here knows HTTP or JSON. See docs/internals/gateway.md.
+ */
+
+export { countOf } from "../queue/options.ts";
+export type { WatchType } from "../remote-methods.ts";
+export { SESSION } from "../state/index.ts";
+export { changeBytes } from "../views/entry-change-buffer.ts";
+export {
+  type Answer,
+  type Call,
+  type Caller,
+  checkAllowed,
+  checkArity,
+  optionsOf,
+  type Permissions,
+  quoted,
+  type Step,
+  type WriteStep,
+} from "./calls.ts";
+export { RemoteHost } from "./host.ts";
+export { sessionOf } from "./ids.ts";
+export type { Page } from "./pages.ts";
+export { RemoteCollections } from "./remote-collections.ts";
+export { RemoteSender } from "./sender.ts";
+export type { RemoteWatch } from "./watches.ts";
+export { WindowShare } from "./window-share.ts";
+export { isCall } from "./writes.ts";

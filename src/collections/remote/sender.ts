@@ -1,0 +1,269 @@
+import { LIMITS, MosaikError, mosaikError, wrongCall } from "../../env/index.ts";
+import type { Request } from "../member/access-types.ts";
+import { resultOfRefusal } from "../member/command-sender.ts";
+import { conditionFailed, type Refused, withRefusalErrors } from "../member/rejection-errors.ts";
+import { asIs, ENVELOPE_BYTES, encodedBytesMax } from "../member/write-helpers.ts";
+import { needsVersion3Text } from "../queue/task-host.ts";
+import {
+  type CallOutcome,
+  checkAnswerFits,
+  isUrgent,
+  OPERATION_TYPES,
+  type Operation,
+  type Precondition,
+  SESSION,
+  type SessionVerdict,
+  type SessionWrite,
+  TURN_MS,
+  valueBytes,
+  type WriteAnswer,
+} from "../state/index.ts";
+import { type Answer, type Caller, overloaded, type WriteStep } from "./calls.ts";
+import type { RemoteHost } from "./host.ts";
+import type { SessionId } from "./ids.ts";
+import { WindowShare } from "./window-share.ts";
+
+/** Never holds. It makes the group record that a schema has rejected a call, so that no other copy of the call applies. */
+const SCHEMA_REJECTED: Precondition = {
+  type: "lease",
+  collection: "",
+  key: 0,
+  position: Number.MAX_SAFE_INTEGER,
+  number: 0,
+};
+const NONE: readonly never[] = [];
+
+type Contents = Pick<Request<unknown>, "operations" | "notes" | "failure">;
+type OnAnswer = (index: number, answer: Answer) => void;
+
+/** Sends the writes of remote clients: under their sessions, or else as writes of this member. */
+export class RemoteSender {
+  readonly #host: RemoteHost;
+  readonly #window = new WindowShare();
+
+  constructor(host: RemoteHost) {
+    this.#host = host;
+  }
+
+  /** Rejects a write that would make its whole batch fail. @returns an upper bound of its bytes */
+  admit(caller: Caller, { request }: WriteStep): number {
+    if (caller.session !== undefined && caller.seq === undefined)
+      throw wrongCall("seq", "a request that writes in a `session` needs a `seq`, counted from 1");
+    if (caller.session === undefined && request.failure !== undefined) throw request.failure.error;
+    return checkCommandBytes(bytesOf(request));
+  }
+
+  /** Sends consecutive writes together. @throws the error of those that got no answer, and so of the rest of the request */
+  async send(caller: Caller, steps: readonly WriteStep[], bytes: number, onAnswer: OnAnswer): Promise<void> {
+    const { session } = caller;
+    const isAllUrgent = steps.every(({ request: { operations, notes = NONE } }) => isUrgent({ operations, notes }));
+    const cleanUps: Promise<void>[] = [];
+    const deliver = ({ index, onLeaseLost }: WriteStep, answer: Answer): void => {
+      const isLost = "error" in answer ? MosaikError.is(answer.error, "lease-lost") : answer.result === false;
+      if (!isLost || onLeaseLost === undefined) return onAnswer(index, answer);
+      const failed = (error: unknown): void => onAnswer(index, { error });
+      cleanUps.push(onLeaseLost().then(() => onAnswer(index, answer), failed));
+    };
+    try {
+      await this.#window.use({ entries: session === undefined ? steps.length : 1, bytes, isUrgent: isAllUrgent }, () =>
+        session === undefined
+          ? this.#sendOnce(caller, steps, deliver)
+          : this.#sendInSession(caller, session, steps, deliver),
+      );
+    } finally {
+      if (cleanUps.length > 0) await Promise.all(cleanUps);
+    }
+  }
+
+  /** Renews all locks of a session. */
+  async renew(caller: Caller, session: SessionId): Promise<void> {
+    const command = this.#commandOf(caller, session, 0, { operations: NONE });
+    const [verdict] = await this.#window.use({ bytes: ENVELOPE_BYTES, isUrgent: true }, () =>
+      this.#execute(caller, [command]),
+    );
+    if (verdict !== true) throw this.#errorOf(verdict);
+  }
+
+  /** Sends the operations of a worker, which are safe to repeat. */
+  async sendRepeatable(caller: Caller, operations: readonly Operation[]): Promise<void> {
+    const request = { operations, resultOf: asIs };
+    const write = () => this.#host.access.write(() => request, this.#host.deadlineOf(caller));
+    await this.#window.use({ bytes: bytesOf(request), isUrgent: true }, write);
+  }
+
+  async #sendOnce(
+    caller: Caller,
+    steps: readonly WriteStep[],
+    deliver: (step: WriteStep, answer: Answer) => void,
+  ): Promise<void> {
+    const host = this.#host;
+    const send = async (step: WriteStep): Promise<Answer> => {
+      const { request, checks = 0 } = step;
+      const [first] = request.operations;
+      if (first !== undefined && request.isTake === true)
+        withRefusalErrors(first.collection, () =>
+          checkAnswerFits(host.stateFor(caller), OPERATION_TYPES, first, caller),
+        );
+      const raw: Request<{ answer: WriteAnswer } | Refused> = {
+        operations: request.operations,
+        notes: request.notes,
+        resultOf: (answer) => ({ answer }),
+        // A member's conflict does not name its note.
+        resultOfRefusal: (refused) => (refused.reason === "conflict" && checks > 0 ? { ...refused, data: 0 } : refused),
+      };
+      const { position, result } = await host.access.write(() => raw, host.deadlineOf(caller));
+      if ("answer" in result) caller.answerBytes += valueBytes(result.answer);
+      return answerOf(step, { ...result, position });
+    };
+    const open: Promise<void>[] = [];
+    for (const step of steps) {
+      // Its answer is predicted from the replica, which needs the earlier writes for that.
+      if (step.request.isTake === true) await Promise.all(open.splice(0));
+      open.push(
+        send(step).then(
+          (answer) => deliver(step, answer),
+          (error: unknown) => deliver(step, { error }),
+        ),
+      );
+    }
+    await Promise.all(open);
+  }
+
+  async #sendInSession(
+    caller: Caller,
+    session: SessionId,
+    all: readonly WriteStep[],
+    deliver: (step: WriteStep, answer: Answer) => void,
+  ): Promise<void> {
+    const host = this.#host;
+    const callOf = ({ index }: WriteStep): number => callNumberOf(caller, index);
+    for (let steps = all; ; ) {
+      const commands = steps.map((step) => this.#commandOf(caller, session, callOf(step), step.request));
+      const before = host.group.position;
+      const verdicts = await this.#execute(caller, commands);
+      const record = this.#recordOf(caller, session);
+      const queued: WriteStep[] = [];
+      for (const [at, step] of steps.entries()) {
+        const outcome = record(callOf(step));
+        if (outcome !== undefined && outcome.position <= before) host.stats.repeats++;
+        if (outcome !== undefined) deliver(step, answerOf(step, outcome));
+        else if (verdicts[at] === "in-line") queued.push(step);
+        else deliver(step, { error: this.#errorOf(verdicts[at]) });
+      }
+      // Later writes of the request must not apply before the ones that the client will send again.
+      if (verdicts.length === 0 || verdicts.includes("late"))
+        throw host.offline("an earlier write of this request failed");
+      if (queued[0] === undefined) return;
+      await this.#awaitTurn(caller, session, callOf(queued[0]));
+      steps = queued;
+    }
+  }
+
+  /** Waits for a second at most, because sending the call again also keeps its place. */
+  async #awaitTurn(caller: Caller, { client }: SessionId, call: number): Promise<void> {
+    const host = this.#host;
+    const timeoutMs = Math.min(TURN_MS, caller.endMs - host.nowMs);
+    await host.waitFor(caller, { timeoutMs }, ({ line }) => line.isFirst(client, call) || !line.has(client, call));
+    if (host.nowMs >= caller.endMs) throw overloaded("too many calls are waiting for the same keys");
+  }
+
+  /** Reads a session's outcomes from the state, so that every copy of a call gets the same one. */
+  #recordOf(caller: Caller, { client, hash }: SessionId): (call: number) => CallOutcome | undefined {
+    const { member } = this.#host;
+    const clients = member.isReady && !caller.history.aborted ? member.applied.clients : undefined;
+    const answers = clients?.sessions.get(client)?.hash === hash ? clients.get(client)?.answers : undefined;
+    return (call) => answers?.get(call);
+  }
+
+  /** @returns no verdicts if this member has skipped the commands by installing a snapshot */
+  async #execute(caller: Caller, commands: readonly SessionWrite[]): Promise<readonly SessionVerdict[]> {
+    const { group, member } = this.#host;
+    if (member.knownVersion === undefined) throw this.#host.offline("the group has not agreed on its version yet");
+    if (member.version < 3) {
+      const text = needsVersion3Text("a remote client's session", member.version);
+      throw mosaikError("command-unsupported", text, { outcome: "not-applied", details: { members: [] } });
+    }
+    try {
+      return (await group.executeMany(commands, this.#host.deadlineOf(caller))).result as readonly SessionVerdict[];
+    } catch (error) {
+      if (MosaikError.is(error, "result-unavailable")) return NONE;
+      throw error;
+    }
+  }
+
+  #commandOf({ notAfterMs }: Caller, { client, hash }: SessionId, call: number, contents: Contents): SessionWrite {
+    const { operations, notes = NONE, failure } = contents;
+    return {
+      client,
+      call,
+      settled: call,
+      doubtful: NONE,
+      first: call,
+      isRepeated: false,
+      wallMs: Math.max(0, Math.floor(this.#host.env.clock.wallMs())),
+      session: { hash, notAfterMs },
+      notes: failure === undefined ? notes : [...notes, SCHEMA_REJECTED],
+      operations,
+    };
+  }
+
+  /** The error of a call whose outcome is not on record. */
+  #errorOf(verdict: SessionVerdict | undefined): MosaikError {
+    if (verdict === "late") return this.#host.offline("the call reached the group too late: send the request again");
+    if (verdict === "overloaded") return overloaded("the group has too many remote sessions");
+    if (verdict === "expired")
+      return mosaikError("session-expired", "the group does not know this session: start a new one with `seq` 1", {
+        outcome: "not-applied",
+      });
+    if (verdict === "overtaken")
+      return mosaikError("session-expired", "a later request of this session was applied, so this one is ignored", {
+        outcome: "unknown",
+      });
+    return mosaikError("outcome-unknown", "this gateway missed the call's outcome: send the request again", {
+      outcome: "unknown",
+    });
+  }
+}
+
+export function callNumberOf({ seq = 0 }: Caller, index: number): number {
+  return seq * SESSION.callsPerRequest + index;
+}
+
+function answerOf({ request, checks }: WriteStep, outcome: CallOutcome): Answer {
+  const { position } = outcome;
+  try {
+    if (!("reason" in outcome))
+      return { position, result: request.resultOf("answer" in outcome ? outcome.answer : undefined) };
+    const { reason, data } = outcome;
+    if (reason === "lease-lost" && data === SCHEMA_REJECTED.position) throw request.failure?.error ?? sumRejected();
+    if (reason !== "conflict" || checks === undefined)
+      return { position, result: resultOfRefusal({ ...request, failure: undefined }, outcome) };
+    if ((data as number) < checks) return { position, result: false };
+    throw conditionFailed((request.notes?.[data as number] ?? request.operations[0])?.collection ?? "");
+  } catch (error) {
+    if (MosaikError.is(error)) return { position, error };
+    const text = "the write was applied, but this gateway cannot decode its result";
+    return { position, error: mosaikError("result-unavailable", text, { outcome: "applied", details: { position } }) };
+  }
+}
+
+function sumRejected(): MosaikError {
+  return mosaikError("schema-rejected", "the schema rejected the sum of an `increment`", {
+    outcome: "not-applied",
+    details: { issues: [] },
+  });
+}
+
+function bytesOf({ operations, notes = NONE }: Contents): number {
+  let bytes = ENVELOPE_BYTES;
+  for (const operation of operations) bytes += encodedBytesMax(operation);
+  for (const note of notes) bytes += encodedBytesMax(note);
+  return bytes;
+}
+
+export function checkCommandBytes(bytes: number): number {
+  const bytesMax = LIMITS.commandBytesMax;
+  if (bytes <= bytesMax) return bytes;
+  const text = `a write may have at most ${bytesMax} bytes: split it, or store the value elsewhere and write a reference`;
+  throw mosaikError("too-large", text, { outcome: "not-applied", details: { bytesMax } });
+}

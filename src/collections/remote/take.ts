@@ -1,0 +1,225 @@
+import { badOption, LIMITS } from "../../env/index.ts";
+import type { Positioned } from "../../groups/index.ts";
+import { TurnYield } from "../member/turn-yield.ts";
+import { idempotencyKeyOf } from "../queue/idempotency-key.ts";
+import { LaneReview } from "../queue/lane-review.ts";
+import { countOf, type QueueParts, registrationOf, retentionAt, workSettingsOf } from "../queue/options.ts";
+import { resultOf, storedFailure } from "../queue/outcome-codec.ts";
+import { GRACE_MS } from "../queue/task.ts";
+import { nextWorker } from "../queue/worker.ts";
+import type { Operation } from "../state/index.ts";
+import {
+  type AttemptOutcome,
+  attemptsMax,
+  HANDED_BACK,
+  type JobRecord,
+  lossOf,
+  nextStartMs,
+  type QueueCollection,
+  queueIn,
+  type Registration,
+  registerWorker,
+  type SlotRecord,
+  type SlotReport,
+  startsAllowed,
+  type Work,
+  wakeLanes,
+  workInQueue,
+} from "../state/queue/index.ts";
+import { type Call, type Caller, checkRemoteLease, flagOf, optionsOf, overloaded, waitMsOf } from "./calls.ts";
+import type { RemoteHost } from "./host.ts";
+import { workerIdOf } from "./ids.ts";
+import { encodeJobLease, workerNameOf } from "./job-leases.ts";
+import type { RemoteSender } from "./sender.ts";
+
+const OPTIONS = ["worker", "after", "waitMs", "stop", "concurrency", "attempts", "leaseMs"];
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** What the `take` calls of one queue share on a gateway. */
+export class TakeSource {
+  readonly parts: QueueParts;
+  readonly lanes: LaneReview;
+  /** New workers that the replica does not show yet. */
+  registering = 0;
+
+  constructor(parts: QueueParts) {
+    this.parts = parts;
+    // Each `take` asks again, so the review needs no timer.
+    this.lanes = new LaneReview(parts.limitPerKey, () => {});
+  }
+}
+
+/** One `take` of a remote worker. It reads the worker's jobs from the state, so a lost reply hides none. */
+export class Take {
+  readonly #host: RemoteHost;
+  readonly #sender: RemoteSender;
+  readonly #source: TakeSource;
+  readonly #caller: Caller;
+  readonly #name: string;
+  readonly #registration: Registration;
+  /** The client has the jobs that were taken up to this position. */
+  readonly #after: number;
+  readonly #waitMs: number;
+  readonly #isStopping: boolean;
+  readonly #turn = new TurnYield();
+  #grace: { readonly stamp: string; readonly endsMs: number } | undefined;
+
+  constructor(host: RemoteHost, sender: RemoteSender, source: TakeSource, call: Call, caller: Caller) {
+    const { worker, after = 0, waitMs, stop, ...rest } = optionsOf(call, 0, OPTIONS);
+    const settings = workSettingsOf(rest);
+    checkRemoteLease(settings.leaseMs);
+    this.#host = host;
+    this.#sender = sender;
+    this.#source = source;
+    this.#caller = caller;
+    this.#name = workerNameOf(worker);
+    const id = workerIdOf(caller.grant.id, this.#name);
+    this.#registration = retentionAt(
+      host.member.version,
+      registrationOf(source.parts, settings, id, host.member.queues.o.peer),
+    );
+    this.#after = countOf("after", after, 0) - host.member.tokenBase;
+    this.#waitMs = Math.min(waitMsOf(waitMs), settings.leaseMs / 3);
+    this.#isStopping = flagOf("stop", stop);
+  }
+
+  async run(): Promise<Positioned<unknown>> {
+    const endMs = this.#host.nowMs + this.#waitMs;
+    this.#caller.endMs += this.#waitMs;
+    await (this.#isStopping ? this.#send("renew") : this.#register());
+    await this.#waitForJobs(endMs);
+    const { jobs, reports } = this.#collectJobs();
+    if (reports.length > 0) await this.#send("renew", reports);
+    if (this.#isStopping && this.#queue?.worker(this.#registration.id)?.running === 0) await this.#send("leave");
+    const running = this.#slots().flatMap((slot) => (this.#jobOf(slot) === undefined ? [] : [this.#leaseOf(slot)]));
+    return { position: this.#host.stateFor(this.#caller).position, result: { jobs, running } };
+  }
+
+  get #queue(): QueueCollection | undefined {
+    return queueIn(this.#host.stateFor(this.#caller), this.#source.parts.name);
+  }
+
+  /** Adds the worker unless the group has it, renews it, and takes jobs if it is its turn. */
+  async #register(): Promise<void> {
+    const [source, queue, { id, leaseMs, attempts }] = [this.#source, this.#queue, this.#registration];
+    const { name } = source.parts;
+    const isNew = queue?.worker(id) === undefined;
+    if (isNew && (queue?.indexes.workers.size ?? 0) + source.registering >= LIMITS.workersPerQueueMax / 2)
+      throw overloaded(`\`${name}\` has too many workers`, "use fewer, with a higher `concurrency`");
+    const keys =
+      queue !== undefined && this.#host.member.version >= 3 ? source.lanes.keysToWake(queue, this.#host.nowMs) : [];
+    const first = [registerWorker(name, this.#registration), ...(keys.length > 0 ? [wakeLanes(name, keys)] : [])];
+    const isDue = this.#waitMs === 0 || keys.length > 0 || this.#msUntilTake() === 0;
+    source.registering += Number(isNew);
+    try {
+      await this.#send(isDue ? "take" : "renew", [], first);
+    } finally {
+      source.registering -= Number(isNew);
+    }
+    const known = this.#queue?.worker(id)?.enlistment;
+    // The client would count on a lease that the group has not granted.
+    if (known !== undefined && (known.leaseMs !== leaseMs || known.attempts !== attempts))
+      throw badOption("worker", "is known with a different `leaseMs` or `attempts`: use a new name for new settings");
+  }
+
+  /** Ends early if the worker has new jobs, has lost one, or has stopped. */
+  async #waitForJobs(endMs: number): Promise<void> {
+    const [host, caller] = [this.#host, this.#caller];
+    const lostSlots = (): readonly SlotRecord[] => this.#slots().filter((slot) => this.#jobOf(slot) === undefined);
+    const reported = new Set(lostSlots());
+    while (host.nowMs < endMs && !caller.interruption().aborted) {
+      const queue = this.#queue;
+      const record = queue?.worker(this.#registration.id);
+      if (queue === undefined || record === undefined || (this.#isStopping ? record.running : record.slotsMax) === 0)
+        return;
+      if (this.#slots(this.#after).length > 0 || lostSlots().some((slot) => !reported.has(slot))) return;
+      const timeoutMs = this.#isStopping ? NEVER : this.#msUntilTake();
+      const { changedAt } = queue;
+      const limit = { timeoutMs: Math.min(timeoutMs, endMs - host.nowMs), signal: caller.interruption() };
+      if (timeoutMs === 0) await this.#send("take");
+      else await host.waitFor(caller, limit, () => this.#queue?.changedAt !== changedAt);
+    }
+  }
+
+  /** How long to wait before taking a job, unless the queue changes. The rule of turns is that of a member's worker. */
+  #msUntilTake(): number {
+    const [queue, registration, { timeMs, nowMs }] = [this.#queue, this.#registration, this.#host];
+    const isBusy = (queue?.worker(registration.id)?.running ?? 0) >= registration.concurrency;
+    if (queue === undefined || isBusy || queue.isPaused || queue.readyCount === 0) return NEVER;
+    const available = Math.min(queue.readyCount, startsAllowed(queue, registration, timeMs));
+    if (available === 0) return Math.max(0, nextStartMs(queue.starts, registration.limit.rate) - timeMs) || NEVER;
+    const first = nextWorker(queue, timeMs);
+    if (first !== undefined && first.enlistment.id !== registration.id && available <= first.slotsMax - first.running) {
+      const stamp = `${first.enlistment.id}/${first.tookAt}`;
+      if (this.#grace?.stamp !== stamp) this.#grace = { stamp, endsMs: nowMs + GRACE_MS };
+      if (nowMs < this.#grace.endsMs) return this.#grace.endsMs - nowMs;
+    }
+    return Math.min(GRACE_MS, this.#turn.waitMs(this.#host.stateFor(this.#caller).line, [queue.name], nowMs));
+  }
+
+  /**
+   * Lists the jobs that the client has not seen, and reports on the slots that it will never learn of. `after` cannot split the jobs of one token,
+   * so those that no reply could hold are handed back.
+   */
+  #collectJobs(): { readonly jobs: readonly object[]; readonly reports: readonly SlotReport[] } {
+    const [jobs, reports]: [object[], SlotReport[]] = [[], []];
+    const bytesMax = LIMITS.remoteReplyBytesMax / 2;
+    let [token, bytes, tokenBytes] = [0, 0, 0];
+    for (const slot of this.#slots(this.#after)) {
+      if (slot.token !== token && (bytes > bytesMax / 2 || reports.length > 0)) break;
+      if (slot.token !== token) [token, tokenBytes] = [slot.token, 0];
+      const report = (outcome?: AttemptOutcome) =>
+        reports.push({ token, index: slot.index, outcome, keepsSlot: false });
+      const job = this.#jobOf(slot);
+      tokenBytes += job?.value.length ?? 0;
+      if (job === undefined || tokenBytes > bytesMax) {
+        report(job && HANDED_BACK);
+        continue;
+      }
+      try {
+        jobs.push(this.#describe(slot, job));
+        bytes += job.value.length + job.progress.length;
+      } catch (cause) {
+        report(lossOf(job, storedFailure(String(cause).slice(0, 200), "the job's value cannot be decoded: ")));
+      }
+    }
+    return { jobs, reports };
+  }
+
+  #describe(slot: SlotRecord, job: JobRecord): object {
+    const { name, values } = this.#source.parts;
+    return {
+      lease: this.#leaseOf(slot),
+      token: this.#host.member.tokenBase + slot.token,
+      id: job.id,
+      value: values.decode(job.value),
+      attempt: job.attempts,
+      isLastAttempt: job.attempts >= attemptsMax(job, this.#registration),
+      dueAtMs: job.dueAtMs,
+      after: job.after.map(({ queue, id }) => ({ queue, id })),
+      idempotencyKey: idempotencyKeyOf(this.#host.group.name, name, job),
+      ...(job.lane !== undefined && { key: job.lane }),
+      ...(job.progress !== "" && { progress: resultOf(job.progress) }),
+    };
+  }
+
+  #slots(after = 0): readonly SlotRecord[] {
+    return this.#queue?.slotsOf(this.#registration.id, after) ?? [];
+  }
+
+  /** Undefined if the slot's attempt no longer counts. */
+  #jobOf({ id, token }: SlotRecord): JobRecord | undefined {
+    const job = this.#queue?.entries.get(id);
+    return job?.isRunningAs(token) === true ? job : undefined;
+  }
+
+  #leaseOf({ token, index, id }: SlotRecord): string {
+    return encodeJobLease({ history: this.#host.history, worker: this.#name, token, index, id });
+  }
+
+  #send(step: Work["step"], reports: readonly SlotReport[] = [], first: readonly Operation[] = []): Promise<void> {
+    const { id: worker, concurrency } = this.#registration;
+    const work = { worker, reports, step, slotsMax: this.#isStopping ? 0 : concurrency };
+    return this.#sender.sendRepeatable(this.#caller, [...first, workInQueue(this.#source.parts.name, work)]);
+  }
+}

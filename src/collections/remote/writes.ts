@@ -1,0 +1,155 @@
+import { badOption, kindOf, LIMITS } from "../../env/index.ts";
+import type { Key } from "../keys.ts";
+import type { Request } from "../member/access-types.ts";
+import { TransactionDraft } from "../member/transaction-draft.ts";
+import { asIs, encodedBytesMax } from "../member/write-helpers.ts";
+import { countOf } from "../queue/options.ts";
+import { OPERATION_TYPES, type Operation, type Precondition } from "../state/index.ts";
+import type { AddJob } from "../state/queue/index.ts";
+import {
+  type Call,
+  type CallContext,
+  type Caller,
+  checkAllowed,
+  optionsOf,
+  quoted,
+  type Step,
+  type WriteStep,
+} from "./calls.ts";
+import type { Exposed, WriteScope } from "./exposed.ts";
+import type { RemoteHost } from "./host.ts";
+import { jobIdOf } from "./ids.ts";
+import type { RemoteLocks } from "./locks.ts";
+import { callNumberOf, checkCommandBytes } from "./sender.ts";
+
+/** Builds the requests of single writes and of transactions. */
+export class RemoteWrites {
+  readonly #host: RemoteHost;
+  readonly #locks: RemoteLocks;
+  readonly #exposed: ReadonlyMap<unknown, Exposed>;
+
+  constructor(host: RemoteHost, locks: RemoteLocks, exposed: ReadonlyMap<unknown, Exposed>) {
+    this.#host = host;
+    this.#locks = locks;
+    this.#exposed = exposed;
+  }
+
+  planWrite(call: Call, context: CallContext): Step {
+    const request = this.#requestOf(call, context.caller, scopeOf(context, this.#host.access.peek));
+    if (request.failure === undefined) return { type: "write", index: context.index, request };
+    const { failure, otherwise } = request;
+    return writeStep(context, { request: { operations: [], resultOf: asIs, failure, otherwise } });
+  }
+
+  planTransaction(call: Call, context: CallContext): Step {
+    const { caller } = context;
+    const { checks = [], writes = [], lease } = optionsOf(call, 0, ["checks", "writes", "lease"]);
+    const locate = () => listOf("checks", checks).map((check) => this.#checkOf(check, caller));
+    // This also validates the checks before a read waits for the group.
+    const notes: Precondition[] = locate().map(({ note }) => note);
+    if (listOf("writes", writes).length === 0 && lease === undefined)
+      return { type: "read", isStrong: true, read: () => locate().every(({ isMet }) => isMet) };
+    const fences = lease === undefined ? [] : [this.#locks.preconditionOf(lease, caller)];
+    const request = this.atomicRequestOf(writes, context, [...fences, ...notes]);
+    return writeStep(context, { request, checks: notes.length && fences.length + notes.length });
+  }
+
+  /** Joins writes into one request. @param first - the notes that precede their own */
+  atomicRequestOf(writes: unknown, context: CallContext, first: readonly Precondition[]): Request<unknown> {
+    const operations: Operation[] = [];
+    const notes = [...first];
+    const scope = scopeOf(context, this.#peekAfter(operations, context.caller));
+    const written = new Map<string, Set<Key | undefined>>();
+    let failure: Request<unknown>["failure"];
+    let bytes = 0;
+    for (const call of listOf("writes", writes)) {
+      if (!isCall(call)) throw badOption("writes", "must hold calls of the form `[collection, method, ...arguments]`");
+      const request = this.#requestOf(call, context.caller, scope);
+      if (request.isTake === true && call[1] !== "splice")
+        throw badOption("writes", `cannot include \`${call[1]}\`, because the removed item would be lost`);
+      failure ??= request.failure;
+      if (request.failure !== undefined) continue;
+      for (const note of request.notes ?? []) notes.push(checkNotWritten(note, written.get(note.collection)));
+      for (const operation of request.operations) {
+        const keys = written.get(operation.collection) ?? new Set();
+        written.set(operation.collection, keys.add(OPERATION_TYPES.of(operation).keyOf(operation)));
+        operations.push(operation);
+        bytes = checkCommandBytes(bytes + encodedBytesMax(operation));
+      }
+    }
+    return { operations, notes, failure, resultOf: () => true };
+  }
+
+  #requestOf(call: Call, caller: Caller, scope: WriteScope): Request<unknown> {
+    const { request, lease } = this.#find(caller, "write", call[0]).capture(call, scope);
+    for (const { job } of request.operations as readonly Partial<AddJob>[])
+      if (job !== undefined) for (const { queue } of job.after) this.#find(caller, "read", queue);
+    if (lease === undefined) return request;
+    return { ...request, notes: [...(request.notes ?? []), this.#locks.preconditionOf(lease, caller)] };
+  }
+
+  #checkOf(check: unknown, caller: Caller): { readonly note: Precondition; readonly isMet: boolean } {
+    if (!Array.isArray(check) || check.length !== 3)
+      throw badOption("checks", "must hold checks of the form `[collection, key, position]`");
+    const exposed = this.#find(caller, "read", check[0]);
+    const position = countOf("position", check[2], 0);
+    const found = exposed.locate(check[1]);
+    return {
+      note: { type: "key", collection: exposed.name, key: found.key, position },
+      isMet: found.position === position,
+    };
+  }
+
+  /** Lets a schema see the sum that an `increment` has after the transaction's earlier writes. */
+  #peekAfter(operations: readonly Operation[], caller: Caller): WriteScope["peek"] {
+    let draft: TransactionDraft | undefined;
+    let count = 0;
+    return (name) => {
+      draft ??= new TransactionDraft(this.#host.stateFor(caller), OPERATION_TYPES, this.#host.timeMs);
+      while (count < operations.length) {
+        try {
+          draft.write(operations[count++] as Operation);
+        } catch {
+          // The replica may be stale, so the group decides whether this operation is rejected.
+        }
+      }
+      return draft.find(name);
+    };
+  }
+
+  #find({ grant }: Caller, need: "read" | "write", name: unknown): Exposed {
+    return checkAllowed(grant, need, name, this.#exposed.get(name));
+  }
+}
+
+export function isCall(call: unknown): call is Call {
+  return Array.isArray(call) && typeof call[0] === "string" && typeof call[1] === "string";
+}
+
+/** A failure that was found on the replica counts only if the replica is current. */
+export function writeStep({ index, isCurrent }: CallContext, step: Omit<WriteStep, "type" | "index">): Step {
+  return step.request.failure === undefined || isCurrent ? { type: "write", index, ...step } : { type: "stale" };
+}
+
+function scopeOf({ caller, index }: CallContext, peek: WriteScope["peek"]): WriteScope {
+  let jobs = 0;
+  return { peek, newJobId: () => caller.session && jobIdOf(caller.session, callNumberOf(caller, index), jobs++) };
+}
+
+/** The group checks all notes before it applies any operation, so a note cannot depend on an earlier one. */
+function checkNotWritten(note: Precondition, keys: ReadonlySet<Key | undefined> | undefined): Precondition {
+  if (note.type === "lease" || keys === undefined) return note;
+  if (note.type === "key" && !keys.has(note.key) && !keys.has(undefined)) return note;
+  throw badOption(
+    "ifPosition",
+    `cannot follow a write to the same part of ${quoted(note.collection)} in one transaction`,
+  );
+}
+
+function listOf(option: string, list: unknown): readonly unknown[] {
+  if (!Array.isArray(list)) throw badOption(option, `must be an array, got ${kindOf(list)}`);
+  const max = LIMITS.remoteTransactionStepsMax;
+  if (list.length > max)
+    throw badOption(option, `may have at most ${max} items, got ${list.length}: split the transaction`);
+  return list;
+}

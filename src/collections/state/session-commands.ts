@@ -1,0 +1,93 @@
+// Any gateway may send a remote client's call, any number of times. These rules apply it once. See docs/internals/gateway.md.
+import { LIMITS, Rejection } from "../../env/index.ts";
+import type { KeptOutcome } from "./call-results.ts";
+import type { Client } from "./clients.ts";
+import type { Operation, SessionWrite, WriteAnswer } from "./command-types.ts";
+import { KIND } from "./kind-codes.ts";
+import { LayeredStore } from "./layered-store.ts";
+import { isUrgent } from "./maintenance-operations.ts";
+import { outcomeBytes, SESSION, SESSIONS_BYTES_MAX, type Session, valueBytes } from "./sessions.ts";
+import type { CollectionsState } from "./state.ts";
+import { refuse, type Store } from "./store.ts";
+import type { OperationTypes } from "./write-codec.ts";
+
+/** The result of a session's command. `true` means that it was a renewal, or that the call's outcome is on record. */
+export type SessionVerdict = true | "late" | "expired" | "overtaken" | "overloaded" | "in-line";
+
+/** The `seq` of a session whose first request never arrived. */
+const ENDED = 0;
+
+/** @param run - applies the command's operations. It throws a `Rejection` if they have no effect */
+export function applySessionWrite(
+  state: CollectionsState,
+  types: OperationTypes,
+  write: SessionWrite,
+  run: () => WriteAnswer,
+): SessionVerdict {
+  const { call } = write;
+  const { clients } = state;
+  const seq = Math.floor(call / SESSION.callsPerRequest);
+  if (state.timeMs > write.session.notAfterMs) return "late";
+  if (clients.get(write.client) === undefined && seq > 0 && state.version >= 3) {
+    if (clients.sessions.isFull) return "overloaded";
+    // After `expired`, the client continues in a new session. A delayed request 1 must not revive this one.
+    clients.sessions.add(write.client, { hash: write.session.hash, seq: seq === 1 ? 1 : ENDED, answerBytes: 0 });
+    state.registerClient(write);
+  }
+  const session = clients.sessions.get(write.client);
+  if (session?.hash !== write.session.hash || session.seq === ENDED) return "expired";
+  const client = clients.get(write.client) as Client;
+  if (seq === 0) {
+    client.heardMs = state.timeMs;
+    return true;
+  }
+  if (seq < session.seq) return "overtaken";
+  if (seq > session.seq) {
+    session.seq = seq;
+    client.answers.clear();
+    clients.sessions.setAnswerBytes(session, 0);
+  }
+  if (client.answers.get(call) !== undefined) return true;
+  if (clients.sessions.bytes >= SESSIONS_BYTES_MAX[isUrgent(write) ? "urgent" : "write"]) return "overloaded";
+  client.heardMs = state.timeMs;
+  state.client = client;
+  const outcome = outcomeOf(state, write, () => {
+    const [only, second] = write.operations;
+    if (only !== undefined && second === undefined) checkAnswerFits(state, types, only, session);
+    return run();
+  });
+  if (outcome === "in-line") return outcome;
+  if (state.line.size > 0) state.line.leave(write.client, write.first);
+  client.answers.add(call, outcome);
+  clients.sessions.setAnswerBytes(session, session.answerBytes + outcomeBytes(outcome));
+  return true;
+}
+
+function outcomeOf({ position }: Store, { operations }: SessionWrite, run: () => WriteAnswer): KeptOutcome | "in-line" {
+  try {
+    const answer = run();
+    // The writes of a transaction return nothing.
+    return answer === true || operations.length > 1 ? position : { position, answer };
+  } catch (refusal) {
+    if (!(refusal instanceof Rejection)) throw refusal;
+    const { reason, data } = refusal;
+    return reason === "in-line" ? reason : { position, reason, data };
+  }
+}
+
+/** Removed items exist only in the answer, so the call is rejected unless that can be kept and sent. @throws Rejection */
+export function checkAnswerFits(
+  store: Store,
+  types: OperationTypes,
+  operation: Operation,
+  { answerBytes }: Pick<Session, "answerBytes">,
+): void {
+  const { kind, collection } = operation;
+  if (kind !== KIND.list && kind !== KIND.ranking) return;
+  const leftBytes = Math.max(0, SESSION.answerBytesMax - answerBytes);
+  // Only `splice` returns more than one item.
+  if (leftBytes > 2 * LIMITS.commandBytesMax && !("deleteCount" in operation)) return;
+  if (store.find(collection)?.kind !== kind) return;
+  const answer = types.of(operation).apply(new LayeredStore(store, 0), operation);
+  if (valueBytes(answer) > leftBytes) refuse("too-large", SESSION.answerBytesMax);
+}

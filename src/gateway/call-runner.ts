@@ -1,0 +1,134 @@
+import type {
+  Call,
+  Caller,
+  Page,
+  RemoteCollections,
+  RemoteHost,
+  RemoteSender,
+  Step,
+  WriteStep,
+} from "../collections/remote/index.ts";
+import { LIMITS, MosaikError } from "../env/index.ts";
+import type { RemoteMachines } from "./machines.ts";
+import type { Pacer } from "./pacer.ts";
+import { forClient, type Reply } from "./reply.ts";
+import type { RemoteRequest } from "./request.ts";
+
+/** What all requests of a gateway share. */
+export interface GatewayParts {
+  readonly host: RemoteHost;
+  readonly sender: RemoteSender;
+  readonly collections: RemoteCollections;
+  readonly machines: RemoteMachines;
+  readonly pacer: Pacer;
+}
+
+/** Runs the calls of one request in order. Consecutive writes are sent together, and all reads share one round with the leader. */
+export class CallRunner {
+  readonly #o: GatewayParts;
+  readonly #request: RemoteRequest;
+  readonly #caller: Caller;
+  readonly #reply: Reply;
+  #writes: WriteStep[] = [];
+  #writeBytes = 0;
+  /** The reads that the replica is known to be recent enough for. */
+  #caughtUp: "none" | "weak" | "strong" = "none";
+
+  constructor(parts: GatewayParts, request: RemoteRequest, caller: Caller, reply: Reply) {
+    this.#o = parts;
+    this.#request = request;
+    this.#caller = caller;
+    this.#reply = reply;
+  }
+
+  /** Gives every call an answer. If the group cannot be reached for one, the rest of the request fails too. */
+  async run(): Promise<void> {
+    try {
+      for (const [index, call] of this.#request.calls.entries()) {
+        const pause = this.#o.pacer.pause();
+        if (pause !== undefined) await pause;
+        const running = this.#startCall(call, index, false);
+        if (running !== undefined) await running;
+      }
+      await this.#sendWrites();
+    } catch (error) {
+      this.#reply.failRest(error);
+    }
+  }
+
+  /** @returns undefined if the next call need not wait, as after most writes */
+  #startCall(call: Call, index: number, isCurrent: boolean): Promise<void> | undefined {
+    const { collections, machines, sender } = this.#o;
+    const caller = this.#caller;
+    try {
+      const step = machines.has(call[0])
+        ? machines.plan(call, caller, this.#request.isWeak)
+        : collections.plan(call, { caller, index, isCurrent });
+      if (step.type === "write") return this.#addWrite(step, sender.admit(caller, step));
+      return this.#runAfterWrites(step, call, index);
+    } catch (error) {
+      return void this.#reply.set(index, { error });
+    }
+  }
+
+  #addWrite(step: WriteStep, bytes: number): Promise<void> | undefined {
+    if (this.#writeBytes + bytes > LIMITS.batchBytesMax)
+      return this.#sendWrites().then(() => this.#addWrite(step, bytes));
+    this.#writes.push(step);
+    this.#writeBytes += bytes;
+    return undefined;
+  }
+
+  async #sendWrites(): Promise<void> {
+    const [steps, bytes] = [this.#writes, this.#writeBytes];
+    const last = steps.at(-1);
+    if (last === undefined) return;
+    [this.#writes, this.#writeBytes] = [[], 0];
+    try {
+      await this.#o.sender.send(this.#caller, steps, bytes, (index, answer) => this.#reply.set(index, answer));
+    } catch (error) {
+      this.#reply.failRest(error, last.index + 1);
+      const wasSent = MosaikError.is(forClient(error), "outcome-unknown");
+      throw wasSent ? this.#o.host.offline("an earlier write of this request got no answer") : error;
+    }
+  }
+
+  async #runAfterWrites(step: Exclude<Step, WriteStep>, call: Call, index: number): Promise<void> {
+    const reply = this.#reply;
+    if (this.#writes.length > 0) await this.#sendWrites();
+    if (step.type !== "task") await this.#catchUp(!this.#request.isWeak || step.type === "stale" || "isStrong" in step);
+    if (step.type === "stale") return this.#startCall(call, index, true);
+    try {
+      reply.checkRoom();
+      if (step.type === "task" && step.isRepeatable !== true) return reply.set(index, await step.run());
+      const found = step.type === "task" ? await step.run() : undefined;
+      // The reads of many requests resume together.
+      const pause = this.#o.pacer.pause();
+      if (pause !== undefined) await pause;
+      const { position } = found ?? this.#o.host.stateFor(this.#caller);
+      if (step.type === "page") reply.setRead(index, position, await this.#encodePage(step.open()));
+      else reply.setRead(index, position, reply.encodeRead(step.type === "read" ? step.read() : found?.result));
+    } catch (error) {
+      reply.set(index, { error });
+    }
+  }
+
+  async #catchUp(isStrong: boolean): Promise<void> {
+    if (this.#caughtUp === "strong" || (this.#caughtUp === "weak" && !isStrong)) return;
+    await this.#o.host.catchUp(this.#caller, isStrong ? undefined : this.#request.atLeast);
+    this.#caughtUp = isStrong ? "strong" : "weak";
+  }
+
+  async #encodePage(page: Page): Promise<string> {
+    const items: string[] = [];
+    for (const row of page) {
+      if (row !== undefined) items.push(this.#reply.encodeRead(row.item));
+      const pause = this.#o.pacer.pause();
+      if (pause === undefined) continue;
+      await pause;
+      this.#o.host.deadlineOf(this.#caller);
+      if (this.#caller.interruption().aborted) throw this.#o.host.offline("the scan was interrupted");
+    }
+    return `[${items.join(",")}]`;
+  }
+}

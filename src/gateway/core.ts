@@ -1,0 +1,243 @@
+import {
+  type Caller,
+  checkAllowed,
+  RemoteCollections,
+  RemoteHost,
+  RemoteSender,
+  sessionOf,
+} from "../collections/remote/index.ts";
+import {
+  Closer,
+  type Env,
+  type ErrorCode,
+  type Handle,
+  LIMITS,
+  MosaikError,
+  mosaikError,
+  onceAborted,
+  Throttle,
+  type Wait,
+} from "../env/index.ts";
+import { CallRunner, type GatewayParts } from "./call-runner.ts";
+import { RemoteMachines } from "./machines.ts";
+import { type Exchange, gatewayFull, OpenRequest } from "./open-request.ts";
+import { type Authorize, authorizerOf, type GatewayOptions, type Grant } from "./options.ts";
+import { Pacer } from "./pacer.ts";
+import { failureText, forClient, Reply } from "./reply.ts";
+import { parsedBytesOf, parseRequest, type RemoteRequest } from "./request.ts";
+import { bearerTokenOf } from "./tokens/index.ts";
+import { WatchStream } from "./watch-stream.ts";
+
+/** A request 1 applies within the sum of these times, which is less than the two minutes for which the group remembers its session. */
+const SENT_AT_MS = { behindMax: 70_000, aheadMax: 10_000 } as const;
+const DELIVERY_MS_MAX = 30_000;
+const LOG_EVERY_MS = 10_000;
+
+/** The status of a request that fails as a whole. Default: 503. */
+const STATUS: Partial<Record<ErrorCode, number>> = {
+  "bad-option": 400,
+  "definition-conflict": 400,
+  "not-allowed": 403,
+  "session-expired": 409,
+  "too-large": 413,
+};
+
+/** Takes each request from its token to its reply. It keeps nothing between requests, so a client may use any gateway for the next one. */
+export class GatewayCore {
+  readonly env: Env;
+  readonly #o: GatewayParts;
+  readonly #authorize: Authorize;
+  readonly #closer: Closer;
+  readonly #requests = new Set<OpenRequest>();
+  readonly #buffered = { bytes: 0 };
+  #onIdle: (() => void) | undefined;
+  readonly #warnings: Throttle;
+
+  /** @throws `bad-option`, `definition-conflict` */
+  constructor(options: GatewayOptions) {
+    this.#authorize = authorizerOf(options);
+    const host = new RemoteHost(options.group);
+    const sender = new RemoteSender(host);
+    const collections = new RemoteCollections(host, sender, options.collections);
+    const machines = new RemoteMachines(host, options.machines ?? [], (name) => collections.has(name));
+    this.env = host.env;
+    this.#warnings = new Throttle(host.env.clock, LOG_EVERY_MS);
+    this.#o = { host, sender, collections, machines, pacer: new Pacer(host.env) };
+    this.#closer = new Closer({ method: "gateway.close", logger: host.access.logger });
+    void options.group.closed.then((cause) => this.#closer.start(() => this.#drain(), cause));
+  }
+
+  get closed(): Handle["closed"] {
+    return this.#closer.closed;
+  }
+
+  close(options?: Wait): Promise<void> {
+    return this.#closer.close(options, () => this.#drain());
+  }
+
+  /** Never rejects. A request counts toward the limits until its work is done and its reply is sent. */
+  async handle(exchange: Exchange): Promise<void> {
+    if (this.#closer.isClosing) return this.#refuse(exchange, closing());
+    if (this.#requests.size >= LIMITS.remoteRequestsMax) return this.#refuse(exchange, gatewayFull());
+    const { stats } = this.#o.host;
+    const open = new OpenRequest(this.env, exchange, this.#buffered);
+    this.#requests.add(open);
+    stats.openRequests++;
+    const closed = new Promise<void>((resolve) => exchange.onClose(resolve)).then(() => open.interrupt(closing));
+    open.startTimeLimit();
+    try {
+      await this.#serve(open);
+    } catch (error) {
+      this.#refuse(exchange, MosaikError.is(error, "closed") ? error : forClient(error));
+    }
+    open.startTimeLimit();
+    await closed;
+    open.release();
+    stats.openRequests--;
+    this.#requests.delete(open);
+    if (this.#requests.size === 0) this.#onIdle?.();
+  }
+
+  async #serve(open: OpenRequest): Promise<void> {
+    const { host } = this.#o;
+    const { exchange } = open;
+    const grant = await open.whileArriving(this.#grantOf(exchange));
+    if (grant === undefined) {
+      const text = "the token is missing or wrong: send the header `Authorization: Bearer TOKEN`";
+      return this.#refuse(exchange, mosaikError("not-allowed", text), 401);
+    }
+    const request = await this.#readRequest(open);
+    if (host.isStarting) await host.untilStarted();
+    const caller = this.#callerOf(request, grant, open);
+    const { history } = host;
+    const expiry = this.#expiryOf(request);
+    if (request.watch !== undefined) {
+      if (expiry !== undefined) throw expiry;
+      return this.#watch(open, caller, request, request.watch);
+    }
+    const reply = new Reply(open, request.calls.length);
+    host.stats.calls += request.calls.length;
+    if (expiry === undefined) await new CallRunner(this.#o, request, caller, reply).run();
+    else reply.failRest(expiry);
+    this.#send(exchange, 200, reply.text(history));
+  }
+
+  async #grantOf({ authorization }: Exchange): Promise<Grant | undefined> {
+    const token = bearerTokenOf(authorization);
+    try {
+      return token === undefined ? undefined : await this.#authorize(token);
+    } catch (cause) {
+      const { host } = this.#o;
+      if (this.#warnings.pass("authorize") !== undefined) {
+        host.access.logger.warn(
+          { cause },
+          "`authorize` has failed, so the gateway answers with 503: return `undefined` to deny a token",
+        );
+      }
+      throw host.offline("this gateway could not check the token, and has logged why");
+    }
+  }
+
+  async #readRequest(open: OpenRequest): Promise<RemoteRequest> {
+    const body = await open.readBody();
+    open.stopTimeLimit();
+    await this.#o.pacer.pause();
+    const bytes = parsedBytesOf(body);
+    if (bytes > LIMITS.remoteBufferedBytesMax / 2)
+      throw mosaikError("too-large", "the body has too many objects and arrays: split it");
+    if (!open.tryHold(bytes)) throw gatewayFull();
+    return parseRequest(body);
+  }
+
+  /** @throws `group-offline` unless this member can serve the request */
+  #callerOf(
+    { calls, session, seq, timeoutMs, isWeak, history }: RemoteRequest,
+    grant: Grant,
+    open: OpenRequest,
+  ): Caller {
+    const { host } = this.#o;
+    const { state } = host.group;
+    // A member that is not online cannot tell whose history is the older one.
+    if (!host.member.readsReplica || !(state === "online" || (isWeak && (history ?? host.history) === host.history)))
+      throw host.offline(`this gateway's member is not online, but \`${state}\`: use another gateway, or retry later`);
+    return {
+      grant,
+      calls,
+      session: session === undefined ? undefined : sessionOf(grant.id, session),
+      seq,
+      notAfterMs: host.timeMs + DELIVERY_MS_MAX,
+      endMs: host.nowMs + timeoutMs,
+      history: host.member.incarnationEnd,
+      interruption: () => open.interruption,
+      answerBytes: 0,
+    };
+  }
+
+  /** The error of a request that is too old to run. */
+  #expiryOf({ history, seq, sentAt }: RemoteRequest): MosaikError | undefined {
+    const expired = (text: string) => mosaikError("session-expired", text, { outcome: "not-applied" });
+    if (history !== undefined && history !== this.#o.host.history)
+      return expired("the group was restored or has restarted, so earlier sessions, leases and positions are void");
+    const ageMs = seq === 1 && sentAt !== undefined ? this.env.clock.wallMs() - sentAt : 0;
+    if (ageMs <= SENT_AT_MS.behindMax && -ageMs <= SENT_AT_MS.aheadMax) return undefined;
+    return expired(
+      `\`sentAt\` is ${Math.abs(ageMs)} ms ${ageMs > 0 ? "behind" : "ahead of"} this gateway's clock: correct it by the \`Date\` header`,
+    );
+  }
+
+  async #watch(
+    open: OpenRequest,
+    caller: Caller,
+    { isWeak, atLeast }: RemoteRequest,
+    watch: NonNullable<RemoteRequest["watch"]>,
+  ): Promise<void> {
+    await this.#o.host.catchUp(caller, isWeak ? atLeast : undefined);
+    await this.#o.pacer.pause();
+    caller.history.throwIfAborted();
+    const stream = new WatchStream(this.#o, open, caller, watch);
+    this.#start(open.exchange, 200, stream.headers);
+    await stream.run(async () =>
+      checkAllowed((await this.#grantOf(open.exchange)) ?? { id: "" }, "read", watch.collection, true),
+    );
+  }
+
+  #refuse(exchange: Exchange, error: MosaikError, status = STATUS[error.code] ?? 503): void {
+    this.#send(exchange, status, failureText(error));
+  }
+
+  #send(exchange: Exchange, status: number, text: string): void {
+    this.#start(exchange, status, {
+      "content-type": "application/json",
+      "content-length": `${Buffer.byteLength(text)}`,
+    });
+    exchange.end(text);
+  }
+
+  #start(exchange: Exchange, status: number, headers: Record<string, string>): void {
+    const { requests } = this.#o.host.stats;
+    requests.set(status, (requests.get(status) ?? 0) + 1);
+    // `no-transform` keeps compression middleware from holding back a watch's events.
+    headers["cache-control"] = "no-store, no-transform";
+    headers["x-content-type-options"] = "nosniff";
+    if (status === 401) headers["www-authenticate"] = "Bearer";
+    if (this.#closer.isClosing) headers.connection = "close";
+    exchange.start(status, headers);
+  }
+
+  /** Ends all waits and watches, and lets the writes in flight finish. */
+  async #drain(): Promise<void> {
+    if (this.#requests.size === 0) return;
+    const idle = new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+    for (const open of this.#requests) open.interrupt(closing);
+    onceAborted(this.#closer.signal, () => {
+      for (const { exchange } of this.#requests) exchange.destroy();
+    });
+    await idle;
+  }
+}
+
+function closing(): MosaikError {
+  return mosaikError("closed", "this gateway is closing: use another one");
+}

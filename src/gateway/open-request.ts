@@ -1,0 +1,126 @@
+import { type Env, LIMITS, type MosaikError, mosaikError, type Timer } from "../env/index.ts";
+
+/** A chunk of a body costs this much besides its bytes. */
+const CHUNK_BYTES = 256;
+
+/** One HTTP request and its response, without the socket. */
+export interface Exchange {
+  readonly authorization: string | undefined;
+  /** The announced size of the body, or 0. */
+  readonly contentLength: number;
+  /** Passes on the body's chunks, and then calls `onEnd`. */
+  read(onChunk: (chunk: Uint8Array) => void, onEnd: () => void): void;
+  start(status: number, headers: Readonly<Record<string, string>>): void;
+  /** @returns a promise if the client is behind. It resolves once more may be written, or the response has closed */
+  write(text: string): Promise<void> | undefined;
+  end(text: string): void;
+  /** Closes the connection, and drops what is unsent. */
+  destroy(): void;
+  /** Calls `callback` once, when the response has been sent or the connection has closed. */
+  onClose(callback: () => void): void;
+}
+
+/** The resources of one request: its share of the gateway's memory, its time limit, and the signal that ends its waits. */
+export class OpenRequest {
+  readonly exchange: Exchange;
+  readonly #env: Env;
+  readonly #buffered: { bytes: number };
+  #bytes = 0;
+  #timer: Timer | undefined;
+  /** Created on first use, because most requests never wait. */
+  #interruption: AbortController | undefined;
+  #interruptedBy: (() => unknown) | undefined;
+  #failArrival: ((error: unknown) => void) | undefined;
+
+  /** @param buffered - the memory of all the gateway's requests */
+  constructor(env: Env, exchange: Exchange, buffered: { bytes: number }) {
+    this.#env = env;
+    this.exchange = exchange;
+    this.#buffered = buffered;
+  }
+
+  /** Aborts when the client has left, or the gateway closes. */
+  get interruption(): AbortSignal {
+    this.#interruption ??= new AbortController();
+    if (this.#interruptedBy !== undefined) this.#interruption.abort();
+    return this.#interruption.signal;
+  }
+
+  /** @param errorOf - the error of a request that is still arriving */
+  interrupt(errorOf: () => unknown): void {
+    this.#interruptedBy = errorOf;
+    this.#failArrival?.(errorOf());
+    this.#interruption?.abort();
+  }
+
+  /** Waits for a step of the request's arrival, unless it is interrupted. */
+  async whileArriving<T>(step: Promise<T>): Promise<T> {
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        this.#failArrival = reject;
+        step.then(resolve, reject);
+        if (this.#interruptedBy !== undefined) reject(this.#interruptedBy());
+      });
+    } finally {
+      this.#failArrival = undefined;
+    }
+  }
+
+  /** @throws `too-large`, `overloaded` */
+  async readBody(): Promise<Buffer> {
+    if (this.exchange.contentLength > LIMITS.remoteRequestBytesMax) throw bodyTooLarge();
+    let chunks: Uint8Array[] | undefined = [];
+    let bytes = 0;
+    const read = (resolve: () => void, reject: (error: unknown) => void): void =>
+      this.exchange.read((chunk) => {
+        if (chunks === undefined) return;
+        bytes += chunk.length;
+        if (bytes > LIMITS.remoteRequestBytesMax) reject(bodyTooLarge());
+        else if (this.tryHold(chunk.length + CHUNK_BYTES)) chunks.push(chunk);
+        else reject(gatewayFull());
+      }, resolve);
+    try {
+      await this.whileArriving(new Promise<void>(read));
+      return Buffer.concat(chunks);
+    } finally {
+      chunks = undefined;
+    }
+  }
+
+  /** Closes the connection unless the client has done its part in time, which is to send the request or to read the reply. */
+  startTimeLimit(): void {
+    this.#timer?.cancel();
+    this.#timer = this.#env.after(LIMITS.remoteArrivalMs, () => this.exchange.destroy());
+  }
+
+  stopTimeLimit(): void {
+    this.#timer?.cancel();
+  }
+
+  /** @param share - how much of the gateway's memory may be in use afterwards. @returns false if it has no room */
+  tryHold(bytes: number, share = 1): boolean {
+    if (this.#buffered.bytes + bytes > share * LIMITS.remoteBufferedBytesMax) return false;
+    this.hold(bytes);
+    return true;
+  }
+
+  /** @param bytes - negative to free some */
+  hold(bytes: number): void {
+    this.#bytes += bytes;
+    this.#buffered.bytes += bytes;
+  }
+
+  release(): void {
+    this.stopTimeLimit();
+    this.hold(-this.#bytes);
+  }
+}
+
+export function gatewayFull(): MosaikError {
+  const text = "this gateway has too many open requests, or they take too much memory: retry later";
+  return mosaikError("overloaded", text, { outcome: "not-applied" });
+}
+
+function bodyTooLarge(): MosaikError {
+  return mosaikError("too-large", `a request may have at most ${LIMITS.remoteRequestBytesMax} bytes: split it`);
+}

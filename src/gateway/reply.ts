@@ -1,0 +1,149 @@
+import { types } from "node:util";
+import type { Answer } from "../collections/remote/index.ts";
+import { isError, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
+import { tagged } from "../typed-json/index.ts";
+import { gatewayFull, type OpenRequest } from "./open-request.ts";
+
+/** An error can quote the name of an option, which the client chooses. */
+const MESSAGE_LENGTH_MAX = 1_000;
+const ISSUES_MAX = 8;
+
+/** The answers of one request. Each is encoded as soon as it is known, so that the limits count what is really held. */
+export class Reply {
+  readonly #open: OpenRequest;
+  readonly #answers: (string | undefined)[];
+  #bytes = 0;
+  /** Why no further read fits. */
+  #full: MosaikError | undefined;
+
+  constructor(open: OpenRequest, count: number) {
+    this.#open = open;
+    this.#answers = new Array(count).fill(undefined);
+  }
+
+  /** Sets an answer that cannot be left out, because its call may have had an effect. */
+  set(index: number, answer: Answer): void {
+    const text = answerText(answer);
+    this.#answers[index] = text;
+    this.#bytes += text.length;
+    this.#open.hold(text.length);
+  }
+
+  /** @param result - from `encodeRead` */
+  setRead(index: number, position: number, result: string): void {
+    this.#answers[index] = `{"position":${position},"result":${result}}`;
+  }
+
+  /** Gives the error to all calls before `end` that have no answer. */
+  failRest(error: unknown, end = this.#answers.length): void {
+    for (let index = 0; index < end; index++) if (this.#answers[index] === undefined) this.set(index, { error });
+  }
+
+  /** @throws `too-large` or `overloaded` once a read did not fit */
+  checkRoom(): void {
+    if (this.#bytes >= LIMITS.remoteReplyBytesMax) this.#full ??= replyTooLarge();
+    if (this.#full !== undefined) throw this.#full;
+  }
+
+  /** Encodes a result, or an item of a page. @throws as `checkRoom` */
+  encodeRead(value: unknown): string {
+    const text = jsonOf(value);
+    const bytes = Buffer.byteLength(text);
+    // Escapes can make a single value exceed the limit, and it must still be readable.
+    if (this.#bytes > 0 && this.#bytes + bytes > LIMITS.remoteReplyBytesMax) this.#full = replyTooLarge();
+    else if (!this.#open.tryHold(bytes)) this.#full = gatewayFull();
+    this.checkRoom();
+    this.#bytes += bytes;
+    return text;
+  }
+
+  text(history: string): string {
+    return `{"history":"${history}","answers":[${this.#answers.join(",")}]}\n`;
+  }
+}
+
+function replyTooLarge(): MosaikError {
+  const bytesMax = LIMITS.remoteReplyBytesMax;
+  const text = `the results of one request may have at most ${bytesMax} bytes: send fewer reads, or lower \`limit\``;
+  return mosaikError("too-large", text, { outcome: "not-applied", details: { bytesMax } });
+}
+
+export function jsonOf(value: unknown): string {
+  try {
+    return JSON.stringify(tagged(value));
+  } catch {
+    return JSON.stringify(tagged(withoutClasses(value)));
+  }
+}
+
+/** A custom codec may return class instances. As in `JSON.stringify`, each becomes the result of its `toJSON`, or its fields. */
+function withoutClasses(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return Array.from(value, withoutClasses);
+  if (types.isMap(value)) return new Map(withoutClasses([...value]) as [unknown, unknown][]);
+  if (types.isSet(value)) return new Set(Array.from(value, withoutClasses));
+  if (types.isDate(value) || types.isArrayBuffer(value) || ArrayBuffer.isView(value)) return value;
+  if ("toJSON" in value && typeof value.toJSON === "function") return withoutClasses(value.toJSON());
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, withoutClasses(field)]));
+}
+
+/** The body of a request that failed as a whole. */
+export function failureText({ code, message }: MosaikError): string {
+  return `${JSON.stringify({ error: { code, message: shortened(message) } })}\n`;
+}
+
+function answerText(answer: Answer): string {
+  const { position } = answer;
+  if ("error" in answer) return JSON.stringify({ position, error: describe(answer.error) });
+  try {
+    return `{"position":${position},"result":${jsonOf(answer.result)}}`;
+  } catch {
+    const init = { outcome: "applied", details: { position: answer.position } } as const;
+    return answerText({
+      ...answer,
+      error: mosaikError("result-unavailable", "the call's result is not plain data", init),
+    });
+  }
+}
+
+function describe(thrown: unknown): object {
+  const error = forClient(thrown);
+  const { code, outcome, message } = error;
+  try {
+    return { code, outcome, message: shortened(message), details: tagged(detailsOf(error)) };
+  } catch {
+    return { code, outcome, message: shortened(message), details: {} };
+  }
+}
+
+/** A client needs to know only two codes to decide whether another gateway may do better. */
+export function forClient(error: unknown): MosaikError {
+  // The views, schemas and codecs throw plain errors for values of the wrong type.
+  if (!MosaikError.is(error))
+    return wrongCall(
+      "input",
+      `the call's input or stored value is invalid: ${isError(error) ? error.message : "no reason was given"}`,
+    );
+  if (!MosaikError.is(error, "closed", "not-ready", "machine-failed", "storage-failed")) return error;
+  const text = `this gateway's member cannot serve calls, because of \`${error.code}\`: use another gateway`;
+  if (error.outcome === "unknown") return mosaikError("outcome-unknown", text, { outcome: "unknown" });
+  return mosaikError("group-offline", text, { outcome: "not-applied", details: { state: "closed" } });
+}
+
+function detailsOf(error: MosaikError): object {
+  if (MosaikError.is(error, "bad-option")) return { option: shortened(error.details.option) };
+  if (MosaikError.is(error, "command-rejected")) return { reason: error.details.reason, data: error.details.data };
+  // A path or a receipt means something only on this host.
+  if (MosaikError.is(error, "storage-full", "outcome-unknown")) return {};
+  if (!MosaikError.is(error, "schema-rejected")) return { ...error.details };
+  const issues = error.details.issues.slice(0, ISSUES_MAX).map(({ message, path = [] }) => ({
+    message: shortened(message),
+    path: Array.from(path, (part) => (typeof part === "object" ? part.key : part)),
+  }));
+  return { issues };
+}
+
+function shortened(text: string): string {
+  const half = MESSAGE_LENGTH_MAX / 2;
+  return text.length <= MESSAGE_LENGTH_MAX ? text : `${text.slice(0, half)}...${text.slice(-half)}`;
+}

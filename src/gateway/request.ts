@@ -1,0 +1,115 @@
+import { isUtf8 } from "node:buffer";
+import { type Call, countOf, isCall, SESSION } from "../collections/remote/index.ts";
+import { badOption, checkFields, kindOf, LIMITS, wrongCall } from "../env/index.ts";
+import { hasInexactNumber, untagged } from "../typed-json/index.ts";
+import { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "../wire/index.ts";
+
+// Decodes the body of a request. Every function here throws `bad-option`, and never quotes a value.
+
+export interface RemoteRequest {
+  readonly calls: readonly Call[];
+  readonly watch: { readonly collection: string; readonly options: unknown } | undefined;
+  readonly session: string | undefined;
+  readonly seq: number | undefined;
+  readonly timeoutMs: number;
+  readonly isWeak: boolean;
+  readonly atLeast: number;
+  readonly sentAt: number | undefined;
+  readonly history: string | undefined;
+}
+
+const FIELDS = ["calls", "watch", "session", "seq", "timeoutMs", "consistency", "atLeast", "sentAt", "history"];
+const SESSION_LENGTH_MIN = 16;
+/** Tags add levels to the deepest value that can be stored, and so does the request around it. */
+const DEPTH_MAX = 4 * LIMITS.valueDepthMax;
+const CODE = { quote: 0x22, comma: 0x2c, backslash: 0x5c, open: 0x7b, close: 0x7d } as const;
+
+/** Estimates the memory that parsing adds, because `[{},{},…]` takes twenty times its length. It also limits the depth. */
+export function parsedBytesOf(body: Uint8Array): number {
+  let [bytes, depth] = [0, 0];
+  for (let at = 0; at < body.length; at++) {
+    const code = body[at] as number;
+    if (code === CODE.quote) {
+      for (at++; at < body.length && body[at] !== CODE.quote; at++) if (body[at] === CODE.backslash) at++;
+    } else if (code === CODE.comma) bytes += 16;
+    // Square brackets differ from braces in this bit.
+    else if ((code | 0x20) === CODE.close) depth--;
+    else if ((code | 0x20) === CODE.open) {
+      bytes += 64;
+      if (++depth > DEPTH_MAX) throw wrongCall("body", "the body is nested too deeply");
+    }
+  }
+  return bytes;
+}
+
+export function parseRequest(body: Buffer): RemoteRequest {
+  const fields = parseJson(body);
+  checkFields(fields, "body", FIELDS);
+  const { calls, watch, session, seq, sentAt, history, ...rest } = fields as Record<string, unknown>;
+  const { timeoutMs = 10_000, consistency = "strong", atLeast = 0 } = rest;
+  if ((calls === undefined) === (watch === undefined))
+    throw wrongCall("calls", "a request needs either `calls` or `watch`");
+  if (consistency !== "strong" && consistency !== "weak") throw badOption("consistency", 'must be "strong" or "weak"');
+  if (history !== undefined && typeof history !== "string")
+    throw badOption("history", `must be the \`history\` of a reply, got ${kindOf(history)}`);
+  if (seq !== undefined && (session === undefined || calls === undefined))
+    throw badOption("seq", "needs `session` and `calls`");
+  return {
+    calls: calls === undefined ? [] : callsOf(calls),
+    watch: watch === undefined ? undefined : watchOf(watch),
+    session: session === undefined ? undefined : sessionNameOf(session),
+    seq: seq === undefined ? undefined : countOf("seq", seq, 1, LIMITS.remoteNumberMax),
+    timeoutMs: countOf("timeoutMs", roundedUp(timeoutMs), 1, LIMITS.remoteTimeoutMsMax),
+    isWeak: consistency === "weak",
+    atLeast: countOf("atLeast", atLeast, 0),
+    sentAt: sentAt === undefined ? undefined : countOf("sentAt", roundedUp(sentAt), 0),
+    history,
+  };
+}
+
+function parseJson(body: Buffer): unknown {
+  if (!isUtf8(body)) throw wrongCall("body", "the body must be JSON in UTF-8, without compression");
+  const text = body.toString().replace(/^\ufeff/, "");
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    const [where = ""] = / at position \d+/.exec(String(error)) ?? [];
+    throw wrongCall("body", `the body is ${text === "" ? "empty, but must be JSON" : `not valid JSON${where}`}`);
+  }
+  if (!hasInexactNumber(text)) return value;
+  throw wrongCall("body", 'the body has a number that JavaScript would round: send a string, or {"$bigint": "DIGITS"}');
+}
+
+function callsOf(calls: unknown): readonly Call[] {
+  if (!Array.isArray(calls)) throw badOption("calls", `must be an array, got ${kindOf(calls)}`);
+  const max = SESSION.callsPerRequest;
+  if (calls.length > max) throw badOption("calls", `may have at most ${max} calls, got ${calls.length}`);
+  return calls.map((call: unknown, index) => {
+    if (isCall(call)) return untagged(call, checkKeys) as Call;
+    throw badOption(`calls[${index}]`, "must have the form `[collection, method, ...arguments]`");
+  });
+}
+
+function watchOf(watch: unknown): RemoteRequest["watch"] {
+  if (Array.isArray(watch) && typeof watch[0] === "string" && watch.length <= 2)
+    return { collection: watch[0], options: untagged(watch[1], checkKeys) ?? {} };
+  throw badOption("watch", "must have the form `[collection, options]`");
+}
+
+function checkKeys(keys: readonly unknown[]): void {
+  if (keys.length <= SMALL_TABLE_KEYS_MAX) return;
+  const guard = new HashFloodGuard(keys.length, true);
+  if (!keys.every((key) => guard.add(key)))
+    throw wrongCall("body", "the numeric keys of a `$map` or `$set` collide too often: use strings");
+}
+
+function sessionNameOf(session: unknown): string {
+  const max = LIMITS.remoteNameLengthMax;
+  if (typeof session === "string" && session.length >= SESSION_LENGTH_MIN && session.length <= max) return session;
+  throw badOption("session", `must be a random string of ${SESSION_LENGTH_MIN} to ${max} characters, such as a UUID`);
+}
+
+function roundedUp(ms: unknown): unknown {
+  return typeof ms === "number" ? Math.ceil(ms) : ms;
+}

@@ -1,0 +1,120 @@
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { defineList } from "../../../src/collections/index.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { Doors, Orders, SESSION, serveOne, serveThree, TOKEN, times } from "./kit.ts";
+
+const LARGE = "x".repeat(900_000);
+
+scenario("a malformed request gets a status and a message that names the cause", async (nodes) => {
+  const { send } = await serveOne(nodes);
+  const cases = [
+    ["", 400, /empty/],
+    ['{"calls":[],}', 400, /not valid JSON/],
+    ["[".repeat(100_000), 400, /nested/],
+    [{ calls: [], sesion: SESSION }, 400, /did you mean `session`/],
+    [{ calls: [], session: "short" }, 400, /16 to 128/],
+    [{ calls: [], seq: 1 }, 400, /needs `session`/],
+    [{ calls: [], session: SESSION, seq: 2 ** 40 + 1 }, 400, /`seq`/],
+    [{ calls: ["orders", "size"] }, 400, /calls\[0\]/],
+    [{ calls: times(1_025, () => ["orders", "size"]) }, 400, /at most 1024/],
+    ['{"calls":[["orders","set","id",9007199254740993]]}', 400, /\$bigint/],
+    [{ calls: [["orders", "set", "a", { $unknown: 1 }]] }, 400, /tag/],
+    [{ watch: ["orders", { since: 1 }] }, 400, /`since`/],
+    [" ".repeat(2 * 1024 * 1024 + 1), 413, /2097152/],
+    [`[${"{},".repeat(600_000)}0]`, 413, /too many objects/],
+  ] as const;
+  for (const [body, status, cause] of cases) {
+    const response = await send(body);
+    match(await response.text(), cause);
+    equal(response.status, status);
+  }
+});
+
+scenario("a call that is too large fails alone, and reads stop at the limit of the reply", async (nodes) => {
+  const { numbered } = await serveOne(nodes);
+  deepEqual(await numbered(1, ["orders", "set", "a", "x".repeat(1_100_000)], ["orders", "set", "b", LARGE]), [
+    "too-large",
+    true,
+  ]);
+  const answers = await numbered(
+    2,
+    ...times(5, () => ["orders", "get", "b"]),
+    ["orders", "size"],
+    ["orders", "delete", "b"],
+  );
+  deepEqual(answers.slice(3), [LARGE, "too-large", "too-large", true]);
+});
+
+scenario("a scan lets writes through, and still returns the entries of one moment", async (nodes) => {
+  const { call, group } = await serveOne(nodes);
+  const orders = group.collection(Orders);
+  await orders.setMany([["a1", 0], ...times(20_000, (at) => [`b${at}`, 0] as const), ["a2", 0]]);
+  let values: number[] | undefined;
+  void call("orders", "values", { prefix: "a" }).then((found) => (values = found));
+  let writes = 0;
+  for (; values === undefined; await nodes.sleep(0)) {
+    writes++;
+    await group.transaction((on) => ["a1", "a2"].map((key) => on(orders).increment(key)));
+  }
+  equal(values[0], values[1]);
+  ok(writes > (values[0] as number) + 1);
+  deepEqual(await call("orders", "keys", { prefix: "b", offset: 19_997, limit: 2 }), ["b19997", "b19998"]);
+  equal((await call("orders", "keys")).length, 1_000);
+});
+
+scenario("remote writes get half of the window, and remote waiters half of the places", async (nodes) => {
+  const [{ results, numbered, group }] = await serveThree(nodes);
+  const flood = times(4, () => results({ calls: times(1_024, () => ["orders", "increment", "count"]) }));
+  await nodes.sleep(0);
+  await group.collection(Orders).set("own", 1);
+  equal((await Promise.all(flood)).flat().filter((one) => one === "overloaded").length, 2_048);
+
+  const answers = [];
+  for (let seq = 1; seq <= 5; seq++)
+    answers.push(
+      ...(await numbered(
+        seq,
+        ...times(1_001, (at) => ["doors", "acquire", "k", { claim: seq * 2_000 + at, wait: true }]),
+      )),
+    );
+  deepEqual(answers.slice(5_000), [0, ...times(4, () => "overloaded")]);
+  await (await group.collection(Doors).acquire("k")).release();
+});
+
+scenario("a watcher is closed once it is far behind, but not for its initial entries", async (nodes) => {
+  const { send, group, close } = await serveOne(nodes);
+  const stalled = await send({ watch: ["orders"] });
+  for (let at = 0; at < 7; at++) await group.collection(Orders).set(`${at}`, LARGE);
+  await rejects(stalled.text(), /reset/);
+  const slow = await send({ watch: ["orders", { initial: true }] });
+  await nodes.sleep(20_000);
+  const text = slow.text();
+  await nodes.sleep(100);
+  await close();
+  equal((await text).trim().split(/\n+/).length, 7);
+});
+
+scenario("`close` ends waits, finishes writes, and sends new requests elsewhere", async (nodes) => {
+  const [{ call, numbered, send, close }] = await serveThree(nodes);
+  const waiting = call("mails", "take", { worker: "w", waitMs: 5_000 });
+  await nodes.sleep(100);
+  const writing = numbered(1, ["orders", "increment", "count"]);
+  await nodes.sleep(0);
+  await nodes.within(500, close());
+  deepEqual([await waiting, await writing, (await send({ calls: [] })).status], [{ jobs: [], running: [] }, [1], 503]);
+});
+
+scenario("a request whose `authorize` never returns is closed", async (nodes) => {
+  const { send } = await serveOne(nodes, { authorize: () => new Promise(() => {}) });
+  await rejects(nodes.within(11_000, send({ calls: [] })), /reset/);
+});
+
+scenario("a removed item that a codec decodes to a class instance reaches its caller", async (nodes) => {
+  const codec = {
+    name: "url",
+    encode: (url: URL) => Buffer.from(`${url}`),
+    decode: (bytes: Uint8Array) => new URL(`${Buffer.from(bytes)}`),
+  };
+  const { numbered } = await serveOne(nodes, { token: TOKEN, collections: [defineList("links", { codec })] });
+  deepEqual(await numbered(1, ["links", "push", "http://localhost/a"], ["links", "pop"]), [1, "http://localhost/a"]);
+});
