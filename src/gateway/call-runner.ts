@@ -1,7 +1,7 @@
 import type {
-  Call,
   Caller,
   Page,
+  RemoteCall,
   RemoteCollections,
   RemoteHost,
   RemoteSender,
@@ -11,7 +11,7 @@ import type {
 import { LIMITS, MosaikError } from "../env/index.ts";
 import type { RemoteMachines } from "./machines.ts";
 import type { Pacer } from "./pacer.ts";
-import { forClient, type Reply } from "./reply.ts";
+import { forClient, type ReplyBuilder } from "./reply.ts";
 import type { RemoteRequest } from "./request.ts";
 
 /** What all requests of a gateway share. */
@@ -28,13 +28,13 @@ export class CallRunner {
   readonly #o: GatewayParts;
   readonly #request: RemoteRequest;
   readonly #caller: Caller;
-  readonly #reply: Reply;
+  readonly #reply: ReplyBuilder;
   #writes: WriteStep[] = [];
   #writeBytes = 0;
   /** The reads that the replica is known to be recent enough for. */
   #caughtUp: "none" | "weak" | "strong" = "none";
 
-  constructor(parts: GatewayParts, request: RemoteRequest, caller: Caller, reply: Reply) {
+  constructor(parts: GatewayParts, request: RemoteRequest, caller: Caller, reply: ReplyBuilder) {
     this.#o = parts;
     this.#request = request;
     this.#caller = caller;
@@ -57,7 +57,7 @@ export class CallRunner {
   }
 
   /** @returns undefined if the next call need not wait, as after most writes */
-  #startCall(call: Call, index: number, isCurrent: boolean): Promise<void> | undefined {
+  #startCall(call: RemoteCall, index: number, isCurrent: boolean): Promise<void> | undefined {
     const { collections, machines, sender } = this.#o;
     const caller = this.#caller;
     try {
@@ -93,7 +93,7 @@ export class CallRunner {
     }
   }
 
-  async #runAfterWrites(step: Exclude<Step, WriteStep>, call: Call, index: number): Promise<void> {
+  async #runAfterWrites(step: Exclude<Step, WriteStep>, call: RemoteCall, index: number): Promise<void> {
     const reply = this.#reply;
     if (this.#writes.length > 0) await this.#sendWrites();
     if (step.type !== "task") await this.#catchUp(!this.#request.isWeak || step.type === "stale" || "isStrong" in step);

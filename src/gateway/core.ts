@@ -23,7 +23,7 @@ import { RemoteMachines } from "./machines.ts";
 import { type Exchange, gatewayFull, OpenRequest } from "./open-request.ts";
 import { type Authorize, authorizerOf, type GatewayOptions, type Grant } from "./options.ts";
 import { Pacer } from "./pacer.ts";
-import { failureText, forClient, Reply } from "./reply.ts";
+import { failureText, forClient, ReplyBuilder } from "./reply.ts";
 import { parsedBytesOf, parseRequest, type RemoteRequest } from "./request.ts";
 import { bearerTokenOf } from "./tokens/index.ts";
 import { WatchStream } from "./watch-stream.ts";
@@ -115,7 +115,7 @@ export class GatewayCore {
       if (expiry !== undefined) throw expiry;
       return this.#watch(open, caller, request, request.watch);
     }
-    const reply = new Reply(open, request.calls.length);
+    const reply = new ReplyBuilder(open, request.calls.length);
     host.stats.calls += request.calls.length;
     if (expiry === undefined) await new CallRunner(this.#o, request, caller, reply).run();
     else reply.failRest(expiry);

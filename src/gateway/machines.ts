@@ -1,10 +1,10 @@
 import {
-  type Call,
   type Caller,
   checkAllowed,
   checkArity,
   optionsOf,
   quoted,
+  type RemoteCall,
   type RemoteHost,
   type Step,
   WindowShare,
@@ -35,7 +35,7 @@ export class RemoteMachines {
     return this.#groups.has(name);
   }
 
-  plan(call: Call, caller: Caller, isWeak: boolean): Step {
+  plan(call: RemoteCall, caller: Caller, isWeak: boolean): Step {
     const [name, method, input] = call;
     const group = checkAllowed(caller.grant, "read", name, this.#groups.get(name));
     const timeoutMs = (): number => this.#host.deadlineOf(caller).timeoutMs;

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import type { Answer } from "../collections/remote/index.ts";
+import type { RemoteAnswer } from "../collections/remote/index.ts";
 import { isError, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
 import { tagged } from "../typed-json/index.ts";
 import { gatewayFull, type OpenRequest } from "./open-request.ts";
@@ -9,7 +9,7 @@ const MESSAGE_LENGTH_MAX = 1_000;
 const ISSUES_MAX = 8;
 
 /** The answers of one request. Each is encoded as soon as it is known, so that the limits count what is really held. */
-export class Reply {
+export class ReplyBuilder {
   readonly #open: OpenRequest;
   readonly #answers: (string | undefined)[];
   #bytes = 0;
@@ -22,7 +22,7 @@ export class Reply {
   }
 
   /** Sets an answer that cannot be left out, because its call may have had an effect. */
-  set(index: number, answer: Answer): void {
+  set(index: number, answer: RemoteAnswer): void {
     const text = answerText(answer);
     this.#answers[index] = text;
     this.#bytes += text.length;
@@ -92,7 +92,7 @@ export function failureText({ code, message }: MosaikError): string {
   return `${JSON.stringify({ error: { code, message: shortened(message) } })}\n`;
 }
 
-function answerText(answer: Answer): string {
+function answerText(answer: RemoteAnswer): string {
   const { position } = answer;
   if ("error" in answer) return JSON.stringify({ position, error: describe(answer.error) });
   try {

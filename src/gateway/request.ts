@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { type Call, countOf, isCall, SESSION } from "../collections/remote/index.ts";
+import { countOf, isCall, type RemoteCall, SESSION } from "../collections/remote/index.ts";
 import { badOption, checkFields, kindOf, LIMITS, wrongCall } from "../env/index.ts";
 import { hasInexactNumber, untagged } from "../typed-json/index.ts";
 import { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "../wire/index.ts";
@@ -7,7 +7,7 @@ import { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "../wire/index.ts";
 // Decodes the body of a request. Every function here throws `bad-option`, and never quotes a value.
 
 export interface RemoteRequest {
-  readonly calls: readonly Call[];
+  readonly calls: readonly RemoteCall[];
   readonly watch: { readonly collection: string; readonly options: unknown } | undefined;
   readonly session: string | undefined;
   readonly seq: number | undefined;
@@ -81,12 +81,12 @@ function parseJson(body: Buffer): unknown {
   throw wrongCall("body", 'the body has a number that JavaScript would round: send a string, or {"$bigint": "DIGITS"}');
 }
 
-function callsOf(calls: unknown): readonly Call[] {
+function callsOf(calls: unknown): readonly RemoteCall[] {
   if (!Array.isArray(calls)) throw badOption("calls", `must be an array, got ${kindOf(calls)}`);
   const max = SESSION.callsPerRequest;
   if (calls.length > max) throw badOption("calls", `may have at most ${max} calls, got ${calls.length}`);
   return calls.map((call: unknown, index) => {
-    if (isCall(call)) return untagged(call, checkKeys) as Call;
+    if (isCall(call)) return untagged(call, checkKeys) as RemoteCall;
     throw badOption(`calls[${index}]`, "must have the form `[collection, method, ...arguments]`");
   });
 }

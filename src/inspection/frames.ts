@@ -52,7 +52,7 @@ export const INSPECTION_FRAMES = {
 
 export const INSPECTION_FRAME = kindsOf(INSPECTION_FRAMES);
 
-export type Grant = ValueOf<typeof INSPECTION_FRAMES.grant.body>;
+export type CircuitGrant = ValueOf<typeof INSPECTION_FRAMES.grant.body>;
 
 /** The topics of a question. Each answer is a JSON document with a `version`. Later versions add fields and topics. */
 export const TOPIC = {

@@ -12,10 +12,10 @@ import {
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
 import { type ReadCollection, readCollection } from "./collection-schema.ts";
 import {
+  type CircuitGrant,
   encodeQuestion,
   encodeShown,
   exportedFor,
-  type Grant,
   INSPECTION_FRAME,
   INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
@@ -192,7 +192,7 @@ export class InspectionLink {
   /** The relay that carries the link. Undefined if it is direct. */
   readonly relay: PeerId | undefined;
   /** The requests for circuits that are in flight, by target. */
-  readonly #circuits = new Map<PeerId, (grant: Omit<Grant, "target">) => void>();
+  readonly #circuits = new Map<PeerId, (grant: Omit<CircuitGrant, "target">) => void>();
   readonly #link: Link;
   readonly #selfId: PeerId;
   readonly #toShow: () => Uint8Array | undefined;
@@ -269,7 +269,7 @@ export class InspectionLink {
    */
   async circuitTo(target: PeerId, signal: AbortSignal): Promise<Circuit> {
     if (!this.isOpen) throw new DialError("unreachable", "the link has closed");
-    const granted = new Promise<Omit<Grant, "target">>((resolve) => this.#circuits.set(target, resolve));
+    const granted = new Promise<Omit<CircuitGrant, "target">>((resolve) => this.#circuits.set(target, resolve));
     this.#link.send(INSPECTION_FRAME.circuit, INSPECTION_FRAMES.circuit.encode(target));
     const { token, reason } = await orAborted(granted, signal).finally(() => this.#circuits.delete(target));
     if (token.length === 0) throw new DialError("unreachable", reason);

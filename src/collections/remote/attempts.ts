@@ -14,7 +14,7 @@ import {
   saveJob,
   workInQueue,
 } from "../state/queue/index.ts";
-import { type Call, type CallContext, flagOf, notAllowed, optionsOf, type Step } from "./calls.ts";
+import { type CallContext, flagOf, notAllowed, optionsOf, type RemoteCall, type Step } from "./calls.ts";
 import type { AnyView } from "./exposed.ts";
 import type { RemoteHost } from "./host.ts";
 import { workerIdOf } from "./ids.ts";
@@ -31,7 +31,7 @@ export const ATTEMPT_CALLS = {
 type Parts = Readonly<{ host: RemoteHost; sender: RemoteSender; writes: RemoteWrites }>;
 
 /** Plans a remote worker's `save`, `finish` or `fail`. */
-export function planAttemptCall({ host, sender, writes }: Parts, call: Call, context: CallContext): Step {
+export function planAttemptCall({ host, sender, writes }: Parts, call: RemoteCall, context: CallContext): Step {
   const [collection, method] = call;
   const { caller } = context;
   const options = optionsOf(call, 1, ATTEMPT_CALLS[method as keyof typeof ATTEMPT_CALLS]);

@@ -5,10 +5,10 @@ import { countOf } from "../queue/options.ts";
 import type { SessionId } from "./ids.ts";
 import type { Page } from "./pages.ts";
 
-export type Call = readonly [collection: string, method: string, ...input: unknown[]];
+export type RemoteCall = readonly [collection: string, method: string, ...input: unknown[]];
 
 /** An answer with a position is final. An error without one describes only this attempt. */
-export type Answer =
+export type RemoteAnswer =
   | { readonly position: number; readonly result: unknown }
   | { readonly position?: number; readonly error: unknown };
 
@@ -18,7 +18,7 @@ export type Permissions = Readonly<{ id: string; read?: Names; write?: Names }>;
 /** One request, as its calls see it. */
 export interface Caller {
   readonly grant: Permissions;
-  readonly calls: readonly Call[];
+  readonly calls: readonly RemoteCall[];
   readonly session: SessionId | undefined;
   readonly seq: number | undefined;
   /** The group time after which its commands are skipped. It is fixed on arrival, so a gateway that freezes later cannot extend it. */
@@ -81,12 +81,16 @@ export function quoted(name: unknown): string {
   return typeof name === "string" ? JSON.stringify(name.slice(0, LIMITS.nameBytesMax)) : "a name that is not a string";
 }
 
-export function checkArity([, method, ...input]: Call, max: number): void {
+export function checkArity([, method, ...input]: RemoteCall, max: number): void {
   if (input.length > max) throw wrongCall(method, `\`${method}\` takes at most ${max} arguments, got ${input.length}`);
 }
 
 /** Returns the options that follow `arity` other arguments. Only their names are validated. */
-export function optionsOf(call: Call, arity: number, known: readonly string[]): Readonly<Record<string, unknown>> {
+export function optionsOf(
+  call: RemoteCall,
+  arity: number,
+  known: readonly string[],
+): Readonly<Record<string, unknown>> {
   checkArity(call, arity + 1);
   const options = call[2 + arity] ?? {};
   checkFields(options, "options", known);

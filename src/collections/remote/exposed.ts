@@ -4,7 +4,7 @@ import type { Key } from "../keys.ts";
 import type { Access, Request } from "../member/access-types.ts";
 import type { RemoteMethods } from "../remote-methods.ts";
 import type { Collection } from "../state/index.ts";
-import { type Call, checkArity, flagOf, quoted } from "./calls.ts";
+import { checkArity, flagOf, quoted, type RemoteCall } from "./calls.ts";
 
 export type AnyView = Record<string, unknown>;
 
@@ -51,7 +51,7 @@ export class Exposed {
     this.methods = remoteMethodsOf(definition as CollectionDefinition<AnyView>);
   }
 
-  read(call: Call): unknown {
+  read(call: RemoteCall): unknown {
     const [, method, ...input] = call;
     checkArity(call, this.methods.reads[method] as number);
     const member = this.view[method];
@@ -76,7 +76,7 @@ export class Exposed {
   }
 
   /** Validates a write. @returns what it asks of the group, and its unchecked `lease` option */
-  capture(call: Call, scope: WriteScope): { readonly request: Request<unknown>; readonly lease: unknown } {
+  capture(call: RemoteCall, scope: WriteScope): { readonly request: Request<unknown>; readonly lease: unknown } {
     const [, method, ...input] = call;
     const { writes } = this.methods;
     if (!isListed(writes, method))

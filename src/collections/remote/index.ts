@@ -8,14 +8,14 @@ export type { WatchType } from "../remote-methods.ts";
 export { SESSION } from "../state/index.ts";
 export { changeBytes } from "../views/entry-change-buffer.ts";
 export {
-  type Answer,
-  type Call,
   type Caller,
   checkAllowed,
   checkArity,
   optionsOf,
   type Permissions,
   quoted,
+  type RemoteAnswer,
+  type RemoteCall,
   type Step,
   type WriteStep,
 } from "./calls.ts";

@@ -11,7 +11,6 @@ import {
   releaseLock,
 } from "../state/index.ts";
 import {
-  type Call,
   type CallContext,
   type Caller,
   checkAllowed,
@@ -20,6 +19,7 @@ import {
   optionsOf,
   overloaded,
   quoted,
+  type RemoteCall,
   type Step,
   waitMsOf,
 } from "./calls.ts";
@@ -49,7 +49,7 @@ export class RemoteLocks {
     this.#exposed = exposed;
   }
 
-  plan(call: Call, { caller, index }: CallContext): Step {
+  plan(call: RemoteCall, { caller, index }: CallContext): Step {
     const { claim, options } = this.#parse(call, caller);
     const { collection, key, number } = claim;
     if (call[1] === "release")
@@ -104,7 +104,7 @@ export class RemoteLocks {
     });
   }
 
-  #parse(call: Call, caller: Caller): { claim: Claim; options: Readonly<AnyView>; waitMs: number } {
+  #parse(call: RemoteCall, caller: Caller): { claim: Claim; options: Readonly<AnyView>; waitMs: number } {
     const options = optionsOf(call, 1, LOCK_CALLS[call[1] as keyof typeof LOCK_CALLS]);
     return { claim: this.#claimOf(caller, call[0], call[2], options), options, waitMs: waitMsOf(options.waitMs) };
   }

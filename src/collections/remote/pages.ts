@@ -2,7 +2,7 @@ import { badOption, kindOf, LIMITS } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
 import { countOf } from "../queue/options.ts";
 import type { PageMethod } from "../remote-methods.ts";
-import { type Call, optionsOf, type Step } from "./calls.ts";
+import { optionsOf, type RemoteCall, type Step } from "./calls.ts";
 import type { AnyView, Exposed } from "./exposed.ts";
 
 /** Yields the items of a page, and undefined for each row that it skips, so that the reader can pause during a long scan. */
@@ -11,7 +11,7 @@ export type Page = Iterable<{ readonly item: unknown } | undefined>;
 export function planPage(
   source: Exposed,
   { arity = 0, options: known = [], rows, itemOf }: PageMethod<AnyView>,
-  call: Call,
+  call: RemoteCall,
 ): Step {
   const max = LIMITS.remotePageItemsMax;
   const { offset = 0, limit = max, prefix, ...options } = optionsOf(call, arity, ["offset", "limit", ...known]);

@@ -1,7 +1,7 @@
 import { badOption, wrongCall } from "../../env/index.ts";
 import type { CollectionDefinition } from "../definition.ts";
 import { ATTEMPT_CALLS, planAttemptCall } from "./attempts.ts";
-import { type Call, type CallContext, checkAllowed, type Permissions, quoted, type Step } from "./calls.ts";
+import { type CallContext, checkAllowed, type Permissions, quoted, type RemoteCall, type Step } from "./calls.ts";
 import { Exposed } from "./exposed.ts";
 import type { RemoteHost } from "./host.ts";
 import { LOCK_CALLS, RemoteLocks } from "./locks.ts";
@@ -11,7 +11,7 @@ import { Take, TakeSource } from "./take.ts";
 import { openWatch, type RemoteWatch } from "./watches.ts";
 import { RemoteWrites } from "./writes.ts";
 
-type Method = Readonly<{ need: "read" | "write"; plan: (call: Call, context: CallContext) => Step }>;
+type Method = Readonly<{ need: "read" | "write"; plan: (call: RemoteCall, context: CallContext) => Step }>;
 
 /** The collections that a gateway exposes, with the methods that clients may call. */
 export class RemoteCollections {
@@ -36,7 +36,7 @@ export class RemoteCollections {
   }
 
   /** Checks the grant and validates the call, without any effect. */
-  plan(call: Call, context: CallContext): Step {
+  plan(call: RemoteCall, context: CallContext): Step {
     const [collection, name] = call;
     const { grant } = context.caller;
     if (collection === "" && name === "transaction") return this.#parts.writes.planTransaction(call, context);

@@ -18,7 +18,7 @@ import {
   valueBytes,
   type WriteAnswer,
 } from "../state/index.ts";
-import { type Answer, type Caller, overloaded, type WriteStep } from "./calls.ts";
+import { type Caller, overloaded, type RemoteAnswer, type WriteStep } from "./calls.ts";
 import type { RemoteHost } from "./host.ts";
 import type { SessionId } from "./ids.ts";
 import { WindowShare } from "./window-share.ts";
@@ -34,7 +34,7 @@ const SCHEMA_REJECTED: Precondition = {
 const NONE: readonly never[] = [];
 
 type Contents = Pick<Request<unknown>, "operations" | "notes" | "failure">;
-type OnAnswer = (index: number, answer: Answer) => void;
+type OnAnswer = (index: number, answer: RemoteAnswer) => void;
 
 /** Sends the writes of remote clients: under their sessions, or else as writes of this member. */
 export class RemoteSender {
@@ -58,7 +58,7 @@ export class RemoteSender {
     const { session } = caller;
     const isAllUrgent = steps.every(({ request: { operations, notes = NONE } }) => isUrgent({ operations, notes }));
     const cleanUps: Promise<void>[] = [];
-    const deliver = ({ index, onLeaseLost }: WriteStep, answer: Answer): void => {
+    const deliver = ({ index, onLeaseLost }: WriteStep, answer: RemoteAnswer): void => {
       const isLost = "error" in answer ? MosaikError.is(answer.error, "lease-lost") : answer.result === false;
       if (!isLost || onLeaseLost === undefined) return onAnswer(index, answer);
       const failed = (error: unknown): void => onAnswer(index, { error });
@@ -94,10 +94,10 @@ export class RemoteSender {
   async #sendOnce(
     caller: Caller,
     steps: readonly WriteStep[],
-    deliver: (step: WriteStep, answer: Answer) => void,
+    deliver: (step: WriteStep, answer: RemoteAnswer) => void,
   ): Promise<void> {
     const host = this.#host;
-    const send = async (step: WriteStep): Promise<Answer> => {
+    const send = async (step: WriteStep): Promise<RemoteAnswer> => {
       const { request, checks = 0 } = step;
       const [first] = request.operations;
       if (first !== undefined && request.isTake === true)
@@ -133,7 +133,7 @@ export class RemoteSender {
     caller: Caller,
     session: SessionId,
     all: readonly WriteStep[],
-    deliver: (step: WriteStep, answer: Answer) => void,
+    deliver: (step: WriteStep, answer: RemoteAnswer) => void,
   ): Promise<void> {
     const host = this.#host;
     const callOf = ({ index }: WriteStep): number => callNumberOf(caller, index);
@@ -229,7 +229,7 @@ export function callNumberOf({ seq = 0 }: Caller, index: number): number {
   return seq * SESSION.callsPerRequest + index;
 }
 
-function answerOf({ request, checks }: WriteStep, outcome: CallOutcome): Answer {
+function answerOf({ request, checks }: WriteStep, outcome: CallOutcome): RemoteAnswer {
   const { position } = outcome;
   try {
     if (!("reason" in outcome))

@@ -26,7 +26,7 @@ import {
   wakeLanes,
   workInQueue,
 } from "../state/queue/index.ts";
-import { type Call, type Caller, checkRemoteLease, flagOf, optionsOf, overloaded, waitMsOf } from "./calls.ts";
+import { type Caller, checkRemoteLease, flagOf, optionsOf, overloaded, type RemoteCall, waitMsOf } from "./calls.ts";
 import type { RemoteHost } from "./host.ts";
 import { workerIdOf } from "./ids.ts";
 import { encodeJobLease, workerNameOf } from "./job-leases.ts";
@@ -64,7 +64,7 @@ export class Take {
   readonly #turn = new TurnYield();
   #grace: { readonly stamp: string; readonly endsMs: number } | undefined;
 
-  constructor(host: RemoteHost, sender: RemoteSender, source: TakeSource, call: Call, caller: Caller) {
+  constructor(host: RemoteHost, sender: RemoteSender, source: TakeSource, call: RemoteCall, caller: Caller) {
     const { worker, after = 0, waitMs, stop, ...rest } = optionsOf(call, 0, OPTIONS);
     const settings = workSettingsOf(rest);
     checkRemoteLease(settings.leaseMs);

@@ -7,12 +7,12 @@ import { countOf } from "../queue/options.ts";
 import { OPERATION_TYPES, type Operation, type Precondition } from "../state/index.ts";
 import type { AddJob } from "../state/queue/index.ts";
 import {
-  type Call,
   type CallContext,
   type Caller,
   checkAllowed,
   optionsOf,
   quoted,
+  type RemoteCall,
   type Step,
   type WriteStep,
 } from "./calls.ts";
@@ -34,14 +34,14 @@ export class RemoteWrites {
     this.#exposed = exposed;
   }
 
-  planWrite(call: Call, context: CallContext): Step {
+  planWrite(call: RemoteCall, context: CallContext): Step {
     const request = this.#requestOf(call, context.caller, scopeOf(context, this.#host.access.peek));
     if (request.failure === undefined) return { type: "write", index: context.index, request };
     const { failure, otherwise } = request;
     return writeStep(context, { request: { operations: [], resultOf: asIs, failure, otherwise } });
   }
 
-  planTransaction(call: Call, context: CallContext): Step {
+  planTransaction(call: RemoteCall, context: CallContext): Step {
     const { caller } = context;
     const { checks = [], writes = [], lease } = optionsOf(call, 0, ["checks", "writes", "lease"]);
     const locate = () => listOf("checks", checks).map((check) => this.#checkOf(check, caller));
@@ -80,7 +80,7 @@ export class RemoteWrites {
     return { operations, notes, failure, resultOf: () => true };
   }
 
-  #requestOf(call: Call, caller: Caller, scope: WriteScope): Request<unknown> {
+  #requestOf(call: RemoteCall, caller: Caller, scope: WriteScope): Request<unknown> {
     const { request, lease } = this.#find(caller, "write", call[0]).capture(call, scope);
     for (const { job } of request.operations as readonly Partial<AddJob>[])
       if (job !== undefined) for (const { queue } of job.after) this.#find(caller, "read", queue);
@@ -122,7 +122,7 @@ export class RemoteWrites {
   }
 }
 
-export function isCall(call: unknown): call is Call {
+export function isCall(call: unknown): call is RemoteCall {
   return Array.isArray(call) && typeof call[0] === "string" && typeof call[1] === "string";
 }
 

@@ -55,6 +55,6 @@ export interface Write {
 
 /** A command of a remote client. Its `call` is 0 for a renewal. See `applySessionWrite`. */
 export interface SessionWrite extends Write {
-  /** `hash` is that of the `Session`. The command is skipped after `notAfterMs`, in group time. */
+  /** `hash` is that of the `RemoteSession`. The command is skipped after `notAfterMs`, in group time. */
   readonly session: { readonly hash: string; readonly notAfterMs: number };
 }

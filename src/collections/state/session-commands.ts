@@ -3,11 +3,11 @@ import { LIMITS, Rejection } from "../../env/index.ts";
 import type { KeptOutcome } from "./call-results.ts";
 import type { Client } from "./clients.ts";
 import type { Operation, SessionWrite, WriteAnswer } from "./command-types.ts";
+import type { KeyWaitQueue } from "./key-wait-queue.ts";
 import { KIND } from "./kind-codes.ts";
 import { LayeredStore } from "./layered-store.ts";
 import { isUrgent } from "./maintenance-operations.ts";
-import { outcomeBytes, SESSION, SESSIONS_BYTES_MAX, type Session, valueBytes } from "./sessions.ts";
-import type { CollectionsState } from "./state.ts";
+import { outcomeBytes, type RemoteSession, SESSION, SESSIONS_BYTES_MAX, valueBytes } from "./sessions.ts";
 import { refuse, type Store } from "./store.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
@@ -19,7 +19,7 @@ const ENDED = 0;
 
 /** @param run - applies the command's operations. It throws a `Rejection` if they have no effect */
 export function applySessionWrite(
-  state: CollectionsState,
+  state: Store & { readonly line: KeyWaitQueue; registerClient(write: SessionWrite): unknown },
   types: OperationTypes,
   write: SessionWrite,
   run: () => WriteAnswer,
@@ -80,7 +80,7 @@ export function checkAnswerFits(
   store: Store,
   types: OperationTypes,
   operation: Operation,
-  { answerBytes }: Pick<Session, "answerBytes">,
+  { answerBytes }: Pick<RemoteSession, "answerBytes">,
 ): void {
   const { kind, collection } = operation;
   if (kind !== KIND.list && kind !== KIND.ranking) return;

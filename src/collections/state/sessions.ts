@@ -17,7 +17,7 @@ export const SESSION = {
 export const SESSIONS_BYTES_MAX = { new: 60 * 1_048_576, write: 63 * 1_048_576, urgent: 64 * 1_048_576 } as const;
 
 /** What the group knows about a client that reaches it through gateways. Since version 3. */
-export interface Session {
+export interface RemoteSession {
   /** Identifies the grant and the session, with one character per byte. */
   readonly hash: string;
   /** The number of its latest request. */
@@ -28,7 +28,7 @@ export interface Session {
 
 /** The sessions of remote clients, by client ID. Their answers are never dropped for room, so they are counted apart from those of members. */
 export class Sessions {
-  readonly #sessions = new Map<number, Session>();
+  readonly #sessions = new Map<number, RemoteSession>();
   #bytes = 0;
 
   get count(): number {
@@ -42,16 +42,16 @@ export class Sessions {
     return this.#bytes >= SESSIONS_BYTES_MAX.new;
   }
 
-  get(client: number): Session | undefined {
+  get(client: number): RemoteSession | undefined {
     return this.#sessions.get(client);
   }
 
-  add(client: number, session: Session): void {
+  add(client: number, session: RemoteSession): void {
     this.#sessions.set(client, session);
     this.#bytes += SESSION.emptyBytes + session.answerBytes;
   }
 
-  setAnswerBytes(session: Session, bytes: number): void {
+  setAnswerBytes(session: RemoteSession, bytes: number): void {
     this.#bytes += bytes - session.answerBytes;
     session.answerBytes = bytes;
   }

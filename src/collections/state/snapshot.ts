@@ -12,7 +12,7 @@ import { KeyedCollection } from "./keyed-collection.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kind-registry.ts";
 import { hasRoom, type MemoryLimit, noRoom } from "./memory-limit.ts";
-import { SESSION, type Session } from "./sessions.ts";
+import { type RemoteSession, SESSION } from "./sessions.ts";
 import { CollectionsState } from "./state.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
@@ -176,7 +176,7 @@ function readItems(reader: ByteReader, state: CollectionsState): void {
 
 interface CapturedClient extends Omit<Client, "answers"> {
   readonly answers: ReturnType<CallResults["items"]>;
-  readonly session: Session | undefined;
+  readonly session: RemoteSession | undefined;
 }
 
 function* encodeClient(
@@ -202,7 +202,7 @@ function* encodeClient(
   yield writer.finish();
 }
 
-function readSession(reader: ByteReader): Session {
+function readSession(reader: ByteReader): RemoteSession {
   return { hash: reader.latin1(SESSION.hashBytes), seq: reader.varint(), answerBytes: reader.varint() };
 }
 
