@@ -31,8 +31,9 @@ export function ownArguments(args: readonly string[]): readonly string[] {
 export function refuseSecrets(args: readonly string[]): void {
   const option = ownArguments(args).find((argument) => /^--?(group-?)?(secret|password|token)(=|$)/i.test(argument));
   if (option === undefined) return;
+  const variable = args[0] === "serve" && /^-+token/i.test(option) ? "MOSAIK_HTTP_TOKEN" : "MOSAIK_SECRET";
   throw wrongUsage(
-    "other users on this host could see a secret passed as an argument: use MOSAIK_SECRET_FILE or MOSAIK_SECRET",
+    `other users on this host could see a secret passed as an argument: use ${variable}_FILE or ${variable}`,
   );
 }
 

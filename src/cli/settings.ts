@@ -50,6 +50,12 @@ export class Settings extends NodeSettings {
     return name;
   }
 
+  /** The same settings, but with `name` as the network if none is named. */
+  withDefaultNetwork(name: string): Settings {
+    const isNamed = this.given("MOSAIK_NETWORK", "network") !== undefined;
+    return isNamed ? this : new Settings({ ...this.#given, network: name }, this.#variables);
+  }
+
   /** `--network` and `--at` as they were given, for a command that people copy. Variables are set in their shell, too. */
   get networkOptions(): string {
     const [network, at] = ["network", "at"].map((name) => this.#given[name] as string | undefined);

@@ -16,6 +16,7 @@ import { remove } from "./remove.ts";
 import { restore } from "./restore.ts";
 import { secret } from "./secret.ts";
 import { send } from "./send.ts";
+import { serve } from "./serve.ts";
 import { deleteKey, set } from "./set.ts";
 import { status } from "./status.ts";
 import { tdx } from "./tdx.ts";
@@ -42,6 +43,7 @@ export const COMMANDS: readonly CliCommand[] = [
   lead,
   remove,
   recover,
+  serve,
   vote,
   beacon,
   dht,

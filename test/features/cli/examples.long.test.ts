@@ -68,6 +68,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   lead: /^orders-0\n$/,
   remove: /^orders: /,
   recover: /^orders: 1 of 1 voters is connected, 1 needed\n/,
+  serve: /^http:\/\/127\.0\.0\.1:\d+\/\n127\.0\.0\.1:\d+\n$/,
   vote: /^127\.0\.0\.1:\d+\n$/,
   beacon: /^127\.0\.0\.1:\d+\n$/,
   dht: /^SLOT +PEER +AGE +ANSWERS +ADDRESSES\n\d +[0-9a-f]{10} +\d+ \w+ +yes +127\.0\.0\.1:\d+\n$/,
@@ -81,7 +82,7 @@ describe("the example of", () => {
   for (const { name, example } of COMMANDS) {
     it(`${name}: ${example}`, async () => {
       // Another program may have the port of the text.
-      const line = example.replace(/:7000\b/, ":0").replace(/dht:\S+/, router.bootstrap);
+      const line = example.replace(/:(7000|8080)\b/, ":0").replace(/dht:\S+/, router.bootstrap);
       // Without a router of this test, the command would contact the public ones.
       ok(name !== "dht" || line.includes(router.bootstrap));
       const shell = spawn("bash", ["-c", line.replace(/^mosaik/, "exec mosaik")], {
@@ -92,6 +93,7 @@ describe("the example of", () => {
           MOSAIK_NETWORK: "shop",
           MOSAIK_BOOTSTRAP: service.status().addresses.join(),
           MOSAIK_SECRET: SECRET,
+          MOSAIK_HTTP_TOKEN: "a-token-for-this-test-only",
         },
       });
       const exit = once(shell, "exit");
@@ -99,7 +101,7 @@ describe("the example of", () => {
       let printed = "";
       for await (const text of shell.stdout.setEncoding("utf8")) {
         printed += text;
-        if (name === "vote" || name === "beacon" || name === "ui") shell.kill("SIGTERM");
+        if (["serve", "vote", "beacon", "ui"].includes(name)) shell.kill("SIGTERM");
       }
       const [exitCode] = await exit;
       // Something may be wrong with the machine that runs this test.

@@ -35,7 +35,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   gateway: 5.6,
   sim: 6,
   testing: 6,
-  cli: 6,
+  cli: 6.2,
   // These are not part of the package: the checker of histories, released code, simulated files, our own invariants, the stories and the random runs.
   "test/sim/linearizability": 0.1,
   "test/compat/builds": 6.5,

@@ -141,6 +141,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
   { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },
+  // The server of `mosaik serve`.
+  { path: /^src\/cli\/serve\//, names: names("node:http node:https node:net") },
   // `STORAGE_CONFORMANCE`, which only a test runner runs.
   { path: /^src\/storage\/conformance(-replacement)?\.ts$/, names: names("node:assert/strict") },
   // Stories are scenarios with assertions.

@@ -1,0 +1,28 @@
+import { defineCommand } from "../cli-command.ts";
+import { MEMBER_OPTIONS } from "../run-member.ts";
+
+const OPTIONS = {
+  http: { type: "string", value: "HOST:PORT", help: "address for clients (default: 127.0.0.1:8080)" },
+  "tls-cert": { type: "string", value: "FILE", help: "serve HTTPS with this PEM certificate chain" },
+  "tls-key": { type: "string", value: "FILE", help: "the certificate's private key" },
+  insecure: { type: "boolean", help: "allow plain HTTP beyond loopback" },
+  "max-bytes": { type: "string", value: "64MiB", help: "memory limit for all collections" },
+  ...MEMBER_OPTIONS,
+} as const;
+
+export type ServeOptions = typeof OPTIONS;
+
+export const serve = defineCommand({
+  name: "serve",
+  parameters: "GROUP KIND:NAME...",
+  summary: "runs a member that serves collections over HTTP",
+  details: `
+KIND is map, set, list, cell, once, priority-queue, locks or queue. Clients need
+a token from MOSAIK_HTTP_TOKEN_FILE or MOSAIK_HTTP_TOKEN. It also serves /livez,
+/readyz and, with a token, /metrics. Run three of these, or one with --expect 1.
+The network's name defaults to GROUP.`,
+  example: "mosaik serve shop map:stock queue:mail --http 127.0.0.1:8080 --expect 1",
+  usesNetwork: true,
+  options: OPTIONS,
+  run: async (call) => (await import("../serve/run-server.ts")).runServer(call),
+});

@@ -1,0 +1,45 @@
+import { once } from "node:events";
+import type { CollectionGroup, Network } from "../index.ts";
+import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
+import type { CliCall, CliOptions } from "./cli-command.ts";
+import { asPeer } from "./join-network.ts";
+import { countOf, LISTEN_OPTIONS } from "./settings.ts";
+
+/** The options of the commands that run a voting member. */
+export const MEMBER_OPTIONS = {
+  ...LISTEN_OPTIONS,
+  "data-dir": { type: "string", value: "DIR", help: "default: MOSAIK_DATA_DIR, or in memory" },
+  expect: { type: "string", value: "3", help: "members needed to form a new group" },
+} as const satisfies CliOptions;
+
+export const DEFAULT_EXPECT = 3;
+
+/** Joins a group with the command's `--expect` and access rules. */
+type Join = (
+  group: string,
+  options: { readonly leadership?: "never"; readonly maxBytes: number | undefined },
+) => CollectionGroup;
+
+/** Runs a node while `work` runs. It waits for no peer, because it may start first, and must outlast the restarts of the others. */
+export async function asMember<R>(
+  call: CliCall<typeof MEMBER_OPTIONS>,
+  work: (network: Network, join: Join) => Promise<R>,
+): Promise<R> {
+  const { settings, values } = call;
+  const expect = values.expect === undefined ? DEFAULT_EXPECT : countOf("expect", values.expect);
+  refuseWholeIssuer(settings, "MOSAIK_GROUP_REQUIRE");
+  const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
+  const access = { secret: settings.groupSecret, require: ticket.length === 0 ? undefined : { ticket } };
+  const { optionalDataDir: dataDir, relay } = settings;
+  const listen = settings.listen ?? (settings.bootstrap === undefined ? "127.0.0.1:0" : undefined);
+  return asPeer(call, { listen, dataDir, relay, needsPeers: false, isBeacon: false }, (network) =>
+    work(network, (group, options) => network.collections.join(group, { ...options, ...access, expect })),
+  );
+}
+
+/** Waits for `stop`. @throws the error of a handle that fails first, so that a supervisor restarts the process */
+export async function untilStopped(stop: AbortSignal, handles: readonly Pick<Network, "closed">[]): Promise<void> {
+  const stopped = stop.aborted ? undefined : once(stop, "abort").then(() => undefined);
+  const failure = await Promise.race([stopped, ...handles.map(({ closed }) => closed)]);
+  if (failure !== undefined) throw failure;
+}

@@ -1,0 +1,52 @@
+import type { RequestListener } from "node:http";
+import { type Gateway, gateway } from "../../gateway/index.ts";
+import { bearerTokenOf, tokenCheck } from "../../gateway/tokens/index.ts";
+import { type HttpHandler, handler } from "../../http/index.ts";
+import { type CliCall, EXIT } from "../cli-command.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import type { ServeOptions } from "../commands/serve.ts";
+import { asMember, untilStopped } from "../run-member.ts";
+import { HttpServer } from "./http-server.ts";
+import { definitionsOf, endpointOf, maxBytesOf, tokensOf } from "./serve-settings.ts";
+
+/** Runs `mosaik serve`. It validates everything and binds its port before it joins, so that a failed start leaves no dead voter in the group. */
+export async function runServer(call: CliCall<ServeOptions>): Promise<number> {
+  const { values, output, signals } = call;
+  const [name = "", ...named] = call.arguments;
+  const settings = call.settings.withDefaultNetwork(name);
+  const collections = definitionsOf(name, named);
+  const maxBytes = maxBytesOf(values["max-bytes"]);
+  const endpoint = endpointOf(values);
+  const tokens = tokensOf(settings);
+  if (settings.listen === undefined && settings.bootstrap === undefined && Number(values.expect) !== 1) {
+    const fix = "pass `--at HOST:PORT` or set MOSAIK_BOOTSTRAP, or pass `--expect 1` to run a single server";
+    throw wrongUsage(`this server could never find the others: ${fix}`);
+  }
+  return asMember({ ...call, settings }, async (network, join) => {
+    const server = await HttpServer.listen(endpoint, (message) => output.note(`mosaik: ${message}`));
+    let calls: Gateway | undefined;
+    try {
+      const group = join(name, { maxBytes });
+      calls = gateway({ group, collections, token: tokens });
+      server.answerWith(router(calls, handler(network), tokenCheck(tokens)));
+      const [{ url }, { addresses }] = [server, network.status()];
+      output.print({ url, addresses, peer: network.peerId }, [url, ...addresses].join("\n"));
+      await untilStopped(signals.asked, [network, group]);
+      return EXIT.done;
+    } finally {
+      // The member closes afterwards, so writes in flight still get their answers.
+      await server.close(calls?.close());
+    }
+  });
+}
+
+/** Only the probes work without a token. */
+function router(calls: HttpHandler, health: HttpHandler, isToken: (token: string) => boolean): RequestListener {
+  return (request, response) =>
+    calls(request, response, () => {
+      const isProbe = /^\/(livez|readyz)(\?|$)/.test(request.url ?? "");
+      if (isProbe || isToken(bearerTokenOf(request.headers.authorization) ?? "")) return health(request, response);
+      response.writeHead(401, { "content-type": "text/plain", "www-authenticate": "Bearer", connection: "close" });
+      response.end("missing or wrong token: send the header `Authorization: Bearer TOKEN`\n");
+    });
+}

@@ -1,0 +1,128 @@
+// Reads the arguments of `mosaik serve`. Each function throws a `CliFailure` that omits the value, which may be a misplaced secret.
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { tokenCheck } from "../../gateway/tokens/index.ts";
+import { plainSecret, problemWithSecret } from "../../identity/index.ts";
+import {
+  type CollectionDefinition,
+  defineCell,
+  defineList,
+  defineLocks,
+  defineMap,
+  defineOnce,
+  definePriorityQueue,
+  defineQueue,
+  defineSet,
+} from "../../index.ts";
+import { type HostAndPort, isLoopback, parseAddress } from "../../transport/index.ts";
+import type { CliValues } from "../cli-command.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import type { ServeOptions } from "../commands/serve.ts";
+import type { Settings } from "../settings.ts";
+
+export interface HttpEndpoint extends HostAndPort {
+  readonly tls?: { readonly cert: string; readonly key: string };
+}
+
+const KINDS = new Map<string, (name: string) => CollectionDefinition<unknown>>([
+  ["map", defineMap],
+  ["set", defineSet],
+  ["list", defineList],
+  ["cell", defineCell],
+  ["once", defineOnce],
+  ["priority-queue", definePriorityQueue],
+  ["locks", defineLocks],
+  ["queue", defineQueue],
+]);
+
+/** @param named - `KIND:NAME` for each collection. A name may contain colons */
+export function definitionsOf(group: string, named: readonly string[]): readonly CollectionDefinition<unknown>[] {
+  const split = (text: string) => {
+    const [, kind = "", name = ""] = /^([^:]+):(.+)$/s.exec(text) ?? [];
+    return { define: KINDS.get(kind), name };
+  };
+  if (group === "" || split(group).define !== undefined)
+    throw wrongUsage("GROUP is missing: name it before the collections, as in `mosaik serve shop map:stock`");
+  const names = new Set<string>();
+  return named.map(split).map(({ define, name }, index) => {
+    if (define === undefined)
+      throw wrongUsage(`collection ${index + 1} must be KIND:NAME, and KIND one of ${[...KINDS.keys()].join(", ")}`);
+    if (names.has(name)) throw wrongUsage(`two collections are named \`${name}\`: rename or remove one`);
+    names.add(name);
+    return define(name);
+  });
+}
+
+export function maxBytesOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const [, amount, unit = ""] = /^(\d+(?:\.\d+)?) ?(?:([KMG])iB?)?$/.exec(text) ?? [];
+  const bytes = Math.floor(Number(amount) * 1_024 ** ["", "K", "M", "G"].indexOf(unit));
+  if (Number.isSafeInteger(bytes) && bytes >= 1_024) return bytes;
+  throw wrongUsage("`--max-bytes` must be at least 1KiB, in bytes or with a unit, such as `256MiB` or `1GiB`");
+}
+
+export function endpointOf(values: CliValues<ServeOptions>): HttpEndpoint {
+  const { http = "127.0.0.1:8080", "tls-cert": certPath, "tls-key": keyPath, insecure } = values;
+  // A resolver may map `localhost` to any address.
+  const address = parseAddress(http.replace(/^localhost:/i, "127.0.0.1:"));
+  if (address === undefined) throw wrongUsage("`--http` must be HOST:PORT, such as `127.0.0.1:8080` or `[::]:8080`");
+  if (certPath === undefined && keyPath === undefined) {
+    if (insecure || isLoopback(address.host)) return address;
+    const fix = "pass `--tls-cert` and `--tls-key`, or `--insecure` on a private network or behind a TLS proxy";
+    throw wrongUsage(`\`--http\` is not a loopback address, so tokens and data would travel unencrypted: ${fix}`);
+  }
+  if (certPath === undefined || keyPath === undefined) throw wrongUsage("pass both `--tls-cert` and `--tls-key`");
+  if (insecure) throw wrongUsage("`--insecure` has no effect with `--tls-cert`: remove one of them");
+  const [cert, key] = [readText("`--tls-cert`", certPath), readText("`--tls-key`", keyPath)];
+  const certificate = orUsage(() => new X509Certificate(cert), "`--tls-cert` must name a PEM certificate");
+  const privateKey = orUsage(() => createPrivateKey(key), "`--tls-key` must name a PEM key without a passphrase");
+  if (certificate.checkPrivateKey(privateKey)) return { ...address, tls: { cert, key } };
+  throw wrongUsage("`--tls-key` does not match the first certificate in `--tls-cert`: put the server's own first");
+}
+
+/** Reads tokens that are separated by line ends or commas. A line that starts with `#` is a comment, and must never count as a token. */
+export function tokensOf(settings: Settings): readonly string[] {
+  const [file, inline] = [settings.given("MOSAIK_HTTP_TOKEN_FILE"), settings.given("MOSAIK_HTTP_TOKEN")];
+  const generate = "generate one with `mosaik secret`";
+  const { name, text } = file ?? inline ?? {};
+  if (name === undefined || text === undefined)
+    throw wrongUsage(`clients need a token: ${generate}, and set MOSAIK_HTTP_TOKEN_FILE or MOSAIK_HTTP_TOKEN`);
+  if (file && inline) settings.warnings.add(`${inline.name} is ignored, because ${name} is set; set only one of them`);
+  const tokens = (file ? readText(name, text) : text)
+    .split(/[\r\n]/)
+    .filter((line) => !line.trim().startsWith("#"))
+    .flatMap((line) => line.split(","))
+    .map((token) => token.replace(/^[\s"']+|[\s"']+$/g, ""))
+    .filter(Boolean);
+  if (tokens.length === 0) throw wrongUsage(`${name} has no token: ${generate}`);
+  const secrets = [settings.secret, settings.groupSecret].map((secret) => plainSecret(secret ?? ""));
+  for (const token of tokens) {
+    const subject = `a token in ${name}`;
+    if (token.includes("MOSAIK_HTTP_TOKEN"))
+      throw wrongUsage(`${subject} contains the variable's name: keep only the value`);
+    if (token.includes(" ")) throw wrongUsage(`${subject} contains a space: give each token and comment its own line`);
+    orUsage(() => tokenCheck(token), `${subject} must have at least 16 characters, all of them ASCII: ${generate}`);
+    if (secrets.includes(token))
+      throw wrongUsage(`${subject} is also the members' secret, so a client could join them: ${generate}`);
+    const problem = problemWithSecret(token);
+    if (problem !== undefined) settings.warnings.add(`${subject} ${problem}`);
+  }
+  return tokens;
+}
+
+/** Also reads UTF-16, which Windows PowerShell writes. */
+function readText(name: string, path: string): string {
+  try {
+    return plainSecret(readFileSync(path, "utf8"));
+  } catch (error) {
+    throw wrongUsage(`cannot read ${name} (${(error as NodeJS.ErrnoException).code}): set it to the path of a file`);
+  }
+}
+
+function orUsage<T>(parse: () => T, message: string): T {
+  try {
+    return parse();
+  } catch {
+    throw wrongUsage(message);
+  }
+}
