@@ -2,14 +2,14 @@
 //
 //   node --import tsx examples/cron-leader.ts
 //
-// By default this forms a single-node group. For three nodes, set CRON_EXPECT=3 and the same MOSAIK_SECRET on each, and set MOSAIK_BOOTSTRAP to
+// By default this forms a single-node group. For three nodes, set MOSAIK_EXPECT=3 and the same MOSAIK_SECRET on each, and set MOSAIK_BOOTSTRAP to
 // the host:port of a running node.
 import { Network } from "mosaik";
 
 const network = await Network.fromEnv("billing");
 process.once("SIGTERM", () => void network.close());
 
-const cron = network.groups.join("nightly-invoices", { expect: Number(process.env["CRON_EXPECT"] ?? 1) });
+const cron = network.groups.join("nightly-invoices", { expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
 const everyMs = Number(process.env["CRON_EVERY_MS"] ?? 1_000);
 
 await cron.whileLeader(async ({ term, signal }) => {

@@ -48,6 +48,7 @@ export async function checkRecipes(project: string): Promise<void> {
 function commonVariables(project: string): NodeJS.ProcessEnv {
   return {
     HOST: "127.0.0.1",
+    MOSAIK_EXPECT: "3",
     MOSAIK_SECRET: "a secret for three processes",
     NEXT_MANUAL_SIG_HANDLE: "true",
     NEXT_TELEMETRY_DISABLED: "1",

@@ -162,6 +162,7 @@ it("docs/guides/roles.md: writers restock, and a reader gets its value back", as
   const service = `import { Network as Node } from "mosaik";
     import { issueJwt, jwtValidator } from "mosaik/tickets";
     const key = crypto.getRandomValues(new Uint8Array(32));
+    process.env.MOSAIK_EXPECT = "3";
     const nodes = [];
     for (const subject of ["orders", "orders", "orders", "reports"]) {
       const tickets = (peer) => issueJwt({ key, peer, subject, expiresInMs: 3_600_000 });

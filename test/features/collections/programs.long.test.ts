@@ -170,7 +170,7 @@ describe("programs on collections do what they say", { concurrency: 2 }, () => {
   it("partitions are shared evenly, also after a node died", async () => {
     await using programs = new RunningPrograms();
     await using root = await seed("ingest", programs.secret);
-    const env = { MOSAIK_BOOTSTRAP: root.address, MOSAIK_LISTEN: "127.0.0.1:0" };
+    const env = { MOSAIK_EXPECT: "3", MOSAIK_BOOTSTRAP: root.address, MOSAIK_LISTEN: "127.0.0.1:0" };
     const nodes = await Promise.all(
       THREE.map((folder) =>
         programs.start("Spread work over the nodes", { page: "docs/guides/locks.md", folder, env }),

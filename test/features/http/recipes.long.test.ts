@@ -28,7 +28,7 @@ async function start<Exports>(t: TestContext, heading: string, file: string) {
   const AsyncFunction = (async () => {}).constructor;
   const variables = { MOSAIK_LISTEN: "127.0.0.1:0", MOSAIK_BOOTSTRAP: bootstrap.join(), HOST: "127.0.0.1", PORT: "0" };
   const { env } = process;
-  process.env = { ...env, ...variables };
+  process.env = { ...env, ...variables, MOSAIK_EXPECT: "3" };
   try {
     const exports = (await AsyncFunction("modules", `${code}return { app, network };`)(MODULES)) as Exports;
     return { ...exports, formGroup: () => others.map((other) => other.collections.join("web", { expect: 3 })) };

@@ -17,6 +17,9 @@ it("every example compiles", () => {
       virtual[`test/compat/types/${path.replaceAll("/", "-")}-${at + 1}.ts`] = `${program}export {};\n`;
     }
   }
+  // JavaScript examples cannot declare the fields of their sessions.
+  virtual["test/compat/types/session-fields.ts"] =
+    'import "express-session"; declare module "express-session" { interface SessionData { user: string } }';
   const paths = Object.keys(virtual);
   ok(paths.length > 15);
   // An example may show what it does not use.

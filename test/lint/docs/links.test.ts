@@ -33,6 +33,17 @@ describe("the pages of the manual", () => {
     );
   });
 
+  it("have no recipe that waits for more processes than a laptop runs", () => {
+    const waiting = [...pages].filter(
+      ([path, text]) => path.startsWith("docs/guides/") && /\.join\([^)`]*\bexpect: [2-9]/.test(text),
+    );
+    deepEqual(
+      waiting.map(([path]) => path),
+      [],
+      "take `expect` from MOSAIK_EXPECT, as docs/start/development.md does",
+    );
+  });
+
   it("name source files that are there", () => {
     const sources = ["src", "test", "bench", "examples"].flatMap((folder) =>
       readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map(

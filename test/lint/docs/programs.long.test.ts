@@ -1,4 +1,5 @@
 // The programs of these pages run as they are typed, and print what the page says.
+import { ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Reader, stepsOf } from "./programs.ts";
 
@@ -6,6 +7,8 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
   for (const page of [
     "README.md",
     "docs/start/five-minutes.md",
+    "docs/start/from-redis.md",
+    "docs/start/development.md",
     "docs/start/service.md",
     "docs/guides/access.md",
     "docs/guides/jobs.md",
@@ -16,4 +19,18 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
       await reader.follow(stepsOf(page));
     });
   }
+
+  it("the quick start's server survives the loss of its quorum", async () => {
+    const [saved, started] = stepsOf("docs/start/five-minutes.md");
+    ok(saved !== undefined && "file" in saved && started !== undefined);
+    const request = { command: "curl localhost:8003 || echo crashed", printed: ["the visit was not confirmed"] };
+    await using reader = await Reader.open();
+    await reader.follow([
+      { ...saved, program: saved.program.replace('execute("add")', 'execute("add", { timeoutMs: 100 })') },
+      started,
+      { command: "kill -9 %1 %2", printed: [] },
+      request,
+      request,
+    ]);
+  });
 });

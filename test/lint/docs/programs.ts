@@ -26,6 +26,8 @@ const PORT_COUNT = 20;
  * and a Node that is killed leaves it so. The shell's next read then fails.
  */
 const SHELL = 'while IFS= read -r -u 3 command; do eval "$command"; done';
+/** Lets bundled CommonJS packages, such as Express, load Node's modules. */
+const REQUIRE = 'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);';
 
 /** The entry points that the programs of pages import. */
 export const ENTRY_POINTS = {
@@ -49,7 +51,7 @@ export function stepsOf(page: string, heading?: string): readonly Step[] {
   const blocks = textOf(page, heading).matchAll(/^```(js|console)\n(.*?)^```$/gms);
   return [...blocks].flatMap(([, language, text = ""]): readonly Step[] => {
     if (language === "console") return typedIn(text);
-    const file = /^\/\/ (\S+\.mjs)\n/.exec(text)?.[1];
+    const file = /^\/\/ (\S+\.[cm]js)\n/.exec(text)?.[1];
     return file === undefined ? [] : [{ file, program: text }];
   });
 }
@@ -84,11 +86,7 @@ export class Reader implements AsyncDisposable {
     // If the shell has ended, its output has too, and `type` tells that.
     this.#shell.stdio[3]?.on("error", () => {});
     this.#lines = createInterface({ input: this.#shell.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
-    // The tests need Node and npm alone.
-    const script =
-      // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the text of a program
-      "fetch(`http://${process.argv[1]}`).then(async (answer) => process.stdout.write(await answer.text()))";
-    this.#type(`curl() { "${process.execPath}" -e '${script}' "$1"; }`);
+    this.#type(`curl() { "${process.execPath}" "${join(ROOT, "test/lint/docs/curl.mjs")}" "$@"; }`);
   }
 
   static async open(): Promise<Reader> {
@@ -103,7 +101,7 @@ export class Reader implements AsyncDisposable {
       alias: ENTRY_POINTS,
       bundle: true,
       platform: "node",
-      format: "esm",
+      ...(file.endsWith(".cjs") ? { format: "cjs" } : { format: "esm", banner: { js: REQUIRE } }),
       target: "node20",
       logLevel: "error",
     });
