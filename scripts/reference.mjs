@@ -1,5 +1,5 @@
-// Generates docs/reference/ from the doc comments of the public types. Run `npm test -- --update test/lint/docs/reference.long.test.ts` to regenerate
-// it.
+// Generates the pages of options, errors and metrics from the source. Run `npm test -- --update test/lint/docs/reference.long.test.ts` to regenerate
+// them. TypeDoc generates the rest of the reference: see site/api.mjs.
 //
 // A page has two parts. The text above the mark is written by hand, and the text below it is generated. The mark stays, so the upper part can be
 // edited in the page.
@@ -10,20 +10,22 @@ import { ROOT } from "./ensure-dependencies.mjs";
 
 const MARK =
   "<!-- Generated from the doc comments in src/. To update, edit them and run: npm test -- --update test/lint/docs/reference.long.test.ts -->";
-const ENTRIES = {
-  mosaik: "src/index.ts",
-  "mosaik/adapters": "src/adapters/index.ts",
-  "mosaik/http": "src/http/index.ts",
-  "mosaik/sim": "src/sim/index.ts",
-  "mosaik/testing": "src/testing/index.ts",
-  "mosaik/tickets": "src/tickets/index.ts",
-  "mosaik/tdx": "src/tdx/index.ts",
-};
+const OPTION_SOURCES = ["src/index.ts", "src/sim/index.ts", "src/groups/api/types.ts"];
 const WIDTH = 120;
 
-/** Headings of the page of options, each with the types whose fields it lists. All other exports are on the page of functions. */
+/** Headings of the page of options, each with the types whose fields it lists, or the method whose options it lists. */
 const OPTIONS = {
   "Network.create": ["NetworkOptions"],
+  "network.collections.join": ["Collections.join"],
+  "Collection definitions": ["KeyOptions", "ValueOptions"],
+  "Collection writes": ["Lifetime", "WriteOptions"],
+  "Watching a collection": ["WatchOptions"],
+  "locks.acquire, tryAcquire and run": ["Locks.acquire"],
+  defineQueue: ["QueueOptions"],
+  "queue.add": ["JobOptions"],
+  "queue.work": ["WorkOptions"],
+  "network.services.serve": ["Services.serve"],
+  "network.services.connect": ["Services.connect"],
   "network.groups.join": ["RoleOptions", "OpenOptions"],
   "Group tuning": ["GroupTuning"],
   "Group call options": ["Deadline", "Consistency", "RecoverOptions"],
@@ -37,6 +39,8 @@ const OPTIONS = {
 
 /** Parameters of a call besides the fields of these types. */
 const NOTES = {
+  "network.collections.join":
+    "It also takes the options of [`network.groups.join`](#networkgroupsjoin), such as `expect`, but no `machine`.",
   "network.groups.join":
     "`machine` is the result of `defineMachine` or `defineStateMachine`. Without it, the group only elects a leader.",
 };
@@ -50,7 +54,6 @@ export function referencePages(createProgram) {
   return new Map(
     [
       ["docs/reference/options.md", optionsOf(source)],
-      ["docs/reference/api.md", functionsOf(source)],
       ["docs/reference/errors.md", errorsOf(source)],
       ["docs/reference/metrics.md", metricsOf(source)],
     ].map(([path, lines]) => [path, `${handWritten(path)}${MARK}\n\n${lines.join("\n").trim()}\n`]),
@@ -65,8 +68,8 @@ function handWritten(path) {
 }
 
 function readPublicTypes(createProgram) {
-  const extra = ["src/env/errors.ts", "src/metrics/names.ts", "src/metrics/legacy-names.ts", "src/groups/api/types.ts"];
-  const program = createProgram([...Object.values(ENTRIES), ...extra]);
+  const extra = ["src/env/errors.ts", "src/metrics/names.ts", "src/metrics/legacy-names.ts"];
+  const program = createProgram([...OPTION_SOURCES, ...extra]);
   const checker = program.getTypeChecker();
   const exportsOf = (path) => {
     const module = checker.getSymbolAtLocation(program.getSourceFile(join(ROOT, path)));
@@ -81,34 +84,22 @@ function readPublicTypes(createProgram) {
 // ── Pages ──
 
 function optionsOf({ checker, exportsOf }) {
-  const all = new Map(
-    [...Object.values(ENTRIES), "src/groups/api/types.ts"].flatMap(exportsOf).map((item) => [item.name, item.symbol]),
-  );
+  const all = new Map(OPTION_SOURCES.flatMap(exportsOf).map((item) => [item.name, item.symbol]));
   return Object.entries(OPTIONS).flatMap(([heading, names]) => [
     `## ${heading}`,
     "",
     ...(heading in NOTES ? [...wrap(NOTES[heading], ""), ""] : []),
     ...names.flatMap((name) => {
-      const symbol = all.get(name);
+      const [typeName, method] = name.split(".");
+      const symbol = all.get(typeName);
       if (symbol === undefined) throw new Error(`${name} is not a public type`);
+      if (method !== undefined) return [...inlineOptionLines(symbol.members.get(method).declarations[0]), ""];
       const [declaration] = symbol.declarations;
       const fields = fieldsOf(checker, declaration);
       const head = names.length > 1 ? [`### ${name}`, ""] : [];
       const body = fields.length > 0 ? [...fields.flatMap((field) => fieldLines(field)), ""] : codeOf(declaration);
-      return [...head, ...textLines(symbol, checker), ...body];
+      return [...head, ...textLines(declaration), ...body];
     }),
-  ]);
-}
-
-function functionsOf({ checker, exportsOf }) {
-  const onOptionsPage = new Set(Object.values(OPTIONS).flat());
-  return Object.entries(ENTRIES).flatMap(([entry, path]) => [
-    `## ${entry}`,
-    "",
-    ...exportsOf(path)
-      .filter(({ name }) => !onOptionsPage.has(name))
-      .sort((a, b) => (a.name.toLowerCase() < b.name.toLowerCase() ? -1 : 1))
-      .flatMap(({ name, symbol }) => [`### ${name}`, "", ...exportLines(checker, symbol)]),
   ]);
 }
 
@@ -161,55 +152,16 @@ function metricsOf({ exportsOf }) {
 
 // ── One declaration ──
 
-function exportLines(checker, symbol) {
-  const declarations = symbol.declarations.filter((node) => !ts.isImportSpecifier(node));
-  const [declaration] = declarations;
-  const text = textLines(symbol, checker);
-  if (ts.isFunctionDeclaration(declaration)) return [...codeOf(declaration), ...text];
-  const members = membersOf(declaration);
-  if (members === undefined) return [...text, ...codeOf(declaration)];
-  const bases = (declaration.heritageClauses ?? []).flatMap((clause) =>
-    clause.types.map((type) => `\`${type.getText()}\``),
-  );
-  const calls = members.filter(isCall);
-  const fields = members.filter((member) => !isCall(member) && member.name !== undefined);
-  return [
-    ...text,
-    ...(bases.length > 0 ? [...wrap(`Extends ${bases.join(" and ")}.`, ""), ""] : []),
-    ...fields.flatMap((member) => fieldLines(member)),
-    ...(fields.length > 0 ? [""] : []),
-    ...calls.flatMap((member) => [
-      `#### ${symbol.name}.${member.name.getText()}`,
-      "",
-      ...codeOf(member),
-      ...textLines(member),
-    ]),
-  ];
-}
-
-function isCall(member) {
-  return (
-    ts.isMethodSignature(member) ||
-    ts.isMethodDeclaration(member) ||
-    (member.type !== undefined && ts.isFunctionTypeNode(member.type))
-  );
-}
-
-function membersOf(declaration) {
-  if (ts.isInterfaceDeclaration(declaration)) return declaration.members;
-  if (ts.isClassDeclaration(declaration)) return declaration.members.filter(isPublic);
-  const type = declaration.type;
-  if (type === undefined) return undefined;
-  if (ts.isTypeLiteralNode(type)) return type.members;
-  // `Readonly<{ ... }>`, `Options<{ ... }>`
-  const [inner] = type.typeArguments ?? [];
-  return inner !== undefined && ts.isTypeLiteralNode(inner) ? inner.members : undefined;
-}
-
-function isPublic(member) {
-  if (member.name === undefined || ts.isPrivateIdentifier(member.name)) return false;
-  const isHidden = ts.getCombinedModifierFlags(member) & ts.ModifierFlags.Private;
-  return !isHidden && !ts.getJSDocTags(member).some(({ tagName }) => tagName.text === "internal");
+/** The options that a method declares in its own signature. Their comments are on the fields, or in `@param options.name`. */
+function inlineOptionLines(method) {
+  const { type } = method.parameters.find(({ name }) => name.getText() === "options");
+  const [literal] = (type.types ?? [type]).flatMap((part) => part.typeArguments ?? []);
+  const tags = ts.getJSDocTags(method);
+  return literal.members.flatMap((field) => {
+    const tag = tags.find(({ name }) => name?.getText() === `options.${field.name.getText()}`);
+    const text = tag && oneLine(ts.getTextOfJSDocComment(tag.comment));
+    return fieldLines(field, text && `${text.replace(/^- (.)/, (_, first) => first.toUpperCase())}.`);
+  });
 }
 
 /** The fields of a type, including those of its parts. A union of shapes has none. */
@@ -222,9 +174,8 @@ function fieldsOf(checker, declaration) {
     .filter((node) => node.type !== undefined || ts.isMethodSignature(node));
 }
 
-function fieldLines(member) {
+function fieldLines(member, text = commentOf(member)) {
   const type = typeOf(ts.isMethodSignature(member) ? member : (member.type ?? member));
-  const text = commentOf(member);
   return wrap(`**\`${member.name.getText()}\`** \`${type}\`${text === undefined ? "" : `: ${text}`}`, "- ");
 }
 
@@ -236,28 +187,13 @@ function typeOf(node) {
     .replace(/\bOneOrMore<(\w+)>/g, "$1 | $1[]");
 }
 
-/** The text of a comment, then its parameters, errors and results. */
-function textLines(symbolOrNode, checker) {
-  const isSymbol = checker !== undefined;
-  const node = isSymbol ? symbolOrNode.declarations[0] : symbolOrNode;
-  const owner = ts.isVariableDeclaration(node) ? node.parent.parent : node;
-  const text = commentOf(owner, "\n\n");
-  const paragraphs = (text ?? "").split("\n\n").filter((part) => part !== "");
-  const tags = ts.getJSDocTags(owner).flatMap((tag) => {
-    const comment = oneLine(ts.getTextOfJSDocComment(tag.comment) ?? "");
-    if (tag.tagName.text === "param") return [`\`${tag.name.getText()}\`: ${comment.replace(/^- /, "")}`];
-    if (tag.tagName.text === "throws") return [`Throws ${comment}`];
-    return tag.tagName.text === "returns" ? [`Returns ${comment}`] : [];
+function textLines(declaration) {
+  const paragraphs = commentOf(declaration, "\n\n")?.split("\n\n") ?? [];
+  return paragraphs.flatMap((part, at) => {
+    const isItem = part.startsWith("- ");
+    const lines = isItem ? wrap(part.slice(2), "- ") : wrap(part, "");
+    return isItem && paragraphs[at + 1]?.startsWith("- ") ? lines : [...lines, ""];
   });
-  return [
-    ...paragraphs.flatMap((part, at) => {
-      const isItem = part.startsWith("- ");
-      const lines = isItem ? wrap(part.slice(2), "- ") : wrap(part, "");
-      return isItem && paragraphs[at + 1]?.startsWith("- ") ? lines : [...lines, ""];
-    }),
-    ...tags.flatMap((part) => wrap(part, "- ")),
-    ...(tags.length > 0 ? [""] : []),
-  ];
 }
 
 function commentOf(node, separator = " ") {
@@ -269,25 +205,19 @@ function commentOf(node, separator = " ") {
   return (separator === " " ? parts.map((part) => part.replace(/^- /, "")) : parts).join(separator);
 }
 
-/** The code of a declaration as in the source, without comments and bodies. Empty if it is long or has conditional types. */
+/** The code of a declaration as in the source, without comments. */
 function codeOf(node) {
-  const text = sourceOf(node);
-  // A list of codes is worth showing at any length.
-  const isLong =
-    text.split("\n").filter((line) => !/^ +\| "[\w-]+"$/.test(line)).length > 24 ||
-    / extends [^?]+\? /.test(text.replace(/<[^>]*>/g, ""));
-  return isLong ? [] : ["```typescript", ...text.split("\n"), "```", ""];
+  return ["```typescript", ...sourceOf(node).split("\n"), "```", ""];
 }
 
 function sourceOf(node) {
-  const end = ts.isFunctionDeclaration(node) ? node.body.getStart() : node.getEnd();
   const source = node.getSourceFile();
   const { character } = source.getLineAndCharacterOfPosition(node.getStart());
   const indent = new RegExp(`^ {0,${character}}`);
   return source.text
-    .slice(node.getStart(), end)
+    .slice(node.getStart(), node.getEnd())
     .replace(/\/\*.*?\*\/ ?|^ *\/\/.*\n/gms, "")
-    .replace(/\bexport (type|interface|function|const|class) /, "$1 ")
+    .replace(/\bexport (type|interface) /, "$1 ")
     .replace(/^readonly /, "")
     .split("\n")
     .map((line) => line.replace(indent, "").trimEnd())

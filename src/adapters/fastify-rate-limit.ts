@@ -4,7 +4,7 @@ import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
 
 type Done = (error: Error | null, result?: { current: number; ttl: number }) => void;
 
-/** An instance of the class that `fastifyRateLimitStore` returns. Only @fastify/rate-limit calls it. */
+/** An instance of the class that `fastifyRateLimitStore` returns. Only `@fastify/rate-limit` calls it. */
 export interface FastifyLimitStorage {
   incr(key: string, done: Done, windowMs: number, max: number): void;
   read(key: string, done: Done): void;
@@ -25,7 +25,7 @@ type Settings = Readonly<{
 const BACKOFF_MS_MAX = 2 ** 42;
 
 /**
- * Creates a store class for @fastify/rate-limit that counts requests across all nodes: `app.register(rateLimit, { store, max })`.
+ * Creates a store class for `@fastify/rate-limit` that counts requests across all nodes: `app.register(rateLimit, { store, max })`.
  *
  * A route with its own limit is counted separately. Each registration of the plugin needs a unique `name`. Without a quorum, a request fails after
  * `timeoutMs`, unless the plugin's `skipOnError` option lets it through.

@@ -54,7 +54,7 @@ const DAY_MS = 86_400_000;
 const DATE_MS_MAX = 8.64e15;
 /** The stored field that keeps an id whose key is a hash. */
 const LONG_ID = "\0id";
-/** @fastify/session has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie` of a loaded session. */
+/** `@fastify/session` has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie` of a loaded session. */
 const LOADED = "mosaikLoaded";
 /** express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly off. */
 const DRIFT_MS = 20;
@@ -91,14 +91,14 @@ class SeenCookie {
 }
 
 /**
- * Creates a store for express-session or @fastify/session: `session({ store: sessionStore(session.Store, group), secret })`.
+ * Creates a store for express-session or `@fastify/session`: `session({ store: sessionStore(session.Store, group), secret })`.
  * A session created on one node is available on all others.
  *
  * A destroyed session stays destroyed: a slower request that started earlier cannot touch or save it. Sessions are
  * stored as JSON data. Reads are `strong` by default, because the next request may go to a different node. Without a
  * quorum, requests with a session fail after `timeoutMs`.
  *
- * @param Store - the `Store` class of express-session, or the `MemoryStore` class of @fastify/session
+ * @param Store - the `Store` class of express-session, or the `MemoryStore` class of `@fastify/session`
  * @param options - `name` defaults to `sessions`
  * @throws `bad-option`
  */

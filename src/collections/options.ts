@@ -7,28 +7,48 @@ import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";
 /** The outcome of a write. By default, `result` is whether it changed anything, and `false` if a condition in `WriteOptions` failed. */
 export type Written<R = boolean> = Promise<Positioned<R>>;
 
-/**
- * Conditions for a write. `ifPosition` requires that the last write was at that position, or with 0, that the key is absent. `lease` requires that the group
- * still considers the lease held. If a condition fails, the result is `false` and nothing changes.
- */
-export type WriteOptions = Deadline & Options<{ ifPosition: number; lease: Lease }>;
+/** Conditions for a write. If one fails, the result is `false` and nothing changes. */
+export type WriteOptions = Deadline &
+  Options<{
+    /** Requires that the last write was at this position, or with 0, that the key is absent. */
+    ifPosition: number;
+    /** Requires that the group still considers this lease held. */
+    lease: Lease;
+  }>;
 /** With `lease`, the write applies only if the group still considers the lease held. Otherwise it rejects with `lease-lost` and changes nothing. */
 export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
-/**
- * When an entry expires. `ttlMs` is its time to live, in group time. With `leaseMs`, it lives as long as this process, and expires that long after the group
- * last heard from the process. Neither expires early, and time without a leader does not count. A write with no lifetime makes the entry permanent, even if
- * it had one before.
- *
- * `expiresAt` is a wall-clock time, as a `Date` or in milliseconds since 1970, so the entry does not outlive an outage or come back with a backup. Such a
- * write fails with `command-unsupported` until the group has been upgraded to 0.3.0.
- */
-export type Lifetime = Options<{ ttlMs: number; leaseMs: number; expiresAt: number | Date }>;
-/** `keys` is a schema that validates keys and determines their type. */
-export type KeyOptions<K> = Options<{ keys: Schema<K> }>;
-/** `schema` determines the type of the values and validates writes. It does not validate values that are already stored. */
-export type ValueOptions<V, In> = Options<{ schema: Schema<V, In>; codec: Codec<V> }>;
-/** `initial` yields the existing entries first. `where` filters the changes by key. */
-export type WatchOptions<K> = Wait & Options<{ initial: boolean; where: (key: K) => boolean }>;
+/** When an entry expires. A write with no lifetime makes the entry permanent, even if it had one before. */
+export type Lifetime = Options<{
+  /** The entry's time to live, in group time. It never expires early, and time without a leader does not count. */
+  ttlMs: number;
+  /** The entry lives as long as this process, and expires this long after the group last heard from it. Time counts as for `ttlMs`. */
+  leaseMs: number;
+  /**
+   * A wall-clock time, as a `Date` or in milliseconds since 1970, so the entry does not outlive an outage or come back with a backup. Such a write
+   * fails with `command-unsupported` until the group has been upgraded to 0.3.0.
+   */
+  expiresAt: number | Date;
+}>;
+/** Options for the keys of a collection. */
+export type KeyOptions<K> = Options<{
+  /** A schema that validates keys and determines their type. */
+  keys: Schema<K>;
+}>;
+/** Options for the values of a collection. */
+export type ValueOptions<V, In> = Options<{
+  /** Determines the type of the values and validates writes. It does not validate values that are already stored. */
+  schema: Schema<V, In>;
+  /** Converts values to bytes and back, which class instances need. Default: MessagePack for plain data. */
+  codec: Codec<V>;
+}>;
+/** The options of `watch`. */
+export type WatchOptions<K> = Wait &
+  Options<{
+    /** Yields the existing entries first. */
+    initial: boolean;
+    /** Filters the changes by key. */
+    where: (key: K) => boolean;
+  }>;
 
 /** A shorter lease could expire during a leader failover. */
 const LEASE_MS_MIN = 5_000;

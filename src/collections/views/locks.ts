@@ -22,8 +22,8 @@ export interface Locks<K> {
   /**
    * Waits for the lock and returns its lease. Keeps waiting while the group has no leader.
    *
-   * `leaseMs` is how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how long your work may
-   * take. Default: 15,000. Minimum: 5,000.
+   * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how long your work may
+   * take. Default: 15,000. Minimum: 5,000
    *
    * @throws the reason of `signal` if it aborts. The request is then withdrawn, so it does not block other callers
    */

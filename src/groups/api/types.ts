@@ -172,6 +172,10 @@ export type GroupWhen = ReplicaWhen &
 /** A handle to a group that this node has joined. */
 export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupStatus {
   readonly id: UniqueId;
+  /**
+   * Whether this node considers itself the leader. It can be true on two nodes at once, because a disconnected or suspended leader learns late that
+   * it was replaced. Use `whileLeader` for work that only one node may do.
+   */
   readonly isLeader: boolean;
   /**
    * The term of the latest known leader, or 0 before the first. Each leader has a higher term, so you can use it as a

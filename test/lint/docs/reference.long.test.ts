@@ -1,5 +1,5 @@
 // The reference is generated from the comments of the public types. `npm test -- --update test/lint/docs/reference.long.test.ts` regenerates it.
-import { deepEqual, match } from "node:assert/strict";
+import { deepEqual, ok } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -27,9 +27,8 @@ describe("docs/reference", () => {
     deepEqual(without, []);
   });
 
-  it("has the exports of all entries", () => {
-    const text = pages.get("docs/reference/api.md") ?? "";
-    for (const name of ["Network", "defineMachine", "simulate", "localMachine"])
-      match(text, new RegExp(`^### ${name}$`, "m"));
+  it("has the options that people use most", () => {
+    const text = pages.get("docs/reference/options.md") ?? "";
+    for (const name of ["ttlMs", "maxBytes", "concurrency", "attempts"]) ok(text.includes(`- **\`${name}\`**`), name);
   });
 });
