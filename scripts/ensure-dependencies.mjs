@@ -34,12 +34,12 @@ export function npm(args, options = {}) {
 /**
  * Installs missing dependencies, and ends the process if that fails. Output of npm goes to standard error, since programs may read standard output.
  */
-export function ensureDependencies() {
-  if (isInstalled()) return;
+export function ensureDependencies(root = ROOT) {
+  if (isInstalled(root)) return;
   console.error("Installing dependencies (npm ci) ...");
   // No package needs its install script. The esbuild binary is a separate package, and msgpackr, which tests use for comparison, works
   // without its native part.
-  const { status, error } = npm(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+  const { status, error } = npm(["ci", "--ignore-scripts", "--no-audit", "--no-fund"], { cwd: root });
   if (status === 0) return;
   console.error(`npm ci failed${error === undefined ? "" : `: ${error.message}`}`);
   process.exit(3);

@@ -194,7 +194,7 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * applied exactly once and in call order, even if they are resent. A leader election only delays the call.
    *
    * @param command - at most 1 MiB when encoded
-   * @param options.signal - cancels the wait, not the command: if it was already sent, the error is `outcome-unknown`
+   * @param options - `signal` cancels the wait, not the command: if it was already sent, the error is `outcome-unknown`
    * @throws `group-offline`: it was never sent, and is in `details.rejected`
    * @throws `outcome-unknown`: it was sent, but the deadline passed or the group closed. Pass `details.receipt` to
    *   `outcomeOf`

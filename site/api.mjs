@@ -1,0 +1,111 @@
+// Generates the API pages with TypeDoc, for every export of package.json.
+import { join } from "node:path";
+import { Application, Comment, Converter, OptionDefaults, ReflectionFlag, ReflectionKind } from "typedoc";
+import { MemberRouter } from "typedoc-plugin-markdown";
+import { read } from "./pages.mjs";
+import { PAGES, ROOT } from "./paths.mjs";
+
+/** The source file of each entry point, by the name under which users import it. */
+export function entryPoints() {
+  const { paths } = JSON.parse(read("tsconfig.json")).compilerOptions;
+  const subpaths = Object.keys(JSON.parse(read("package.json")).exports).filter((path) => !path.endsWith(".json"));
+  return new Map(
+    subpaths.map((subpath) => {
+      const name = subpath.replace(".", "mosaik");
+      if (!(name in paths)) throw new Error(`package.json exports ${name}: add it to "paths" in tsconfig.json`);
+      return [name, join(ROOT, paths[name][0]).replaceAll("\\", "/")];
+    }),
+  );
+}
+
+/** VitePress would take the page of the type `Index` for the index of its folder. */
+class Router extends MemberRouter {
+  getIdealBaseName(reflection) {
+    return super.getIdealBaseName(reflection).replace(/\/Index$/, "/Index-type");
+  }
+}
+
+/** @returns a list of the entry points, as Markdown */
+export async function writeApi() {
+  const entries = entryPoints();
+  const app = await Application.bootstrapWithPlugins({
+    plugin: ["typedoc-plugin-markdown", "typedoc-plugin-missing-exports"],
+    // A type such as `GroupTuning` is not exported, but users pass it.
+    internalModule: "not-exported",
+    entryPoints: [...entries.values()],
+    tsconfig: join(ROOT, "tsconfig.build.json"),
+    out: join(PAGES, "api"),
+    // `npm run typecheck` does that.
+    skipErrorChecking: true,
+    logLevel: "Warn",
+    router: "site",
+    readme: "none",
+    entryFileName: "index",
+    disableSources: true,
+    excludeInternal: true,
+    excludeExternals: true,
+    sort: ["source-order"],
+    hidePageHeader: true,
+    useCodeBlocks: true,
+    expandParameters: true,
+    expandObjects: true,
+    blockTags: [...OptionDefaults.blockTags, "@outcome"],
+    pageTitleTemplates: { member: ({ rawName }) => rawName.replace(/<.*|\(\)/s, "") },
+    hideBreadcrumbs: true,
+    parametersFormat: "htmlTable",
+    groupOrder: ["Functions", "Variables", "Classes", "Interfaces", "Type Aliases", "*"],
+    indexFormat: "table",
+    sanitizeComments: true,
+  });
+  app.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflection) => {
+    const symbol = context.getSymbolFromReflection(reflection);
+    const entry = [...entries].find(([, path]) => path === symbol?.declarations?.[0]?.fileName);
+    if (entry !== undefined) [reflection.name] = entry;
+    // TypeDoc would take the header of an index.ts for the comment of its first exports.
+    else if (symbol !== undefined && reflection.parent.kindOf(ReflectionKind.Module))
+      reflection.comment = context.getComment(symbol, reflection.kind);
+  });
+  // The priority puts this before TypeDoc matches `@param options.name` with fields.
+  app.converter.on(
+    Converter.EVENT_RESOLVE_BEGIN,
+    ({ project }) => {
+      for (const reflection of Object.values(project.reflections)) reflection.type &&= unwrap(reflection.type);
+    },
+    1_000,
+  );
+  app.converter.on(Converter.EVENT_RESOLVE_END, ({ project }) =>
+    project.getReflectionsByKind(ReflectionKind.Parameter).forEach(listFields),
+  );
+  app.renderer.defineRouter("site", Router);
+  const project = await app.convert();
+  if (project !== undefined) app.validate(project);
+  if (project !== undefined) await app.generateOutputs(project);
+  if (project === undefined || app.logger.hasErrors()) throw new Error("TypeDoc failed: see its errors above");
+  return `## Entry points\n\n${[...entries.keys()].map((name) => `- [\`${name}\`](/api/${name}/index.md)\n`).join("")}`;
+}
+
+/** Turns `Options<{ … }>` and `Readonly<{ … }>` into plain object types, because TypeDoc does not show the comments inside a type argument. */
+function unwrap(type) {
+  type.types &&= type.types.map(unwrap);
+  type.typeArguments &&= type.typeArguments.map(unwrap);
+  type.elementType &&= unwrap(type.elementType);
+  const [inner] = type.typeArguments ?? [];
+  if (type.name === "Readonly" && inner.type === "intersection") return inner;
+  if (inner?.type !== "reflection" || !["Options", "Readonly"].includes(type.name)) return type;
+  const flag = type.name === "Options" ? ReflectionFlag.Optional : ReflectionFlag.Readonly;
+  for (const field of inner.declaration.children ?? []) field.setFlag(flag);
+  return inner;
+}
+
+/** Adds the fields of a parameter such as `Deadline & { … }` to its comment, because the Markdown plugin expands only plain object types. */
+function listFields(parameter) {
+  if (parameter.type?.type === "reflection") return;
+  for (const { name, comment } of fieldsIn(parameter.type).filter((field) => field.comment !== undefined)) {
+    parameter.comment ??= new Comment();
+    parameter.comment.summary.push({ kind: "text", text: `\n\n- \`${name}\`: ` }, ...comment.summary);
+  }
+}
+
+function fieldsIn(type) {
+  return type?.declaration?.children ?? (type?.types ?? type?.typeArguments ?? []).flatMap(fieldsIn);
+}

@@ -1,0 +1,71 @@
+// Copies the manual for VitePress. A source file or folder that a page links to becomes a page too, so the site needs no repository URL.
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
+import { PAGES, ROOT, SITE } from "./paths.mjs";
+
+const LANGUAGES = { ".ts": "ts", ".mjs": "js", ".cjs": "js", ".yaml": "yaml", ".yml": "yaml", ".service": "ini" };
+const IMAGE = /\.(png|jpg|svg)$/;
+/** A fenced block, which has no links, or the path of a relative link. */
+const BLOCK_OR_LINK = /^ *```.*?^ *```$|(?<=\]\()([^):#\s]+)(?=[#)])/gms;
+
+/** The paths of all pages in `docs/`. */
+export function listPages() {
+  const paths = readdirSync(join(ROOT, "docs"), { recursive: true }).filter((path) => path.endsWith(".md"));
+  return paths.map((path) => `docs/${path.replaceAll("\\", "/")}`).sort();
+}
+
+export function read(path) {
+  return readFileSync(join(ROOT, path), "utf8");
+}
+
+/** @param apiIndex - the Markdown to append to the API reference */
+export function copyPages(apiIndex) {
+  write("index.md", readFileSync(join(SITE, "index.md")));
+  const paths = new Set(["README.md", ...listPages()]);
+  for (const path of paths) {
+    if (IMAGE.test(path)) {
+      write(path, readFileSync(join(ROOT, path)));
+      continue;
+    }
+    const text = markdownOf(path).replace(BLOCK_OR_LINK, (block, link) => {
+      if (link === undefined) return block;
+      const target = posix.join(posix.dirname(path), link).replace(/\/$/, "");
+      if (!existsSync(join(ROOT, target))) throw new Error(`${path} links to ${link}, which does not exist`);
+      paths.add(target);
+      return `./${posix.relative(posix.dirname(path), pageOf(target))}`;
+    });
+    write(pageOf(path), path === "docs/reference/api.md" ? `${text}\n${apiIndex}` : text);
+  }
+}
+
+function pageOf(path) {
+  return path.endsWith(".md") || IMAGE.test(path) ? path : `${path}.md`;
+}
+
+function markdownOf(path) {
+  if (path.endsWith(".md")) return read(path);
+  const head = `---\nsearch: false\naside: false\nprev: false\nnext: false\n---\n\n# ${path}\n\n`;
+  if (statSync(join(ROOT, path)).isFile())
+    return `${head}\`\`\`${LANGUAGES[posix.extname(path)] ?? ""}\n${read(path).trimEnd()}\n\`\`\`\n`;
+  return (
+    head +
+    trackedNames(path)
+      .map((name) => `- [${name}](${posix.basename(path)}/${name})\n`)
+      .join("")
+  );
+}
+
+/** Asks git, so that the data and keys that a run of an example leaves behind are never published. */
+function trackedNames(folder) {
+  const paths = execFileSync("git", ["ls-files", "-z"], { cwd: join(ROOT, folder), encoding: "utf8" });
+  return paths.split("\0").filter((path) => path !== "");
+}
+
+/** Skips an unchanged file, because the server would reload it. */
+function write(path, content) {
+  const file = join(PAGES, path);
+  if (existsSync(file) && readFileSync(file).equals(Buffer.from(content))) return;
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, content);
+}
