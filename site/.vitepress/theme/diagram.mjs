@@ -1,7 +1,7 @@
 // Draws a `mermaid` block in the browser. Mermaid is copied as a finished script, so the build does not spend time on bundling it.
 import mermaidUrl from "@mermaid-js/tiny/dist/mermaid.tiny.js?url";
-import { useData } from "vitepress";
-import { h, onMounted, ref, watch } from "vue";
+import { getScrollOffset, useData } from "vitepress";
+import { h, nextTick, onMounted, ref, watch } from "vue";
 
 let loading;
 let count = 0;
@@ -30,7 +30,13 @@ export const Diagram = {
       svg.value = await draw(source(), isDark.value);
     };
     watch([source, isDark], update);
-    onMounted(update);
+    onMounted(async () => {
+      await update();
+      await nextTick();
+      // The drawing has moved the heading that a link or a search result points to.
+      const heading = document.getElementById(decodeURIComponent(location.hash.slice(1)));
+      if (heading !== null) scrollBy(0, heading.getBoundingClientRect().top - getScrollOffset());
+    });
     return () =>
       svg.value === undefined
         ? h("pre", { class: "diagram" }, source())
