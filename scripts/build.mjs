@@ -2,7 +2,7 @@
 //
 // Writes dist/ (or FOLDER): each entry point as an ES module and as CommonJS, with types for both. Code used by several entry points goes into
 // shared chunks (`shared-*`), so a process loads it once. `bin` programs are ES modules only, because nothing imports them. `ui.html` is the page
-// that `mosaik ui` serves.
+// that `mosaik ui` serves. `mosaik/client` shares no code with the rest.
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -33,6 +33,19 @@ const TOOLS = ["esbuild", "preact", "rollup", "rollup-plugin-dts", "typescript"]
 const SLOW_TO_IMPORT = new Set(["node:crypto", "node:process"]);
 /** The name of a generated module that loads modules of Node. */
 const LOADER = "\0loader";
+const FORMATS = [
+  ["es", "js"],
+  ["cjs", "cjs"],
+];
+const SOURCE_MAPS = {
+  sourcemap: true,
+  sourcemapExcludeSources: true,
+  // Source maps name files by their paths in the repository.
+  sourcemapPathTransform: (path, map) =>
+    relative(ROOT, resolve(dirname(map), path))
+      .replace(/^/, "../")
+      .replaceAll("\\", "/"),
+};
 const { out: DIST, skipsCheck } = parseOptions();
 
 const isPreparing = process.env.npm_lifecycle_event === "prepare";
@@ -52,6 +65,7 @@ const programs = entryPoints(MANIFEST.bin ?? {});
 rmSync(DIST, { recursive: true, force: true });
 mkdirSync(DIST, { recursive: true });
 const bundled = [...(await writeCode()), ...(await buildPage(DIST))];
+await writeClient();
 await writeTypes();
 writeLicences(bundled);
 
@@ -89,33 +103,24 @@ function entryPoints(field) {
 
 /** @returns the packages whose code was bundled */
 async function writeCode() {
-  const sources = Object.entries({ ...libraries, ...programs });
+  const sources = Object.entries({ ...libraries, ...programs }).filter(([name]) => name !== "client");
   const bundle = await bundleOf(
     Object.fromEntries(sources.map(([name, path]) => [name, join(ROOT, "src", `${path}.ts`)])),
   );
   const shared = await sharedFiles(bundle);
-  for (const [format, ending] of [
-    ["es", "js"],
-    ["cjs", "cjs"],
-  ]) {
+  for (const [format, ending] of FORMATS) {
     await bundle.write({
       dir: DIST,
       format,
       entryFileNames: `[name].${ending}`,
-      // Not by a hash: until that is known, its place holder is in the code, and `compact` may break the line there.
+      // Not by a hash: until that is known, its place holder is in the code, and `compactWith` may break the line there.
       chunkFileNames: `shared-[name].${ending}`,
       manualChunks: (path) => shared.get(path),
       onlyExplicitManualChunks: true,
       generatedCode: "es2015",
       hoistTransitiveImports: false,
       minifyInternalExports: false,
-      sourcemap: true,
-      sourcemapExcludeSources: true,
-      // Source maps name files by their paths in the repository.
-      sourcemapPathTransform: (path, map) =>
-        relative(ROOT, resolve(dirname(map), path))
-          .replace(/^/, "../")
-          .replaceAll("\\", "/"),
+      ...SOURCE_MAPS,
     });
   }
   await bundle.close();
@@ -125,6 +130,30 @@ async function writeCode() {
   }
   const packages = bundle.watchFiles.map((path) => /[\\/]node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/.exec(path)?.[1]);
   return [...new Set(packages.filter(Boolean))];
+}
+
+/** Writes each variant of `mosaik/client` as one file. The portable one is minified, because edge runtimes limit the size of a program. */
+async function writeClient() {
+  let cache;
+  for (const [name, folder, minify] of [
+    ["client", "client", true],
+    ["client-node", "client/node", false],
+  ]) {
+    const renderChunk = compactWith(minify ? { minify, lineLimit: 0 } : {});
+    const bundle = await rollup({
+      input: join(ROOT, "src", folder, "index.ts"),
+      cache,
+      // Other folders import Node's modules and packages, but only for code that the client does not use.
+      external: /^(node:|@)/,
+      treeshake: { moduleSideEffects: false, propertyReadSideEffects: false },
+      plugins: [{ name: "esbuild", transform: withoutTypes, renderChunk }],
+    });
+    cache = bundle.cache;
+    for (const [format, ending] of FORMATS) {
+      await bundle.write({ file: join(DIST, `${name}.${ending}`), format, generatedCode: "es2015", ...SOURCE_MAPS });
+    }
+    await bundle.close();
+  }
 }
 
 /** @param input - paths of sources, by the name of their entry point */
@@ -137,7 +166,7 @@ function bundleOf(input, ...plugins) {
       ...plugins,
       { name: "packages", resolveId: packageFile, load: builtin },
       { name: "commonjs", load: commonJsPackage },
-      { name: "esbuild", transform: withoutTypes, renderChunk: compact },
+      { name: "esbuild", transform: withoutTypes, renderChunk: compactWith() },
     ],
   });
 }
@@ -243,15 +272,17 @@ function withoutTypes(source, path) {
 /**
  * Removes comments and white space, so that a file loads faster. Names stay and lines are short, so a stack can be read without the source map, too.
  */
-function compact(code, _chunk, { format }) {
-  return transform(code, {
-    target: TARGET,
-    minifyWhitespace: true,
-    lineLimit: 120,
-    legalComments: "none",
-    sourcemap: "external",
-    format: format === "es" ? "esm" : undefined,
-  });
+function compactWith(options) {
+  return (code, _chunk, { format }) =>
+    transform(code, {
+      target: TARGET,
+      minifyWhitespace: true,
+      lineLimit: 120,
+      legalComments: "none",
+      sourcemap: "external",
+      format: format === "es" ? "esm" : undefined,
+      ...options,
+    });
 }
 
 /** Writes the types. Those for CommonJS have the same text, but import neighbouring files by their CommonJS names. */

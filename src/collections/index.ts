@@ -9,6 +9,7 @@ export * from "./api/index.ts";
 export { CollectionsRegistry } from "./collections.ts";
 export { openCollection } from "./definition.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
+export { type ClockReading, type LeaseEnv, LeaseHeartbeat, readClocks } from "./member/lease-heartbeat.ts";
 export { jobEditorOf } from "./queue/job-editor.ts";
 export type { QueueStats } from "./queue/queue-stats.ts";
 export { collectionsMachine } from "./state/index.ts";

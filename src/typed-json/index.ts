@@ -3,6 +3,6 @@
  * with one tag, such as `{"$bigint": "5"}`. This folder needs nothing from Node, and takes linear time on any input.
  */
 
-export { bytesOf } from "./base64.ts";
+export { base64Of, bytesOf } from "./base64.ts";
 export { exactNumber, hasInexactNumber } from "./exact-numbers.ts";
 export { tagged, untagged } from "./tags.ts";

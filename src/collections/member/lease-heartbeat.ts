@@ -1,5 +1,8 @@
-import type { Env, Timer } from "../../env/index.ts";
+import type { Clock, Env, Timer } from "../../env/index.ts";
 import { ShortestTime } from "../min-duration.ts";
+
+/** The part of `Env` that a gateway's client has too. */
+export type LeaseEnv = Pick<Env, "after"> & { readonly clock: Pick<Clock, "monotonicUs" | "wallMs"> };
 
 /** A reading of both of this host's clocks. The monotonic clock may stop while the host is suspended. */
 export interface ClockReading {
@@ -7,7 +10,7 @@ export interface ClockReading {
   readonly wallMs: number;
 }
 
-export function readClocks({ clock }: Env): ClockReading {
+export function readClocks({ clock }: LeaseEnv): ClockReading {
   return { us: clock.monotonicUs(), wallMs: clock.wallMs() };
 }
 
@@ -21,7 +24,7 @@ const SAFE_PART = 0.9;
 const FRESH_PART = 0.1;
 
 export interface LeaseHeartbeatOptions {
-  readonly env: Env;
+  readonly env: LeaseEnv;
   /** Sends a command, which renews all leases of this process. Never rejects. @returns whether the group has confirmed it */
   readonly renew: (timeoutMs: number) => Promise<boolean>;
   /** The group may have ended the shortest lease of `held`. */

@@ -1,5 +1,4 @@
 import { LinkedList } from "../linked-list.ts";
-import { queueMicrotask } from "./end-of-tick.ts";
 
 /** The one event listener of a signal, with all callbacks that wait for its abort. */
 class AbortListener {
@@ -22,16 +21,17 @@ class AbortListener {
   /** Called by the signal, which takes this object as its event listener. */
   handleEvent(): void {
     this.#detachFromSignal();
+    const causes: unknown[] = [];
     for (let callback = this.#callbacks.shift(); callback !== undefined; callback = this.#callbacks.shift()) {
       try {
         callback(this.#signal.reason);
       } catch (cause) {
         // A callback that throws is a bug, but the other callbacks still run.
-        queueMicrotask(() => {
-          throw cause;
-        });
+        causes.push(cause);
       }
     }
+    // The signal reports it as an uncaught exception.
+    if (causes.length > 0) throw causes[0];
   }
 
   #detachFromSignal(): void {

@@ -33,6 +33,8 @@ const LAYERS: Readonly<Record<string, number>> = {
   adapters: 6,
   http: 5.5,
   gateway: 5.6,
+  client: 6,
+  http: 6,
   sim: 6,
   testing: 6,
   cli: 6.2,

@@ -93,6 +93,14 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // Dates are values that are encoded and decoded.
   { path: /^src\/wire\/value-(kinds|reader|writer)\.ts$/, names: names("Date") },
   { path: /^src\/typed-json\/tags\.ts$/, names: names("Date globalThis") },
+  // The platform of `mosaik/client`, which the simulator replaces. The client also parses the `Date` header.
+  {
+    path: /^src\/client\/web-platform\.ts$/,
+    names: names("Date Math performance crypto fetch setTimeout clearTimeout"),
+  },
+  { path: /^src\/client\/node\/http-fetch\.ts$/, names: names("node:http node:https process") },
+  { path: /^src\/client\/gateways\.ts$/, names: names("Date") },
+  { path: /^src\/client\/types\.ts$/, names: names("fetch") },
   // Only the types of requests, which the program's own server takes.
   { path: /^src\/(http\/handler|gateway\/node-http)\.ts$/, names: names("node:http") },
   // Packages that use a store say by dates when something ends.

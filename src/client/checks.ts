@@ -1,0 +1,44 @@
+import { badOption } from "../env/index.ts";
+
+/** What an option must be: a range of numbers, a function, or `true` if it is checked elsewhere. */
+type Rule = readonly [min: number, max: number] | "function" | true;
+
+export const TIMEOUT_MS: Rule = [1, 60_000];
+export const LEASE_MS: Rule = [5_000, 300_000];
+export const DELAY_MS: Rule = [0, Infinity];
+
+/** @throws `bad-option` */
+export function check(name: string, value: unknown, rule: Rule): void {
+  if (rule === true) return;
+  const isNumber = typeof value === "number";
+  if (rule === "function" ? typeof value === rule : isNumber && value >= rule[0] && value <= rule[1]) return;
+  const expected = rule === "function" ? rule : `number from ${rule[0]} to ${rule[1]}`;
+  throw badOption(name, `must be a ${expected}, got ${isNumber ? value : typeof value}`);
+}
+
+/** Checks options that the gateway never sees. @throws `bad-option` */
+export function checkOptions<T extends object>(options: T, rules: Readonly<Record<string, Rule>>): T {
+  if (!isObject(options) || isSignal(options)) throw badOption("options", "must be a plain object");
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined) continue;
+    if (!rules[name]) throw badOption(name, `is unknown: use ${Object.keys(rules).join(", ")}`);
+    if (name === "signal" && !isSignal(value)) throw badOption(name, "must be an AbortSignal");
+    check(name, value, rules[name]);
+  }
+  return options;
+}
+
+/** Returns the result of the callback `name`. @throws `bad-option` if it is a promise */
+export function synchronous<T>(name: string, result: T): T {
+  if (typeof (result as Promise<T>)?.then !== "function") return result;
+  (result as Promise<T>).then(undefined, () => {});
+  throw badOption(name, "must be a synchronous function");
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null;
+}
+
+export function isSignal(value: unknown): value is AbortSignal {
+  return typeof (value as AbortSignal)?.addEventListener === "function";
+}

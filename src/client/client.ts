@@ -1,0 +1,41 @@
+import type { LeaseOptions } from "../collections/index.ts";
+import { badOption, type OneOrMore } from "../env/index.ts";
+import { checkOptions, TIMEOUT_MS } from "./checks.ts";
+import { openCollection, openMachine } from "./collection.ts";
+import { Connection } from "./connection.ts";
+import { type Fetch, Gateways } from "./gateways.ts";
+import { handleOf } from "./handle.ts";
+import { publicMethod } from "./methods.ts";
+import { transact } from "./transaction.ts";
+import type { Client, ClientOptions, On } from "./types.ts";
+import type { ClientEnv } from "./waits.ts";
+
+/** `connect`, with the platform passed in. */
+export function openClient(
+  env: ClientEnv,
+  url: OneOrMore<string>,
+  options: ClientOptions,
+  defaultFetch?: Fetch,
+): Client {
+  checkOptions(options, { token: true, timeoutMs: TIMEOUT_MS, consistency: true, fetch: "function" });
+  if (![undefined, "strong", "weak"].includes(options.consistency))
+    throw badOption("consistency", "must be strong or weak");
+  const gateways = new Gateways(env, url, options.token, options.fetch ?? (defaultFetch as Fetch));
+  const connection = new Connection(env, gateways, options);
+  let onClosed: (value?: undefined) => void;
+  const closed = new Promise<undefined>((resolve) => {
+    onClosed = resolve;
+  });
+  return {
+    ...handleOf(closed, (signal) => connection.close(signal).then(() => onClosed())),
+    collection: (definition: unknown) => openCollection(connection, nameOf(definition)),
+    machine: (group: string) => openMachine(connection, nameOf(group)),
+    transaction: publicMethod((run: (on: On) => unknown, given?: LeaseOptions) => transact(connection, run, given)),
+  } as Client;
+}
+
+function nameOf(definition: unknown): string {
+  const name = (definition as { name?: unknown })?.name ?? definition;
+  if (typeof name === "string" && name) return name;
+  throw badOption("name", "must be a string or a definition");
+}

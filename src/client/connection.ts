@@ -1,0 +1,99 @@
+import type { Options, Wait } from "../env/index.ts";
+import { untagged } from "../typed-json/index.ts";
+import type { Gateways } from "./gateways.ts";
+import { type Answered, type CallOptions, Lane, type LaneKind } from "./lane.ts";
+import { closedError, notApplied } from "./protocol.ts";
+import { Session } from "./session.ts";
+import type { ClientOptions } from "./types.ts";
+import { type ClientEnv, wait } from "./waits.ts";
+
+const OPEN_CALLS_MAX = 16_384;
+/** A request's 2 MiB, less room for its other fields. */
+const CALL_BYTES_MAX = 2 ** 21 - 512;
+
+/** What the parts of a client share. It admits calls, and chooses their lanes. */
+export class Connection {
+  readonly env: ClientEnv;
+  readonly gateways: Gateways;
+  readonly session: Session;
+  readonly timeoutMs: number;
+  /** The `close` of each worker. */
+  readonly workers = new Set<(options: Wait) => Promise<void>>();
+  /** Ends each lock claim and watch. */
+  readonly closers = new Set<() => unknown>();
+  /** The names of this client's collections, and how writes refer to its leases. */
+  readonly names = new WeakMap<object, string>();
+  readonly leases = new WeakMap<object, () => object>();
+  lastClaim = 0;
+  /** `close` has stopped waiting for the open calls. */
+  isAborted = false;
+  #isClosed = false;
+  readonly #isWeak: boolean;
+  readonly #lanes = new Map<string, Lane>();
+  #open = 0;
+  #onIdle: (() => void) | undefined;
+
+  constructor(env: ClientEnv, gateways: Gateways, { timeoutMs = 10_000, consistency }: ClientOptions) {
+    this.env = env;
+    this.gateways = gateways;
+    this.session = new Session(env);
+    this.timeoutMs = timeoutMs;
+    this.#isWeak = consistency === "weak";
+  }
+
+  /** @throws `closed`, `overloaded` */
+  admit(): void {
+    if (this.#isClosed) throw closedError();
+    if (this.#open >= OPEN_CALLS_MAX) throw notApplied("overloaded", `the client has ${OPEN_CALLS_MAX} open calls`);
+  }
+
+  /** Counts a call or transaction that starts or ends. */
+  count(change: 1 | -1): void {
+    this.#open += change;
+    if (this.#open === 0) this.#onIdle?.();
+  }
+
+  /** @param group - keeps the calls of a state machine apart, so that a group without a leader delays no other */
+  async call<R>(kind: LaneKind, text: string, options: CallOptions = {}, group = ""): Promise<Answered<R>> {
+    if (!options.isInternal) this.admit();
+    if (text.length > CALL_BYTES_MAX / 3 && new TextEncoder().encode(text).length > CALL_BYTES_MAX) {
+      throw notApplied("too-large", "a call must be at most 2 MiB of JSON", { bytesMax: CALL_BYTES_MAX });
+    }
+    const key = kind + (options.waitMs ?? group);
+    let lane = this.#lanes.get(key);
+    // Reads and waits share a request only with those of the same tick, so they never queue behind a slow one.
+    if (!lane || kind === "take" || (lane.hasStarted && (kind === "read" || kind === "query" || options.waitMs))) {
+      lane = new Lane(this, kind);
+      this.#lanes.set(key, lane);
+    }
+    const answer = await lane.send(text, options);
+    return { ...answer, result: untagged(answer.result) as R };
+  }
+
+  /** The fields of a new request. */
+  fields(kind: LaneKind): Options<{ history: string; session: string }> {
+    const { history, id, position } = this.session;
+    return {
+      history,
+      ...(kind === "write" && this.session.next(this.gateways.skewMs)),
+      ...(kind === "renew" && { session: id }),
+      // Not a query, which could miss this client's commands, because `atLeast` applies only to collections.
+      ...(this.#isWeak && kind === "read" && { consistency: "weak", atLeast: position }),
+    };
+  }
+
+  async close(signal: AbortSignal): Promise<void> {
+    // Running jobs may still make calls.
+    while (this.workers.size > 0) await Promise.all([...this.workers].map((close) => close({ signal })));
+    this.#isClosed = true;
+    for (const close of this.closers) close();
+    const idle = (resolve: () => void): void => {
+      this.#onIdle = resolve;
+      if (this.#open === 0) resolve();
+    };
+    await wait(this.env, 60_000, signal, idle);
+    // Even after an abort, the releases get a moment.
+    await wait(this.env, 250, undefined, idle);
+    this.isAborted = true;
+  }
+}

@@ -1,0 +1,60 @@
+import { badOption, wrongCall } from "../env/index.ts";
+import type { Connection } from "./connection.ts";
+import { encodeWrite, isAmbiguous, localOptions, WRITES } from "./methods.ts";
+import { encode } from "./protocol.ts";
+import type { On } from "./types.ts";
+
+/** Collects the writes of a transaction, or of a job's `save` or `finish`. */
+export interface Draft {
+  readonly on: On;
+  /** Returns the encoded writes. Any later use of `on` throws. */
+  end(): readonly string[];
+}
+
+/** @param read - reads a map's key, or without one a cell. A job cannot read */
+export function openDraft(connection: Connection, read?: (name: string, key: unknown[]) => Promise<unknown>): Draft {
+  const writes: string[] = [];
+  const written = new Set<string>();
+  let hasEnded = false;
+  const checkOpen = (): void => {
+    if (hasEnded) throw wrongCall("on", "the transaction has already ended");
+  };
+  const on = (collection: object): object => {
+    const name = connection.names.get(collection);
+    if (!name) throw badOption("collection", "must be a collection of this client");
+    const view: Record<string, unknown> = {
+      get(...key: unknown[]) {
+        checkOpen();
+        if (read && !written.has(encode(name)) && !written.has(encode(name, ...key))) return read(name, key);
+        throw wrongCall("get", "only a transaction can read, and not a key that it has written");
+      },
+    };
+    for (const method of Object.keys(WRITES)) {
+      view[method] = (...input: unknown[]): void => {
+        checkOpen();
+        const isData =
+          isAmbiguous(method, input) && !connection.leases.has(localOptions(method, input)?.lease as object);
+        const [text, deadline] = isData
+          ? [encode(name, method, ...input)]
+          : encodeWrite(connection, name, method, input);
+        if (deadline?.signal || deadline?.timeoutMs)
+          throw wrongCall("options", "pass `signal` and `timeoutMs` to the transaction");
+        writes.push(text);
+        written.add(method === "clear" || typeof input[0] === "object" ? encode(name) : encode(name, input[0]));
+      };
+    }
+    return view;
+  };
+  return {
+    on: on as On,
+    end() {
+      hasEnded = true;
+      return writes;
+    },
+  };
+}
+
+/** Adds writes to the last argument of an encoded call, which must be an object with a field. */
+export function withWrites(call: string, writes: readonly string[]): string {
+  return `${call.slice(0, -2)},"writes":[${writes}]}]`;
+}

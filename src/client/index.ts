@@ -1,0 +1,38 @@
+/**
+ * `mosaik/client`: collections and state machines through an HTTP gateway, without a replica. It needs only the globals of the web platform.
+ *
+ * A method of `collection.ts` encodes a call. `connection.ts` puts it into a lane (`lane.ts`), which batches and resends calls, and `gateways.ts`
+ * makes each HTTP request. Transactions, locks, workers and watches build on these. The build keeps only what the client uses of other folders.
+ */
+import type { OneOrMore } from "../env/index.ts";
+import { openClient } from "./client.ts";
+import type { Client, ClientOptions } from "./types.ts";
+import { webEnv, webFetch } from "./web-platform.ts";
+
+export { MosaikError, Rejection } from "../env/index.ts";
+export type {
+  Client,
+  ClientOptions,
+  On,
+  Page,
+  Remote,
+  RemoteCell,
+  RemoteJob,
+  RemoteList,
+  RemoteLocks,
+  RemoteMachine,
+  RemoteMap,
+  RemotePriorityQueue,
+  RemoteQueue,
+  RemoteSet,
+} from "./types.ts";
+
+/**
+ * Returns a client without making a request. With several URLs, it starts at a random one and moves on when that fails.
+ * It has no timer while it holds no lock, worker or watch, so a script or a serverless function need not close it.
+ *
+ * @throws `bad-option`
+ */
+export function connect(url: OneOrMore<string>, options: ClientOptions): Client {
+  return openClient(webEnv, url, options, webFetch);
+}

@@ -1,0 +1,65 @@
+import type { Lease } from "../collections/index.ts";
+import { type Deadline, MosaikError, type Options } from "../env/index.ts";
+import { check, checkOptions, LEASE_MS, TIMEOUT_MS } from "./checks.ts";
+import { Claim } from "./claim.ts";
+import type { Connection } from "./connection.ts";
+import { publicMethod } from "./methods.ts";
+import { leaseLost } from "./protocol.ts";
+import { nowMs, retryDelayMs, wait } from "./waits.ts";
+
+type LockOptions = Deadline & Options<{ leaseMs: number }>;
+
+export function lockMethods(connection: Connection, name: string): object {
+  const { env } = connection;
+
+  /** Makes a new claim whenever one is lost before the application has it. */
+  async function acquire(mayWait: boolean, key: unknown, options: LockOptions = {}): Promise<Lease | undefined> {
+    const rules = { signal: true, leaseMs: LEASE_MS, ...(!mayWait && { timeoutMs: TIMEOUT_MS }) } as const;
+    const {
+      signal,
+      leaseMs = 15_000,
+      timeoutMs = mayWait ? Infinity : connection.timeoutMs,
+    } = checkOptions(options, rules);
+    const deadlineMs = nowMs(env) + timeoutMs;
+    for (let failures = 1; ; failures++) {
+      signal?.throwIfAborted();
+      connection.admit();
+      try {
+        return await new Claim(connection, name, key, leaseMs).acquire(mayWait, deadlineMs - nowMs(env), signal);
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (nowMs(env) >= deadlineMs || !MosaikError.is(error, "lease-lost", "outcome-unknown", "session-expired"))
+          throw error;
+      }
+      await wait(env, retryDelayMs(env, failures), signal);
+    }
+  }
+
+  async function run(key: unknown, work: (lease: Lease) => unknown, options?: LockOptions): Promise<unknown> {
+    check("work", work, "function");
+    const lease = (await acquire(true, key, options)) as Lease;
+    const checkKept = (cause?: unknown): void => {
+      // `work` may have released the lease itself, which does not abort the signal.
+      if (lease.isHeld || !lease.signal.aborted) return;
+      const { reason } = lease.signal;
+      throw (cause ?? reason) === reason ? reason : leaseLost(lease.token, cause);
+    };
+    try {
+      checkKept();
+      const result = await work(lease);
+      checkKept();
+      return result;
+    } catch (error) {
+      checkKept(error);
+      throw error;
+    } finally {
+      await lease.release();
+    }
+  }
+
+  return {
+    acquire: publicMethod(acquire.bind(undefined, true)),
+    tryAcquire: publicMethod(acquire.bind(undefined, false)),
+    run: publicMethod(run),
+  };
+}

@@ -1,0 +1,56 @@
+import { allowUnhandled, badOption, type Deadline, isClosedOrAborted } from "../env/index.ts";
+import { checkOptions, isObject, TIMEOUT_MS } from "./checks.ts";
+import type { Connection } from "./connection.ts";
+import { defined, encode } from "./protocol.ts";
+
+// A client knows only a collection's name, so it offers the methods of every kind, and the gateway rejects the wrong ones.
+export const READS =
+  "get has entry size keys values entries length at changedAt min max range counts isPaused jobs holders".split(" ");
+
+/** Each write, with the first argument that can be its options. The arguments before it are data, whatever they look like. */
+export const WRITES: Readonly<Record<string, number>> = {
+  ...{ clear: 0, delete: 0, pop: 0, shift: 0, takeMin: 0, takeMax: 0, pause: 0, resume: 0 },
+  ...{ set: 1, add: 1, push: 1, touch: 1, deleteRange: 1, cancel: 1, retry: 1, increment: 2, update: 2, splice: 3 },
+};
+
+/** As on a member, a call that fails only because it was closed or aborted is not an unhandled rejection. */
+export function publicMethod<Input extends unknown[], R>(
+  run: (...input: Input) => Promise<R>,
+): (...input: Input) => Promise<R> {
+  return (...input) => allowUnhandled(run(...input), (input.at(-1) as Deadline)?.signal, isClosedOrAborted);
+}
+
+/** The last argument, if it may be options that the client has to handle. */
+export function localOptions(method: string, input: readonly unknown[]): Record<string, unknown> | undefined {
+  const last = input.at(-1);
+  const mayBeOptions = input.length > (WRITES[method] ?? 1) && isObject(last);
+  return mayBeOptions && ("signal" in last || "timeoutMs" in last || "lease" in last) ? last : undefined;
+}
+
+/** `set("a", { timeoutMs: 5 })` passes options to a cell, but a value to a map. */
+export function isAmbiguous(method: string, input: readonly unknown[]): boolean {
+  return method === "set" && input.length === 2 && !isObject(input[0]);
+}
+
+/** Separates what the gateway gets from the call's deadline. @throws `bad-option`, `not-encodable` */
+export function encodeWrite(
+  connection: Connection,
+  name: string,
+  method: string,
+  input: readonly unknown[],
+): [text: string, deadline: Deadline] {
+  const options = localOptions(method, input);
+  if (!options) return [encode(name, method, ...input), {}];
+  const { signal, timeoutMs, lease, ...rest } = options;
+  const deadline = checkOptions({ signal, timeoutMs }, { signal: true, timeoutMs: TIMEOUT_MS }) as Deadline;
+  const sent = defined({ ...rest, lease: claimOf(connection, lease) });
+  const last = Object.keys(sent).length > 0 || method === "touch" ? [sent] : [];
+  return [encode(name, method, ...input.slice(0, -1), ...last), deadline];
+}
+
+/** How a fenced write names its lease. @throws `bad-option` */
+export function claimOf(connection: Connection, lease: unknown): object | undefined {
+  const claim = connection.leases.get(lease as object);
+  if (!claim && lease !== undefined) throw badOption("lease", "must be a lease of this client");
+  return claim?.();
+}

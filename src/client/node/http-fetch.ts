@@ -1,0 +1,45 @@
+import type { Agent, IncomingMessage } from "node:http";
+import type { Fetch, HttpResponse } from "../gateways.ts";
+
+/** Below the five seconds after which a Node server closes an idle connection. */
+const IDLE_MS = 4_000;
+
+/** Shared by all clients. Their idle sockets do not keep the process alive. */
+const agents: Record<string, Agent> = {};
+
+export const httpFetch: Fetch = async (url, { method, headers, body, signal }) => {
+  const isSecure = /^https/i.test(url);
+  const name = isSecure ? "node:https" : "node:http";
+  // An `import` reads every export, which in newer versions of Node also loads `fetch`.
+  const http =
+    process.getBuiltinModule?.(name as "node:http") ?? (await (isSecure ? import("node:https") : import("node:http")));
+  agents[name] ??= new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+  return new Promise((resolve, reject) => {
+    const request = http.request(url, { method, headers, agent: agents[name] }, (message) =>
+      resolve(responseOf(message)),
+    );
+    signal.onabort = () => request.destroy();
+    request.on("error", reject).end(body);
+  });
+};
+
+function responseOf(message: IncomingMessage): HttpResponse {
+  return {
+    status: message.statusCode as number,
+    headers: { get: (name) => (message.headers[name] as string | undefined) ?? null },
+    text: () =>
+      new Promise((resolve, reject) => {
+        let text = "";
+        message.setEncoding("utf8").on("data", (chunk) => {
+          text += chunk;
+        });
+        message.on("end", () => resolve(text)).on("error", reject);
+      }),
+    body: {
+      getReader() {
+        const chunks = message[Symbol.asyncIterator]();
+        return { read: () => chunks.next() };
+      },
+    },
+  };
+}

@@ -1,0 +1,58 @@
+import { type ErrorCode, MosaikError, mosaikError, type Outcome } from "../env/index.ts";
+import { base64Of, tagged, untagged } from "../typed-json/index.ts";
+import type { ClientEnv } from "./waits.ts";
+
+/** An error as a gateway sends it. The client describes a failed attempt in the same way. */
+export interface Failure {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly outcome?: Outcome;
+  readonly details?: unknown;
+  readonly cause?: unknown;
+}
+
+/** An answer with a `position` is final. Any other describes only one attempt. */
+export interface Answer {
+  readonly position?: number;
+  readonly result?: unknown;
+  readonly error?: Failure;
+}
+
+/** Returns the JSON of a call, which also captures its arguments. @throws `not-encodable` */
+export function encode(...call: unknown[]): string {
+  return JSON.stringify(tagged(call));
+}
+
+/** Returns the fields that are set. */
+export function defined(fields: object): object {
+  return Object.fromEntries(Object.entries(fields).filter((field) => field[1] !== undefined));
+}
+
+export function randomName(env: ClientEnv): string {
+  return base64Of(env.random.bytes(18));
+}
+
+export function errorOf({ code, message, outcome, details, cause }: Failure): MosaikError {
+  // As on a member, logging an error does not print the application's values.
+  const { data, issues, rejected, ...shown } = untagged(details ?? {}) as Record<string, unknown>;
+  const hidden = defined({ data, issues, rejected });
+  return mosaikError(code, `${message}`.replace(` (${code})`, ""), { outcome, details: shown, hidden, cause });
+}
+
+export function notApplied(code: ErrorCode, message: string, details?: object): MosaikError {
+  return errorOf({ code, message, outcome: "not-applied", details });
+}
+
+export function closedError(): MosaikError {
+  return notApplied("closed", "the client or worker was closed");
+}
+
+export function leaseLost(token: number, cause?: unknown): MosaikError {
+  const message = "the lease was lost: the group has restarted, or a renewal was not confirmed in time";
+  return errorOf({ code: "lease-lost", message, details: { token }, cause });
+}
+
+/** Whether a call without a deadline should try again. */
+export function isTransient(error: unknown): boolean {
+  return MosaikError.is(error, "group-offline", "outcome-unknown", "session-expired", "overloaded", "storage-full");
+}

@@ -1,0 +1,119 @@
+import type { LeaseOptions, MapEntry, WriteOptions, Written } from "../collections/index.ts";
+import { MosaikError } from "../env/index.ts";
+import { check, checkOptions, synchronous, TIMEOUT_MS } from "./checks.ts";
+import type { Connection } from "./connection.ts";
+import { openDraft, withWrites } from "./draft.ts";
+import type { CallOptions } from "./lane.ts";
+import { claimOf } from "./methods.ts";
+import { defined, encode, notApplied } from "./protocol.ts";
+import type { On } from "./types.ts";
+import { nowMs, retryDelayMs, wait } from "./waits.ts";
+
+/** A retry gets at least this long, so that the deadline does not turn a conflict into an unknown outcome. */
+const RETRY_MS_MIN = 1_000;
+
+type Run = (on: On) => unknown;
+type OnEntry = (position: number) => void;
+
+/** @param onEntry - sees the position of each entry that `run` reads, and may throw */
+export async function transact(
+  connection: Connection,
+  run: Run,
+  options: LeaseOptions = {},
+  onEntry?: OnEntry,
+): Written<unknown> {
+  const { env, session } = connection;
+  const {
+    signal,
+    lease,
+    timeoutMs = connection.timeoutMs,
+  } = checkOptions(options, { signal: true, timeoutMs: TIMEOUT_MS, lease: true });
+  const deadlineMs = nowMs(env) + timeoutMs;
+  check("run", run, "function");
+  connection.admit();
+  connection.count(1);
+  try {
+    for (let conflicts = 0; conflicts === 0 || nowMs(env) < deadlineMs; ) {
+      signal?.throwIfAborted();
+      const { epoch } = session;
+      const leastMs = conflicts && RETRY_MS_MIN;
+      const callOptions = (): CallOptions => ({
+        signal,
+        epoch,
+        timeoutMs: Math.max(deadlineMs - nowMs(env), leastMs),
+        isInternal: true,
+      });
+      try {
+        const written = await runOnce(connection, run, lease, callOptions, onEntry);
+        if (written) return written;
+      } catch (error) {
+        if (epoch === session.epoch || !MosaikError.is(error, "session-expired") || error.outcome === "unknown")
+          throw error;
+      }
+      await wait(env, retryDelayMs(env, ++conflicts), signal);
+    }
+    throw notApplied("overloaded", "the transaction had conflicts until it timed out: use `increment` or a lock");
+  } finally {
+    connection.count(-1);
+  }
+}
+
+/** @returns undefined after a conflict */
+async function runOnce(
+  connection: Connection,
+  run: Run,
+  lease: unknown,
+  options: () => CallOptions,
+  onEntry: OnEntry | undefined,
+): Promise<Awaited<Written<unknown>> | undefined> {
+  const checks: unknown[] = [];
+  const draft = openDraft(connection, async (name, key) => {
+    const { result: entry } = await connection.call<MapEntry<unknown> | undefined>(
+      "read",
+      encode(name, "entry", ...key),
+      options(),
+    );
+    checks.push([name, key[0] ?? null, entry?.position ?? 0]);
+    onEntry?.(entry?.position ?? 0);
+    return entry?.value;
+  });
+  const commit = (writes: readonly string[], claim?: object) => {
+    const text = withWrites(encode("", "transaction", defined({ checks, lease: claim })), writes);
+    return connection.call(writes.length > 0 || claim ? "write" : "read", text, options());
+  };
+  let result: unknown;
+  try {
+    result = run(draft.on);
+    // A synchronous transaction keeps its place among the caller's other writes.
+    if ((result as Promise<unknown>)?.then) result = await result;
+  } catch (error) {
+    draft.end();
+    // The error may be due to reads that were never true at the same time.
+    if (checks.length === 0 || (await commit([])).result) throw error;
+    return undefined;
+  }
+  const answer = await commit(draft.end(), claimOf(connection, lease));
+  return answer.result ? { position: answer.position, result } : undefined;
+}
+
+/** @param key - a map's key, or nothing for a cell */
+export function update(
+  connection: Connection,
+  collection: object,
+  key: unknown[],
+  next: (now: unknown) => unknown,
+  options: WriteOptions = {},
+): Written<unknown> {
+  const { signal, timeoutMs, lease, ifPosition, ...lifetime } = options;
+  const run: Run = async (on) => {
+    const view = on(collection) as Record<"get" | "set" | "delete", (...input: unknown[]) => unknown>;
+    const value = synchronous("next", next(await view.get(...key)));
+    if (value === undefined) view.delete(...key);
+    else view.set(...key, value, { ...lifetime, keepLifetime: true });
+    return value;
+  };
+  return transact(connection, run, { signal, timeoutMs, lease }, (position) => {
+    if ((ifPosition ?? position) === position) return;
+    throw notApplied("condition-failed", "`ifPosition` did not match", { name: connection.names.get(collection) });
+  });
+}

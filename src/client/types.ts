@@ -1,0 +1,151 @@
+import type {
+  Cell,
+  CollectionDefinition,
+  Job,
+  JobInfo,
+  JobState,
+  LeaseOptions,
+  Lifetime,
+  Locks,
+  MapChange,
+  Once,
+  PriorityQueue,
+  PriorityQueueChange,
+  Queue,
+  Range,
+  Ranked,
+  ReplicatedList,
+  ReplicatedMap,
+  ReplicatedSet,
+  SetChange,
+  WorkOptions,
+  WriteOptions,
+  WritesOf,
+  Written,
+} from "../collections/index.ts";
+import type { Handle, Options, Subscription, Wait } from "../env/index.ts";
+import type { AnyMachine, Group, Reset } from "../groups/index.ts";
+
+export type ClientOptions = Readonly<{
+  /** A function is called for each request, so that it can return a renewed token. */
+  token: string | (() => string | Promise<string>);
+}> &
+  Options<{
+    /** The timeout of calls that set none, including resends. Default: 10,000. Maximum: 60,000. */
+    timeoutMs: number;
+    /** `weak` reads need no quorum and may lag, but include all that this client has seen. Default: `strong`. */
+    consistency: "strong" | "weak";
+    /** Default: `node:http` on Node, and the global `fetch` elsewhere. */
+    fetch: typeof fetch;
+  }>;
+
+/** `close` waits for running jobs, releases the client's locks, and ends its watches. */
+export interface Client extends Handle {
+  /** To keep `mosaik` itself out of a bundle, use `import type`, and write `collection<typeof Orders>("orders")`. */
+  collection<D extends CollectionDefinition<unknown>>(
+    definition: D | string,
+  ): D extends CollectionDefinition<infer C> ? Remote<C> : never;
+  machine<M extends AnyMachine>(group: string): RemoteMachine<M>;
+  /**
+   * Writes atomically, provided that no key read through `on` has changed. Otherwise `run` is called again, even if it threw.
+   * Reads do not see the transaction's own writes, so a read of a key that it has written throws `bad-option`.
+   *
+   * @throws `overloaded` if conflicts last until the timeout; `lease-lost`; `condition-failed`
+   */
+  transaction<R>(run: (on: On) => R | Promise<R>, options?: LeaseOptions): Written<R>;
+}
+
+/** A collection's writes, which are sent when the transaction ends, and for a map, its tracked `get`. */
+export type On = <C extends object>(collection: C) => WritesOf<C> & Pick<C, keyof C & TrackedRead<C>>;
+type TrackedRead<C> = C extends { readonly increment: unknown } ? "get" : never;
+
+/** Writes keep their signatures. Reads return promises, and a property such as `size` becomes a method. */
+export type Remote<C> =
+  C extends Queue<infer V, infer Result, infer Progress, infer In>
+    ? RemoteQueue<V, Result, Progress, In>
+    : C extends Locks<infer K>
+      ? RemoteLocks<K>
+      : C extends ReplicatedMap<infer K, infer V, infer In>
+        ? RemoteMap<K, V, In>
+        : C extends PriorityQueue<infer K, infer V, infer In>
+          ? RemotePriorityQueue<K, V, In>
+          : C extends ReplicatedList<infer V, infer In>
+            ? RemoteList<V, In>
+            : C extends ReplicatedSet<infer K>
+              ? RemoteSet<K>
+              : C extends Cell<infer V, infer In>
+                ? RemoteCell<V, In>
+                : C extends Once<infer V, infer In>
+                  ? Reads<Once<V, In>, "get"> & Pick<Once<V, In>, "set">
+                  : never;
+
+type Reads<C, Names extends keyof C> = {
+  readonly [Name in Names]: C[Name] extends (...input: infer I) => infer R
+    ? (...input: I) => Promise<R>
+    : () => Promise<C[Name]>;
+};
+/** `limit` is at most 1,000, which is also the default. Pages are separate reads, so writes in between shift them. */
+export type Page = Options<{ offset: number; limit: number }>;
+/** After a gap, such as a failover, the subscription yields `reset`: clear your copy, because the current entries follow. */
+type Watch<Change, Filter = unknown> = (options?: Wait & Filter) => Subscription<Change | Reset>;
+/** `prefix` selects string keys. The gateway scans the collection for them. */
+type Prefix = Options<{ prefix: string }>;
+type Initial = Options<{ initial: boolean }>;
+
+/** The `leaseMs` option of a write fails with `bad-option`: use `ttlMs` and `touch`. */
+export interface RemoteMap<K, V, In = V>
+  extends Reads<ReplicatedMap<K, V, In>, "get" | "has" | "entry" | "size">,
+    Pick<ReplicatedMap<K, V, In>, "set" | "delete" | "clear" | "touch" | "update"> {
+  increment(this: RemoteMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
+  keys(page?: Page & Prefix): Promise<K[]>;
+  values(page?: Page & Prefix): Promise<V[]>;
+  entries(page?: Page & Prefix): Promise<[K, V][]>;
+  readonly watch: Watch<MapChange<K, V>, Initial & Prefix>;
+}
+
+export interface RemoteSet<K>
+  extends Reads<ReplicatedSet<K>, "has" | "size">,
+    Pick<ReplicatedSet<K>, "add" | "delete" | "clear"> {
+  keys(page?: Page & Prefix): Promise<K[]>;
+  readonly watch: Watch<SetChange<K>, Initial & Prefix>;
+}
+
+export interface RemoteCell<V, In = V>
+  extends Reads<Cell<V, In>, "get" | "entry">,
+    Pick<Cell<V, In>, "set" | "delete" | "update" | "watch"> {}
+
+/** `watch` resumes from its last position after a failover. */
+export interface RemoteList<V, In = V>
+  extends Reads<ReplicatedList<V, In>, "length" | "at" | "changedAt">,
+    Pick<ReplicatedList<V, In>, "push" | "pop" | "shift" | "splice" | "watch"> {
+  values(page?: Page): Promise<V[]>;
+}
+
+export interface RemotePriorityQueue<K, V, In = V>
+  extends Reads<PriorityQueue<K, V, In>, "get" | "size" | "min" | "max">,
+    Pick<PriorityQueue<K, V, In>, "set" | "update" | "delete" | "deleteRange" | "takeMin" | "takeMax"> {
+  range(range?: Range & Page & Options<{ descending: boolean }>): Promise<Ranked<K, V>[]>;
+  readonly watch: Watch<PriorityQueueChange<K, V>, Initial>;
+}
+
+/** The same locks as those of members, with the same order and fencing tokens. */
+export interface RemoteLocks<K> extends Pick<Locks<K>, "acquire" | "tryAcquire" | "run"> {}
+
+export interface RemoteQueue<V, Result = void, Progress = unknown, In = V>
+  extends Reads<Queue<V, Result, Progress, In>, "get" | "counts" | "isPaused">,
+    Pick<Queue<V, Result, Progress, In>, "add" | "cancel" | "retry" | "delete" | "pause" | "resume"> {
+  jobs(state: JobState, page?: Page): Promise<JobInfo<V, Result, Progress>[]>;
+  work(
+    handler: (job: RemoteJob<V, Result, Progress>) => Result | Promise<Result>,
+    options?: WorkOptions<V, Result>,
+  ): Handle;
+}
+
+/** `save` and `finish` can write, but not read. Use `ifPosition` for a condition. */
+export type RemoteJob<V, Result = void, Progress = unknown> = Job<V, Result, Progress>;
+
+export interface RemoteMachine<M extends AnyMachine> {
+  /** Runs at most once. It is not resent after a lost reply, and then fails with `outcome-unknown`. */
+  readonly execute: Group<M>["execute"];
+  readonly query: Group<M>["query"];
+}

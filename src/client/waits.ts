@@ -1,0 +1,49 @@
+import type { LeaseEnv } from "../collections/index.ts";
+import { onceAborted, type Random } from "../env/index.ts";
+
+/** The part of `Env` that a client needs. */
+export type ClientEnv = LeaseEnv & { readonly random: Pick<Random, "below" | "bytes"> };
+
+export function ignore(): undefined {}
+
+export function nowMs(env: ClientEnv): number {
+  return env.clock.monotonicUs() / 1_000;
+}
+
+/** A random delay that doubles with each failure, up to half a second. */
+export function retryDelayMs(env: ClientEnv, failures: number): number {
+  const shortestMs = 1 << Math.min(failures, 8);
+  return shortestMs + env.random.below(shortestMs);
+}
+
+/** Waits until `start` settles the wait. Resolves with `undefined` if the time passes or the signal aborts first. */
+export async function wait<T>(
+  env: ClientEnv,
+  ms: number,
+  signal?: AbortSignal,
+  start?: (resolve: (value?: T) => void, reject: (error: unknown) => void) => void,
+): Promise<T | undefined> {
+  let end!: () => void;
+  const ended = new Promise<T | undefined>((resolve, reject) => {
+    end = () => resolve(undefined);
+    start?.(resolve, reject);
+  });
+  const timer = env.after(Math.max(1, ms), end);
+  const stopListening = onceAborted(signal, end);
+  try {
+    return await ended;
+  } finally {
+    timer.cancel();
+    stopListening();
+  }
+}
+
+/** The promise's result, or `undefined` if the time passes or the signal aborts first. */
+export function within<T>(
+  env: ClientEnv,
+  ms: number,
+  signal: AbortSignal | undefined,
+  promise: Promise<T>,
+): Promise<T | undefined> {
+  return wait<T>(env, ms, signal, (resolve, reject) => promise.then(resolve, reject));
+}

@@ -1,0 +1,132 @@
+import { onceAborted, type Subscription, type Wait } from "../env/index.ts";
+import { untagged } from "../typed-json/index.ts";
+import { checkOptions } from "./checks.ts";
+import type { Connection } from "./connection.ts";
+import type { HttpResponse } from "./gateways.ts";
+import { defined, encode, errorOf } from "./protocol.ts";
+import { type ClientEnv, ignore, retryDelayMs, wait, within } from "./waits.ts";
+
+/** A gateway sends an empty line every two seconds. */
+const SILENCE_MS = 6_000;
+/** How long this client's writes wait for a new watch to open, so that it sees them. */
+const OPENING_MS = 500;
+
+type Filter = { initial?: boolean; since?: number };
+
+/** Connects immediately, but reads only as fast as the application does. The gateway disconnects a reader that falls too far behind. */
+export function watch(connection: Connection, name: string, options: Wait & Filter = {}): Subscription<unknown> {
+  const { signal, ...filter } = checkOptions(options, { signal: true, initial: true, prefix: true, since: true });
+  connection.admit();
+  const stopped = new AbortController();
+  const close = async (): Promise<void> => {
+    stopped.abort();
+    connection.closers.delete(close);
+  };
+  connection.closers.add(close);
+  onceAborted(stopped.signal, onceAborted(signal, close));
+  let onOpen!: (value?: undefined) => void;
+  const later = new Promise<undefined>((resolve) => {
+    onOpen = resolve;
+  });
+  connection.call("write", "", { later, timeoutMs: OPENING_MS, signal: stopped.signal }).catch(ignore);
+  const events = follow(connection, name, filter, stopped.signal, onOpen);
+  const first = events.next();
+  first.catch(close);
+
+  async function* read(): AsyncGenerator<unknown> {
+    try {
+      for (let next = await first; !next.done && !stopped.signal.aborted; next = await events.next()) {
+        subscription.isAfterGap = next.value[1];
+        yield next.value[0];
+      }
+      signal?.throwIfAborted();
+    } finally {
+      await close();
+    }
+  }
+  const reader = read();
+  // A generator's own `return` would wait for the next event.
+  const iterator = { next: () => reader.next(), return: () => close().then(() => reader.return(undefined)) };
+  const subscription = {
+    isAfterGap: false,
+    close,
+    [Symbol.asyncDispose]: close,
+    [Symbol.asyncIterator]: () => iterator,
+  };
+  return subscription;
+}
+
+/** Yields the events of one response after another, until the signal aborts. */
+async function* follow(
+  connection: Connection,
+  name: string,
+  filter: Filter,
+  signal: AbortSignal,
+  onOpen: () => void,
+): AsyncGenerator<[event: unknown, isAfterGap: boolean]> {
+  const { env, gateways, session } = connection;
+  let lastHistory: string | undefined;
+  for (let failures = 0; !signal.aborted; await wait(env, retryDelayMs(env, ++failures), signal)) {
+    const { turn } = gateways;
+    const fields = connection.fields("read");
+    const body = `{"watch":${encode(name, defined(filter))},${JSON.stringify({ ...fields, timeoutMs: SILENCE_MS }).slice(1)}`;
+    const controller = new AbortController();
+    const stopListening = onceAborted(signal, () => controller.abort());
+    try {
+      const { response, error, mayRetry } =
+        (await within(env, SILENCE_MS, signal, gateways.post(body, 0, controller.signal))) ?? {};
+      if (error?.code === "session-expired") session.adopt(fields.history, undefined);
+      else if (error && !mayRetry) throw errorOf(error);
+      if (!response) continue;
+      onOpen();
+      const [kind, history, start] = ["watch", "history", "position"].map(
+        (one) => response.headers.get(`mosaik-${one}`) as string,
+      );
+      const position = Number(start);
+      const isNewHistory = history !== (lastHistory ?? history);
+      let isAfterGap = lastHistory !== undefined;
+      lastHistory = history;
+      session.adopt(fields.history, history);
+      session.observe(history, position);
+      if (kind === "entries") {
+        filter.initial = true;
+        if (isAfterGap) yield [{ type: "reset", position }, true];
+      } else if (kind === "list") {
+        filter.since ??= position;
+        if (isNewHistory) {
+          // Positions of the previous history mean nothing in this one.
+          filter.since = 0;
+          yield [{ type: "reset", position: 0 }, true];
+          continue;
+        }
+      }
+      for await (const line of linesOf(env, response, signal)) {
+        const event = untagged(JSON.parse(line)) as { position: number };
+        if (kind === "list") filter.since = event.position;
+        if (kind !== "value") session.observe(history, event.position);
+        yield [event, isAfterGap];
+        isAfterGap = false;
+      }
+      // A gateway that keeps closing the response must not be asked in a tight loop.
+      failures = 5;
+    } finally {
+      stopListening();
+      controller.abort();
+      if (!signal.aborted) gateways.moveOn(turn);
+    }
+  }
+}
+
+/** Yields the complete lines that are not empty, until the response ends, breaks or stalls. */
+async function* linesOf(env: ClientEnv, { body }: HttpResponse, signal: AbortSignal): AsyncGenerator<string> {
+  const reader = body?.getReader();
+  const decoder = new TextDecoder();
+  for (let rest = ""; reader; ) {
+    const chunk = await within(env, SILENCE_MS, signal, reader.read().catch(ignore));
+    if (!chunk?.value) return;
+    const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop() as string;
+    yield* lines.filter(Boolean);
+  }
+}

@@ -1,0 +1,171 @@
+import { type Job, LeaseHeartbeat, type WorkOptions } from "../collections/index.ts";
+import { type Handle, type MosaikError, onceAborted } from "../env/index.ts";
+import { Attempt, type TakenJob, type WorkerParts } from "./attempt.ts";
+import { check, checkOptions, DELAY_MS, LEASE_MS } from "./checks.ts";
+import type { Connection } from "./connection.ts";
+import { handleOf } from "./handle.ts";
+import { defined, encode, isTransient, randomName } from "./protocol.ts";
+import { retryDelayMs, wait } from "./waits.ts";
+
+/** How long a `close` whose signal has aborted still waits for the group. */
+const HAND_BACK_MS = 1_000;
+
+type Handler = (job: Job<unknown, unknown>) => unknown;
+
+export function startWorker(connection: Connection, name: string, handler: Handler, options: WorkOptions = {}): Handle {
+  const positive = [1, Infinity] as const;
+  check("handler", handler, "function");
+  checkOptions(options, {
+    concurrency: positive,
+    attempts: positive,
+    backoffMs: typeof options?.backoffMs === "function" || DELAY_MS,
+    attemptTimeoutMs: positive,
+    leaseMs: LEASE_MS,
+    onCompleted: "function",
+    onFailed: "function",
+  });
+  connection.admit();
+  const worker = new RemoteWorker(connection, name, handler, { ...options });
+  const closed = worker.run().finally(() => connection.workers.delete(handle.close));
+  const handle: Handle = handleOf(closed, (signal) => worker.close(signal));
+  connection.workers.add(handle.close);
+  return handle;
+}
+
+/** Keeps one `take` in flight, which fetches jobs, renews the worker's lease, and reveals cancellations. */
+class RemoteWorker implements WorkerParts {
+  readonly connection: Connection;
+  readonly name: string;
+  readonly options: WorkOptions;
+  readonly leaseMs: number;
+  readonly ended = new AbortController();
+  readonly fullSinceMs = new Map<string, number>();
+  readonly #handler: Handler;
+  readonly #heartbeat: LeaseHeartbeat;
+  /** The attempts that the group has no final report of. */
+  readonly #attempts = new Set<Attempt>();
+  /** A handler may continue after `finish` has freed its slot, so the next job can have to wait here. */
+  readonly #waiting: Attempt[] = [];
+  #running = 0;
+  #epoch = -1;
+  #isClosing = false;
+  #take: AbortController | undefined;
+
+  constructor(connection: Connection, name: string, handler: Handler, options: WorkOptions) {
+    this.connection = connection;
+    this.name = name;
+    this.options = options;
+    this.leaseMs = options.leaseMs ?? 15_000;
+    this.#handler = handler;
+    // It only measures the lease, because `take` renews it.
+    this.#heartbeat = new LeaseHeartbeat({
+      env: connection.env,
+      renew: async () => false,
+      onSilent: () => this.#loseJobs(),
+    });
+  }
+
+  get isHeld(): boolean {
+    return this.#epoch === this.connection.session.epoch && !this.#heartbeat.isOver(this.leaseMs);
+  }
+
+  /** Resolves when the worker has stopped, with the error if it could not continue. */
+  async run(): Promise<MosaikError | undefined> {
+    const { connection, leaseMs, name } = this;
+    const { env, session } = connection;
+    const { concurrency, attempts } = this.options;
+    let [worker, after, failures] = ["", 0, 0];
+    let failure: MosaikError | undefined;
+    while (!failure && !this.ended.signal.aborted) {
+      const { epoch } = session;
+      if (epoch !== this.#epoch) {
+        this.#loseJobs();
+        [worker, after, this.#epoch] = [randomName(env), 0, epoch];
+      }
+      const stop = this.#isClosing;
+      const isLast = stop && this.#attempts.size === 0;
+      // The lease must outlast three waits and a failover.
+      const waitMs = isLast ? 0 : Math.floor(leaseMs / 6);
+      this.#take = new AbortController();
+      const { signal } = this.#take;
+      try {
+        const text = encode(name, "take", defined({ worker, after, waitMs, stop, concurrency, attempts, leaseMs }));
+        const options = { waitMs, leaseMs, epoch, signal, timeoutMs: isLast ? undefined : Infinity, isInternal: true };
+        const { result, sent } = await connection.call<{ jobs: TakenJob[]; running: string[] }>("take", text, options);
+        this.#heartbeat.record(sent);
+        // The reply is too old to prove that the jobs are still this worker's.
+        if (!this.isHeld) continue;
+        if (this.#heartbeat.held.ms > leaseMs) this.#heartbeat.held.add(leaseMs);
+        for (const job of result.jobs) {
+          after = Math.max(after, job.token);
+          this.#accept(job);
+        }
+        const running = new Set(result.running);
+        for (const attempt of this.#attempts) attempt.verify(running);
+        this.#startJobs();
+        if (isLast && this.#attempts.size === 0) break;
+        if (!stop) failures = 0;
+      } catch (error) {
+        if (isLast) break;
+        if (!signal.aborted && !isTransient(error)) failure = error as MosaikError;
+        failures++;
+      }
+      // A `take` that stops the worker may return without waiting.
+      if (failures || stop) await wait(env, retryDelayMs(env, ++failures), signal);
+    }
+    if (failure) console.error(`mosaik: a worker of ${name} has stopped`, failure);
+    this.ended.abort();
+    this.#heartbeat.stop();
+    for (const attempt of this.#attempts) attempt.handBack(failure);
+    return failure;
+  }
+
+  async close(signal: AbortSignal): Promise<void> {
+    const { env } = this.connection;
+    this.#isClosing = true;
+    this.#take?.abort();
+    this.#startJobs();
+    const stopWithin = async (ms: number): Promise<void> => {
+      await wait(env, ms, this.ended.signal);
+      this.ended.abort();
+      this.#take?.abort();
+    };
+    onceAborted(signal, () => {
+      for (const attempt of this.#attempts) attempt.handBack();
+      void stopWithin(HAND_BACK_MS);
+    });
+    await Promise.all([...this.#attempts].map(({ returned }) => returned));
+    // Without the last reports, the group ends the worker's lease.
+    await stopWithin(this.leaseMs);
+  }
+
+  #accept(job: TakenJob): void {
+    const attempt = new Attempt(this, job);
+    this.#attempts.add(attempt);
+    this.#waiting.push(attempt);
+    void attempt.report().then(() => {
+      this.#attempts.delete(attempt);
+      if (this.#isClosing && this.#attempts.size === 0) this.#take?.abort();
+    });
+  }
+
+  #startJobs(): void {
+    while (this.#isClosing || this.#running < (this.options.concurrency ?? 1)) {
+      const attempt = this.#waiting.shift();
+      if (!attempt) return;
+      if (this.#isClosing || !this.isHeld) attempt.handBack();
+      this.#running++;
+      void attempt.run(this.#handler);
+      void attempt.returned.then(() => {
+        this.#running--;
+        this.#startJobs();
+      });
+    }
+  }
+
+  #loseJobs(): void {
+    this.#heartbeat.held.remove(this.leaseMs);
+    for (const attempt of this.#waiting) attempt.handBack();
+    for (const attempt of this.#attempts) attempt.lose();
+  }
+}
