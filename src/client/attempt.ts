@@ -27,6 +27,8 @@ export interface WorkerParts {
   readonly ended: AbortController;
   /** When each job first got `group-full`, by its `idempotencyKey`. */
   readonly fullSinceMs: Map<string, number>;
+  /** Stops the worker, so that the group gives its jobs to others once the lease has expired. */
+  end(failure: MosaikError): void;
 }
 
 /** The errors of `postpone`, with their delays. */
@@ -108,7 +110,7 @@ export class Attempt {
   async report(): Promise<void> {
     await this.returned;
     this.#timer?.cancel();
-    await (async () => this.#ending?.())().catch(ignore);
+    await this.#ending?.();
   }
 
   /** Aborts the attempt if the group has ended it. While a `finish` is in flight, its answer decides. */
@@ -207,10 +209,10 @@ export class Attempt {
     }
   }
 
-  async #fail(error: unknown, more: { reason?: string; isTimeout?: true } = {}): Promise<unknown> {
+  async #fail(error: unknown, more: { reason?: string; isTimeout?: true } = {}): Promise<void> {
     const { backoffMs, onFailed } = this.#worker.options;
     let delayMs = postponed.get(error as object) ?? this.#delayIfFull(error);
-    if (delayMs !== undefined) return this.#free({ postpone: true, delayMs });
+    if (delayMs !== undefined) return void (await this.#free({ postpone: true, delayMs }));
     const isLastAttempt = this.#isLast || isRejection(error) || "reason" in more;
     try {
       if (backoffMs !== undefined && !isLastAttempt) {
@@ -221,10 +223,9 @@ export class Attempt {
     } catch (cause) {
       logCallbackError(cause);
     }
-    const hasCounted = await this.#free({ ...describeFailure(error), delayMs, ...more }).catch(ignore);
+    const hasCounted = await this.#free({ ...describeFailure(error), delayMs, ...more });
     if (hasCounted || MosaikError.is(this.#job.signal.reason, "lease-lost"))
       this.#notify(onFailed, error, { isLastAttempt });
-    return undefined;
   }
 
   #delayIfFull(error: unknown): number | undefined {
@@ -240,7 +241,11 @@ export class Attempt {
   /** Frees the slot. @returns whether the attempt still counted */
   #free(options: object): Promise<unknown> {
     // If the details are rejected, the slot must not stay occupied.
-    return this.#send(this.#encode("fail", defined(options))).catch(() => this.#send(this.#encode("fail", {})));
+    return this.#send(this.#encode("fail", defined(options)))
+      .catch(() => this.#send(this.#encode("fail", {})))
+      .catch((error) => {
+        if (!isTransient(error)) this.#worker.end(error);
+      });
   }
 
   #encode(method: string, options: object): string {

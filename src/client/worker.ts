@@ -49,6 +49,7 @@ class RemoteWorker implements WorkerParts {
   #running = 0;
   #epoch = -1;
   #isClosing = false;
+  #failure: MosaikError | undefined;
   #take: AbortController | undefined;
 
   constructor(connection: Connection, name: string, handler: Handler, options: WorkOptions) {
@@ -75,8 +76,7 @@ class RemoteWorker implements WorkerParts {
     const { env, session } = connection;
     const { concurrency, attempts } = this.options;
     let [worker, after, failures] = ["", 0, 0];
-    let failure: MosaikError | undefined;
-    while (!failure && !this.ended.signal.aborted) {
+    while (!this.ended.signal.aborted) {
       const { epoch } = session;
       if (epoch !== this.#epoch) {
         this.#loseJobs();
@@ -107,14 +107,15 @@ class RemoteWorker implements WorkerParts {
         if (!stop) failures = 0;
       } catch (error) {
         if (isLast) break;
-        if (!signal.aborted && !isTransient(error)) failure = error as MosaikError;
+        if (!signal.aborted && !isTransient(error)) this.end(error as MosaikError);
         failures++;
       }
       // A `take` that stops the worker may return without waiting.
       if (failures || stop) await wait(env, retryDelayMs(env, ++failures), signal);
     }
+    const failure = this.#failure;
     if (failure) console.error(`mosaik: a worker of ${name} has stopped`, failure);
-    this.ended.abort();
+    this.end();
     this.#heartbeat.stop();
     for (const attempt of this.#attempts) attempt.handBack(failure);
     return failure;
@@ -127,8 +128,7 @@ class RemoteWorker implements WorkerParts {
     this.#startJobs();
     const stopWithin = async (ms: number): Promise<void> => {
       await wait(env, ms, this.ended.signal);
-      this.ended.abort();
-      this.#take?.abort();
+      this.end();
     };
     onceAborted(signal, () => {
       for (const attempt of this.#attempts) attempt.handBack();
@@ -137,6 +137,12 @@ class RemoteWorker implements WorkerParts {
     await Promise.all([...this.#attempts].map(({ returned }) => returned));
     // Without the last reports, the group ends the worker's lease.
     await stopWithin(this.leaseMs);
+  }
+
+  end(failure?: MosaikError): void {
+    if (!this.ended.signal.aborted) this.#failure = failure;
+    this.ended.abort();
+    this.#take?.abort();
   }
 
   #accept(job: TakenJob): void {

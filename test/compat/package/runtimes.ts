@@ -10,10 +10,33 @@ const WORKS = /^replicated\n$/;
 const NO_FSYNC = /^create failed: .*permission model disables `fsync`.*\(storage-failed\)/;
 const FILES = ["--allow-fs-read=*", "--allow-fs-write=*"];
 
+type Program = readonly [npmName: string, version: string, file: string];
+const BUN: Program = [`@oven/bun-${platform}-${arch === "arm64" ? "aarch64" : arch}`, "1.5.0", "bin/bun"];
+const WORKERD: Program = [
+  `@cloudflare/workerd-${platform}-${arch === "x64" ? "64" : arch}`,
+  "1.20261211.1",
+  "bin/workerd",
+];
+
+function client(name: string, [npmName, version, file]: Program): Trial {
+  return {
+    name: `client in ${name}`,
+    async run({ folder, pack }) {
+      const program = join(npmPackage(npmName, version), "node_modules", npmName, file);
+      const project = await copyProject("client", folder);
+      await installWithNpm(project, pack);
+      const { stdout, stderr } = await run(project, process.execPath, ["main.mjs", name, program], {
+        DO_NOT_TRACK: "1",
+      });
+      match(stdout, /^(1 1 sent\n){2}$/, stdout + stderr);
+    },
+  };
+}
+
 /** @param runs - the arguments of the runtime, and what `cluster.mjs` then prints */
 function runtime(
   name: string,
-  [npmName, version, file]: readonly [name: string, version: string, file: string],
+  [npmName, version, file]: Program,
   runs: readonly (readonly [args: readonly string[], printed: RegExp])[],
 ): Trial {
   return {
@@ -29,14 +52,12 @@ function runtime(
 }
 
 export const RUNTIMES: readonly Trial[] = [
-  runtime(
-    "Bun",
-    [`@oven/bun-${platform}-${arch === "arm64" ? "aarch64" : arch}`, "1.5.0", "bin/bun"],
-    [
-      [["cluster.mjs"], WORKS],
-      [["cluster.mjs", "data"], WORKS],
-    ],
-  ),
+  client("bun", BUN),
+  client("workerd", WORKERD),
+  runtime("Bun", BUN, [
+    [["cluster.mjs"], WORKS],
+    [["cluster.mjs", "data"], WORKS],
+  ]),
   runtime(
     "Deno",
     [`@deno/${platform}-${arch}${platform === "linux" ? "-glibc" : ""}`, "2.9.6", "deno"],

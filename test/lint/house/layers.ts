@@ -34,7 +34,6 @@ const LAYERS: Readonly<Record<string, number>> = {
   http: 5.5,
   gateway: 5.6,
   client: 6,
-  http: 6,
   sim: 6,
   testing: 6,
   cli: 6.2,

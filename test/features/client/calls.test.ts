@@ -1,0 +1,206 @@
+import { deepEqual, equal, notEqual, ok, rejects, throws } from "node:assert/strict";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import { connect } from "../../../src/client/index.ts";
+import { openClient } from "../../../src/client/internal/index.ts";
+import { type Director, simulate } from "../../../src/sim/simulate.ts";
+import { simulatedGateway } from "../../support/gateway.ts";
+import type { Counter } from "../../support/groups/nodes.ts";
+import { outcomeOf, times } from "../queues/setup.ts";
+import {
+  delivered,
+  fromProxy,
+  frozen,
+  Log,
+  refused,
+  replyLost,
+  resultOf,
+  Stock,
+  Things,
+  token,
+  withClient,
+} from "./setup.ts";
+
+withClient("calls of one tick share requests, keep their order, and leave no timer", async (client, shop) => {
+  const stock = client.collection(Stock);
+  deepEqual(
+    await Promise.all(times(1_100, () => resultOf(stock.increment("n")))),
+    times(1_100, (at) => at + 1),
+  );
+  await Promise.all(times(5, () => stock.get("n")));
+  deepEqual(
+    shop.requests.map(({ body }) => JSON.parse(body).calls.length),
+    [1_024, 76, 5],
+  );
+  equal(shop.timers.size, 0);
+});
+
+withClient("batching makes no request or reply too large", async (client) => {
+  const [things, value] = [client.collection(Things), "€".repeat(280_000)];
+  await Promise.all(times(3, () => things.set("large", value)));
+  ok((await Promise.all(times(6, () => things.get("large")))).every((one) => one === value));
+});
+
+withClient("a write is resent unchanged and applies once, and reads do not wait for it", async (client, shop) => {
+  const stock = client.collection(Stock);
+  shop.next.push(refused, replyLost, fromProxy(502), frozen);
+  const writing = resultOf(stock.increment("n"));
+  await shop.nodes.sleep(1_000);
+  equal(await shop.nodes.within(100, stock.get("n")), 1);
+  deepEqual([await writing, await stock.get("n")], [1, 1]);
+  equal(new Set(shop.requests.map(({ body }) => body).filter((body) => body.includes("increment"))).size, 1);
+  notEqual(shop.requests[0]?.url, shop.requests[1]?.url);
+});
+
+withClient("a write that was reported as not applied is never sent again", async (client, shop) => {
+  const log = client.collection(Log);
+  shop.route = refused;
+  const [hasty, patient] = [log.push("hasty", { timeoutMs: 100 }), log.push("patient")];
+  await rejects(hasty, { code: "group-offline", outcome: "not-applied" });
+  shop.route = delivered;
+  shop.next.push(replyLost);
+  await patient;
+  deepEqual(await log.values(), ["patient"]);
+});
+
+withClient("after a lost reply, no error claims that the write was not applied", async (client, shop) => {
+  const log = client.collection(Log);
+  shop.next.push(replyLost, fromProxy(401), replyLost);
+  shop.route = refused;
+  await rejects(log.push("a"), { code: "not-allowed", outcome: "unknown" });
+  await rejects(log.push("b"), { code: "outcome-unknown", outcome: "unknown" });
+  equal(shop.timers.size, 0);
+});
+
+withClient("an abandoned write does not overtake a later one", async (client, shop) => {
+  const stock = client.collection(Stock);
+  shop.next.push(frozen);
+  await rejects(stock.set("n", 1, { timeoutMs: 100 }), { code: "outcome-unknown" });
+  const abandoned = shop.requests.at(-1);
+  await stock.set("n", 2);
+  const late = simulatedGateway({ group: shop.group, collections: [Stock], token });
+  await late.fetch("", { body: `${abandoned?.body}`, headers: { authorization: `Bearer ${token}` } });
+  await rejects(stock.set("n", 3, { signal: AbortSignal.abort(new Error("stop")) }), /stop/);
+  equal(await stock.get("n"), 2);
+});
+
+withClient("short timeouts still leave a frozen gateway", async (_client, shop) => {
+  const stock = shop.connect({ timeoutMs: 200 }).collection(Stock);
+  await stock.set("n", 1);
+  shop.freezeCurrent();
+  deepEqual([await outcomeOf(stock.get("n")), await stock.get("n")], ["group-offline", 1]);
+});
+
+withClient("writes succeed with a wrong clock, after a long pause, and in a new history", async (client, shop) => {
+  const stock = client.collection(Stock);
+  shop.skewMs = 3_600_000;
+  await stock.increment("n");
+  await shop.nodes.sleep(150_000);
+  shop.next.push(replyLost);
+  equal(await resultOf(stock.increment("n")), 2);
+  await shop.start();
+  equal(await resultOf(stock.increment("n")), 1);
+});
+
+withClient("a process that thaws does not resend an old write", async (client, shop) => {
+  shop.next.push((deliver, request) => {
+    shop.skewMs = 600_000;
+    return replyLost(deliver, request);
+  });
+  await rejects(client.collection(Stock).increment("n"), { code: "outcome-unknown" });
+  equal(shop.requests.length, 1);
+});
+
+withClient("a weak read asks for what the client has seen", async (_client, shop) => {
+  const stock = shop.connect({ consistency: "weak" }).collection(Stock);
+  const { position } = await stock.set("n", 1);
+  await stock.get("n");
+  equal(JSON.parse(`${shop.requests[1]?.body}`).atLeast, position);
+  await shop.start();
+  equal(await stock.get("n"), undefined);
+});
+
+withClient("a transaction runs again after a conflict, even if it threw, and after a restart", async (client, shop) => {
+  const [stock, seen] = [client.collection(Stock), [] as unknown[]];
+  await client.transaction(async (on) => {
+    const runs = seen.push(await on(stock).get("n"));
+    if (runs === 1) await shop.start();
+    else if (runs < 4) await stock.increment("n");
+    if (runs === 2) throw new Error("a stale read");
+    on(stock).set("runs", runs);
+    throws(() => on(stock).get("runs"), { code: "bad-option" });
+  });
+  deepEqual([seen, await stock.get("runs")], [[undefined, undefined, 1, 2], 4]);
+  const contended = client.transaction(async (on) => stock.increment("n", await on(stock).get("n")), {
+    timeoutMs: 200,
+  });
+  await rejects(contended, { code: "overloaded", outcome: "not-applied" });
+});
+
+withClient("a state machine's command is resent only if it has not arrived", async (client, shop) => {
+  const counter = client.machine<typeof Counter>("counter");
+  shop.next.push(refused, delivered, replyLost);
+  equal(await resultOf(counter.execute({ add: 1 }, {})), 1);
+  await rejects(counter.execute({ add: 1 }), { code: "outcome-unknown" });
+  equal(await resultOf(counter.query("value", { consistency: "strong", timeoutMs: 500 })), 2);
+});
+
+test("open calls are limited", async () => {
+  const stock = connect("http://127.0.0.1/", { token, fetch: () => new Promise(() => {}) }).collection(Stock);
+  const controller = new AbortController();
+  const calls = times(16_385, () => outcomeOf(stock.set("a", 1, { signal: controller.signal })));
+  controller.abort("aborted");
+  deepEqual((await Promise.all(calls)).slice(-2), ["aborted", "overloaded"]);
+  equal(await outcomeOf(stock.set("a", 1, { signal: controller.signal })), "aborted");
+});
+
+withClient("`close` finishes the open calls", async (client, shop) => {
+  const stock = client.collection(Stock);
+  const calls = [stock.set("a", 1), stock.update("b", () => 2)];
+  await client.close();
+  deepEqual(Object.fromEntries(shop.group.collection(Stock)), { a: 1, b: 2 });
+  await Promise.all(calls);
+  await rejects(stock.get("a"), { code: "closed" });
+});
+
+withClient("no error contains the token", async (client, shop) => {
+  const isClean = (error: unknown): boolean => !inspect(error, { depth: 9 }).includes(token);
+  await rejects(
+    shop
+      .connect({ token: async () => `${token}x` })
+      .collection(Stock)
+      .size(),
+    { code: "not-allowed" },
+  );
+  await rejects(
+    shop
+      .connect({ token: () => `${token}\n` })
+      .collection(Stock)
+      .size(),
+    isClean,
+  );
+  shop.route = () => Promise.reject(new Error(`cannot send Bearer ${token}`));
+  await rejects(client.collection(Stock).size(), isClean);
+  throws(() => connect(`http://user:${token}@127.0.0.1/`, { token }), isClean);
+});
+
+test("`connect` rejects bad options", () => {
+  for (const url of [[], "127.0.0.1:8080", undefined]) throws(() => connect(url as never, { token }), /`url`/);
+  for (const options of [{ token: "" }, { timeoutMs: 60_001 }, { timeout: 1 }, { consistency: "eventual" }]) {
+    throws(() => connect("http://127.0.0.1/", { token, ...options } as never), {
+      details: { option: Object.keys(options)[0] },
+    });
+  }
+});
+
+test("the client runs under `simulate`", () =>
+  simulate(
+    async (sim) => {
+      const group = (await sim.node("ada")).network.collections.join("shop", { expect: 1 });
+      const gateway = simulatedGateway({ group, collections: [Stock], token });
+      const env = (sim as Director).simulation.world.env("client");
+      const stock = openClient(env, "http://127.0.0.1/", { token, fetch: gateway.fetch }).collection(Stock);
+      equal(await resultOf(stock.update("n", () => 1)), 1);
+    },
+    { seeds: 1 },
+  ));

@@ -1,0 +1,41 @@
+// Both transports on real sockets.
+import { deepEqual, equal, rejects } from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test } from "node:test";
+import { connect as withFetch } from "../../../src/client/index.ts";
+import { connect as withHttp } from "../../../src/client/node/index.ts";
+import { gateway } from "../../../src/gateway/index.ts";
+import { Network } from "../../../src/index.ts";
+import { Log, take, token } from "./setup.ts";
+
+for (const [name, connect] of Object.entries({ fetch: withFetch, "node:http": withHttp })) {
+  test(`${name} follows no redirect, survives a broken reply, and streams a watch`, async (context) => {
+    const network = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
+    const served = gateway({ group: network.collections.join("shop", { expect: 1 }), collections: [Log], token });
+    const paths = new Set<unknown>();
+    const faults: RequestListener[] = [
+      (_request, response) => response.writeHead(307, { location: "/elsewhere" }).end(),
+      (_request, response) => response.write('{"answers":', () => response.destroy()),
+    ];
+    const server = createServer((request, response) => {
+      paths.add(request.url);
+      (faults.shift() ?? served)(request, response);
+    }).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`, { token });
+    context.after(async () => {
+      await client.close();
+      server.close().closeAllConnections();
+      await served.close();
+      await network.close();
+    });
+    const [log, value] = [client.collection(Log), "€".repeat(100_000)];
+    const { position } = await log.push(value);
+    equal(await log.at(0), value);
+    deepEqual(await take(log.watch({ since: 0 }), 1), [{ type: "insert", index: 0, value, position }]);
+    await rejects(client.collection<typeof Log>("hidden").length(), { code: "not-allowed" });
+    deepEqual([...paths], ["/"]);
+  });
+}

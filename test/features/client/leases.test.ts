@@ -1,0 +1,115 @@
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { mock } from "node:test";
+import { codeOf, Held, LEASE, soon, summary, times } from "../queues/setup.ts";
+import { Doors, delivered, fromProxy, Jobs, refused, replyLost, resultOf, Stock, withClient } from "./setup.ts";
+
+withClient("the shortest leases survive a frozen gateway, and `close` waits for the job", async (client, shop) => {
+  const [jobs, held] = [client.collection(Jobs), new Held<string, unknown>()];
+  const lease = await client.collection(Doors).acquire("front", LEASE);
+  jobs.work(held.handler, LEASE);
+  await jobs.add("a", { id: "a" });
+  await soon(shop.nodes, () => held.all.length === 1);
+  shop.freezeCurrent();
+  await shop.nodes.sleep(10_000);
+  const closing = client.close();
+  await shop.nodes.sleep(20_000);
+  ok(lease.isHeld && held.at(0).job.isHeld);
+  held.at(0).resolve(await client.collection(Stock).set("n", 1));
+  await shop.nodes.within(500, closing);
+  deepEqual([summary(shop.group.collection(Jobs), "a"), shop.group.collection(Doors).holders("front")], ["done 1", []]);
+  deepEqual([codeOf(lease.signal.reason), shop.timers.size], ["closed", 0]);
+});
+
+withClient("a disconnected client gives up its lock before another gets it", async (client, shop) => {
+  const running = client.collection(Doors).run("front", async ({ signal }) => {
+    shop.route = refused;
+    await shop.group.collection(Doors).acquire("front");
+    ok(signal.aborted);
+  });
+  await rejects(running, (error: Error) => codeOf(error) === "lease-lost" && error.cause === undefined);
+  equal(shop.timers.size, 0);
+});
+
+withClient("a suspended client loses its lease, even if its monotonic clock stood still", async (client, shop) => {
+  const lease = await client.collection(Doors).acquire("front");
+  shop.skewMs = 14_000;
+  equal(await resultOf(client.collection(Stock).set("n", 1, { lease })), false);
+  equal(codeOf(lease.signal.reason), "lease-lost");
+  await rejects(shop.connect().collection(Stock).set("n", 1, { lease }), { code: "bad-option" });
+});
+
+withClient("later writes do not keep a lock alive whose release or grant was lost", async (_client, shop) => {
+  const client = shop.connect({ timeoutMs: 200 });
+  const holders = (): number => ["front", "back"].flatMap((key) => shop.group.collection(Doors).holders(key)).length;
+  const lease = await client.collection(Doors).acquire("front");
+  shop.next.push(replyLost);
+  shop.route = refused;
+  await rejects(client.collection(Doors).tryAcquire("back"), { code: "outcome-unknown" });
+  await lease.release();
+  await shop.nodes.sleep(1_000);
+  equal(holders(), 2);
+  shop.route = delivered;
+  await client.collection(Stock).set("n", 1);
+  await soon(shop.nodes, () => holders() === 0);
+});
+
+withClient("a restart ends leases, and waiters and workers continue", async (client, shop) => {
+  const [doors, jobs, held] = [client.collection(Doors), client.collection(Jobs), new Held<string, unknown>()];
+  const lease = await doors.acquire("front");
+  const waiting = doors.acquire("front");
+  jobs.work(held.handler, { concurrency: 2 });
+  await jobs.add("old");
+  await soon(shop.nodes, () => held.all.length === 1);
+  await shop.start();
+  await jobs.add("new");
+  ok((await shop.nodes.within(3_000, waiting)).isHeld);
+  await soon(shop.nodes, () => held.all.length === 2);
+  deepEqual(
+    [lease, held.at(0).job].map(({ signal }) => codeOf(signal.reason)),
+    ["lease-lost", "lease-lost"],
+  );
+});
+
+withClient("a worker that was disconnected aborts its job, and works again", async (client, shop) => {
+  const [jobs, held, failures] = [client.collection(Jobs), new Held<string, unknown>(), [] as string[]];
+  jobs.work(held.handler, { ...LEASE, onFailed: (_job, error) => failures.push(codeOf(error)) });
+  await jobs.add("a", { id: "a" });
+  await soon(shop.nodes, () => held.all.length === 1);
+  shop.route = refused;
+  await soon(shop.nodes, () => held.at(0).job.signal.aborted, 4_600);
+  await shop.nodes.sleep(70_000);
+  shop.route = delivered;
+  await soon(shop.nodes, () => held.all.length === 2 && failures.length > 0);
+  deepEqual([failures, held.at(1).job.attempt], [["lease-lost"], 2]);
+});
+
+withClient("jobs run once and within `concurrency` while replies get lost", async (client, shop) => {
+  const [jobs, stock] = [client.collection(Jobs), client.collection(Stock)];
+  shop.route = (deliver, request) => (shop.requests.length % 3 === 0 ? replyLost : delivered)(deliver, request);
+  await Promise.all(times(30, () => jobs.add("a")));
+  let [started, ended, runningMax] = [0, 0, 0];
+  jobs.work(
+    async (job) => {
+      runningMax = Math.max(runningMax, ++started - ended);
+      await job.save(1, (on) => on(stock).increment("saved"));
+      await job.finish((on) => on(stock).increment("finished"));
+      await shop.nodes.sleep(100);
+      ended++;
+    },
+    { concurrency: 4 },
+  );
+  await soon(shop.nodes, () => ended === 30, 20_000);
+  deepEqual([started, runningMax, await stock.values()], [30, 4, [30, 30]]);
+});
+
+withClient("a worker that cannot report stops with the error, instead of keeping its job", async (client, shop) => {
+  const logged = mock.method(console, "error", () => {});
+  try {
+    await client.collection(Jobs).add("a");
+    shop.route = (deliver, request) => (request.body.includes('"seq"') ? fromProxy(403) : delivered)(deliver, request);
+    equal(codeOf(await client.collection(Jobs).work(() => {}).closed), "not-allowed");
+    equal(logged.mock.callCount(), 1);
+  } finally {
+    logged.mock.restore();
+  }
+});
