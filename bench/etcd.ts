@@ -21,6 +21,8 @@ export interface Etcd {
   readonly name: string;
   readonly client: Part;
   readonly servers: readonly ChildProcess[];
+  /** The client URL of each of `servers`. */
+  readonly urls: readonly string[];
   /** Starts a client for the collection operations in a separate process. */
   keys(): Promise<Part>;
   /** Asks each of `servers` whether it is the leader. */
@@ -55,7 +57,8 @@ export async function startEtcd(hosts: Hosts): Promise<Etcd> {
     await client.call("ready");
     const keys = (): Promise<Part> => hosts.start().make("etcd", "EtcdKeys", options);
     const leaders = (): Promise<boolean[]> => Promise.all(options.hosts.map(isLeader));
-    return { name: `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`, client, servers: members, keys, leaders, stop };
+    const name = `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`;
+    return { name, client, servers: members, urls: options.hosts, keys, leaders, stop };
   } catch (error) {
     await stop();
     throw error;

@@ -18,6 +18,7 @@ import { discovery } from "./discovery.ts";
 import { groupDurable, reads } from "./durable.ts";
 import { failover } from "./failover.ts";
 import { formation } from "./formation.ts";
+import { gateway, MEMBER, OBSERVER } from "./gateway.ts";
 import { groupMemory } from "./group-memory.ts";
 import {
   acrossStarts,
@@ -63,6 +64,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["rpc", { run: rpc, peers: [NATS, RAW_TLS] }],
   ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK, ETCD], takesBuild: true }],
   ["steady", { run: steady, peers: [ETCD, REDIS_REPLICATED], takesBuild: true }],
+  ["gateway", { run: gateway, peers: [MEMBER, REDIS_REPLICATED, ETCD, OBSERVER] }],
   ["web-app", { run: webApp, peers: [], takesBuild: true }],
   ["jobs", { run: jobs, peers: [BULLMQ] }],
   ["failover", { run: failover, peers: [RAW_TLS] }],

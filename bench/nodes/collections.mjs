@@ -54,6 +54,15 @@ export class CollectionsNode extends Keyed {
     return nowUs();
   }
 
+  /** Opens a gateway. Its modules load only here, because older builds lack it. @returns its URL */
+  async serve(token) {
+    const [{ gateway }, { createServer }] = await Promise.all([built("gateway.js"), import("node:http")]);
+    const calls = gateway({ group: this.#group, collections: [Texts], token });
+    const server = createServer({ keepAliveTimeout: 60_000 }, calls);
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    return `http://127.0.0.1:${server.address().port}/`;
+  }
+
   isLeader() {
     return this.#group.isLeader;
   }
