@@ -3,6 +3,8 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { DEFAULT_EXPECT } from "../../../src/cli/run-member.ts";
+import { post, TOKEN } from "../../features/cli/serve-kit.ts";
 import { ask, Cluster, check, type Member, untilReady, untilVoters } from "./members.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
@@ -89,6 +91,7 @@ const checkout = readObjects("examples/kubernetes/checkout.yaml");
 const autoscaler = checkout.get("HorizontalPodAutoscaler checkout");
 const visits = readObjects("examples/kubernetes/visits.yaml");
 const compose = at(parseYaml(read("examples/compose/compose.yaml")), "services.visits");
+const shop = readObjects("examples/serve/kubernetes.yaml");
 const unit = readUnit("examples/systemd/orders.service");
 
 async function end(member: Member): Promise<void> {
@@ -101,8 +104,9 @@ describe("the manifests fit together", () => {
     ["orders", orders, orders.get("StatefulSet orders")],
     ["checkout", checkout, checkout.get("StatefulSet checkout")],
     ["visits", visits, visits.get("Deployment visits")],
+    ["shop", shop, shop.get("StatefulSet shop")],
   ] as const) {
-    it(`kubernetes/${name}.yaml`, () => {
+    it(`Kubernetes: ${name}`, () => {
       const [peers, clients] = [objects.get(`Service ${name}`), objects.get(`Service ${name}-http`)];
       equal(at(peers, "spec.clusterIP"), "None");
       equal(at(peers, "spec.publishNotReadyAddresses"), "true");
@@ -127,14 +131,15 @@ describe("the manifests fit together", () => {
       equal(env["MOSAIK_BOOTSTRAP"], `${name}:7000`);
       equal(env["MOSAIK_LISTEN"], "[::]:7000");
       for (const service of [peers, clients]) equal(at(service, "spec.ipFamilyPolicy"), "PreferDualStack");
-      equal(env["MOSAIK_EXPECT"], at(pods, "spec.replicas") ?? at(autoscaler, "spec.minReplicas"));
-      equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), "/readyz?group=visits");
+      const [expect, group] = objects === shop ? [`${DEFAULT_EXPECT}`, name] : [env["MOSAIK_EXPECT"], "visits"];
+      equal(expect, at(pods, "spec.replicas") ?? at(autoscaler, "spec.minReplicas"));
+      equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), `/readyz?group=${group}`);
       equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
     });
   }
 
   it("a StatefulSet starts all at once, and its members are on their volumes; a Deployment's are in memory", () => {
-    for (const [name, objects] of Object.entries({ orders, checkout })) {
+    for (const [name, objects] of Object.entries({ orders, checkout, shop })) {
       const set = objects.get(`StatefulSet ${name}`);
       equal(at(set, "spec.serviceName"), name);
       equal(at(set, "spec.podManagementPolicy"), "Parallel");
@@ -229,10 +234,11 @@ describe("the pods run without privileges", () => {
   const member = at(orders.get("StatefulSet orders"), "spec.template");
   const restore = readObjects("examples/kubernetes/restore.yaml").get("Pod orders-restore");
   const scaled = at(checkout.get("StatefulSet checkout"), "spec.template");
-  const pods = [member, scaled, restore, at(visits.get("Deployment visits"), "spec.template")];
+  const server = at(shop.get("StatefulSet shop"), "spec.template");
+  const pods = [member, server, scaled, restore, at(visits.get("Deployment visits"), "spec.template")];
 
   it("they meet the `restricted` Pod Security Standard, which a careless pod does not", () => {
-    deepEqual(pods.map(violationsOf), [[], [], [], []]);
+    deepEqual(pods.map(violationsOf), [[], [], [], [], []]);
     const careless = {
       spec: { hostPID: "true", containers: [{ name: "a" }], volumes: [{ name: "a", hostPath: { path: "/" } }] },
     };
@@ -295,6 +301,28 @@ describe("members run with the environment of their manifest", () => {
     equal(await ask(bob.url, "POST"), "200 1");
     await Promise.all([end(bob), end(cyd)]);
     equal(await ask(ada.url, "POST"), "200 2");
+  });
+
+  it("`mosaik serve`: Compose and Kubernetes run the same command, and one server may be down", async () => {
+    const set = shop.get("StatefulSet shop");
+    const command = at(set, `${CONTAINER}.command`) as string[];
+    const [shared = ""] = read("examples/serve/compose.yaml").replace(" &server", "").split("\nservices:");
+    const server = at(parseYaml(shared), "x-server");
+    deepEqual(at(server, "command"), command);
+    const names = (env: unknown) => new Set(Object.keys(env as Variables).map((name) => name.replace(/_FILE$/, "")));
+    deepEqual(names(at(server, "environment")), names(variablesOf(set)));
+
+    await using cluster = await Cluster.of({ ...variablesOf(set), MOSAIK_HTTP_TOKEN: TOKEN }, "src/cli/index.ts");
+    const args = command.slice(1).map((word) => word.replace("[::]:8080", "127.0.0.1:0"));
+    const servers = await Promise.all([1, 2, 3].map((number) => cluster.start(number, "shop", args)));
+    await Promise.all(servers.map((member) => untilReady(member, "shop")));
+    const [ada, bob] = servers as [Member, Member];
+    await check(at(server, "healthcheck.test") as string[], ada);
+    const increment = async ({ url }: Member) => (await post(url, { calls: [["stock", "increment", "tea"]] })).text();
+    match(await increment(ada), /"result":1\b/);
+    await end(ada);
+    await untilReady(bob, "shop");
+    match(await increment(bob), /"result":2\b/);
   });
 
   it("systemd: one unit on each of three hosts, and one of them may be down", async () => {

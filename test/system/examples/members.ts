@@ -41,11 +41,11 @@ export class Cluster implements AsyncDisposable {
     writeFileSync(this.#path("secret"), "a secret for the example\n");
   }
 
-  static async of(env: Readonly<Record<string, string>>): Promise<Cluster> {
+  static async of(env: Readonly<Record<string, string>>, main = "examples/http-service.ts"): Promise<Cluster> {
     const cluster = new Cluster(env, await freePort());
     await build({
       absWorkingDir: ROOT,
-      entryPoints: { main: "examples/http-service.ts", names: "test/system/examples/host-names.ts" },
+      entryPoints: { main, names: "test/system/examples/host-names.ts" },
       outdir: cluster.#folder,
       outExtension: { ".js": ".mjs" },
       bundle: true,
@@ -57,11 +57,11 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** @param number - of its address and its volume @param name - that leads to it, perhaps among others */
-  async start(number: number, name: string): Promise<Member> {
+  async start(number: number, name: string, args: readonly string[] = []): Promise<Member> {
     const address = `${this.#net}.${number}`;
     this.#hosts[name] = [...new Set([...(this.#hosts[name] ?? []), address])];
     writeFileSync(this.#path("hosts"), JSON.stringify(this.#hosts));
-    const child = spawn(process.execPath, ["--import", this.#path("names.mjs"), this.#path("main.mjs")], {
+    const child = spawn(process.execPath, ["--import", this.#path("names.mjs"), this.#path("main.mjs"), ...args], {
       env: this.#envOf(number, address),
       stdio: ["ignore", "pipe", "inherit"],
     });
@@ -70,7 +70,7 @@ export class Cluster implements AsyncDisposable {
     for await (const url of linesOf(child)) {
       // Unread lines would keep it from closing.
       child.stdout.resume();
-      return Object.assign(member, { url });
+      return Object.assign(member, { url: url.replace(/\/$/, "") });
     }
     throw new Error(`member ${number} ended before it listened`);
   }
@@ -115,8 +115,8 @@ export function ask(url: string, method = "GET"): Promise<string> {
 }
 
 /** As a readiness probe sees it. */
-export function untilReady({ url }: Member): Promise<void> {
-  return untilAnswer(`${url}/readyz?group=visits`, /^200 /);
+export function untilReady({ url }: Member, group = "visits"): Promise<void> {
+  return untilAnswer(`${url}/readyz?group=${group}`, /^200 /);
 }
 
 export function untilVoters({ url }: Member, count: number): Promise<void> {
