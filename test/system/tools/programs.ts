@@ -35,6 +35,12 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/system/tools/terminal.tools.ts",
     find: () => debianProgram("bsdutils", ["bin", "script"], /util-linux (\S+)/),
   },
+  { name: "curl", tests: "test/system/tools/curl.tools.ts", find: () => findOrInstall("curl", "curl") },
+  {
+    name: "python",
+    tests: "test/system/tools/python-worker.tools.ts",
+    find: () => findOrInstall("python3", "python3"),
+  },
   { name: "zeroconf", tests: "test/system/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/system/namespaces/namespaces.tools.ts", find: findNamespaces },
   { name: "libtorrent", tests: "test/system/namespaces/dht.tools.ts", find: findLibtorrent },
@@ -113,7 +119,7 @@ function findOrInstall(path: string, debianPackage: string): Program {
   if (probe().status !== 0) install(debianPackage);
   const { stdout, status } = probe();
   if (status !== 0) throw new MissingPeer(`${path} was not found, and cannot be installed`);
-  return { path, version: /version (\d[\d.]*)/.exec(stdout)?.[1] ?? "", env: process.env };
+  return { path, version: /(?:version|^\w+) (\d[\d.]*)/.exec(stdout)?.[1] ?? "", env: process.env };
 }
 
 /** Returns a Python that can import `zeroconf`. Run it only in test/system/namespaces. */
