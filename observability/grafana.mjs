@@ -166,6 +166,28 @@ const ROWS = [
       }),
     ],
   },
+  {
+    title: "Gateways",
+    height: 7,
+    panels: [
+      lines("Requests per second", "By HTTP status. A request with status 200 may contain failed calls.", "ops", {
+        query: `sum by (${SCOPE}, group, status) (${rate("mosaik_gateway_requests_total", GROUP)})`,
+        legend: "{{group}} {{status}}",
+      }),
+      lines("Repeated writes per second", "Clients resend a write when its reply is lost or late.", "ops", {
+        query: `sum by (${SCOPE}, group) (${rate("mosaik_gateway_repeats_total", GROUP)})`,
+        legend: "{{group}}",
+      }),
+      lines("Open requests", "Includes watches, and waiting workers and locks.", "short", {
+        query: `sum by (${SCOPE}, group, instance) (mosaik_gateway_open_requests{${GROUP}})`,
+        legend: "{{group}} on {{instance}}",
+      }),
+      lines("Sessions", "Clients that have written in the last two minutes, or hold a lock.", "short", {
+        query: ofGroup("mosaik_gateway_sessions"),
+        legend: "{{group}}",
+      }),
+    ],
+  },
 ];
 
 // ── Panels ──

@@ -8,6 +8,8 @@
 export * from "./api/index.ts";
 export { CollectionsRegistry } from "./collections.ts";
 export { openCollection } from "./definition.ts";
+export type { SessionNumbers } from "./gateway-monitoring.ts";
+export type { RemoteStats } from "./member/collections-member.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
 export { type ClockReading, type LeaseEnv, LeaseHeartbeat, readClocks } from "./member/lease-heartbeat.ts";
 export { jobEditorOf } from "./queue/job-editor.ts";

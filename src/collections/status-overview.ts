@@ -1,4 +1,5 @@
 import type { PeerId } from "../identity/index.ts";
+import type { GatewayNumbers, SessionNumbers } from "./gateway-monitoring.ts";
 import { lacksWorker, type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
@@ -25,6 +26,9 @@ export interface CollectionsOverview {
   readonly queueCount?: number;
   /** The queues whose jobs have no worker, then those with the most jobs. */
   readonly queues?: readonly QueueNumbers[];
+  /** Both are missing unless this member has a gateway. */
+  readonly gateway?: GatewayNumbers;
+  readonly sessions?: SessionNumbers;
 }
 
 export interface CollectionNumbers {

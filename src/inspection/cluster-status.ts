@@ -233,6 +233,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     perSecond: largest(views.map(({ view }) => view.perSecond)),
     collections: summarizeCollections(
       [...(best === undefined ? [] : [best]), ...views].map(({ by, view }) => ({
+        id: by.id,
         collections: view.collections,
         aheadMs: aheadMs(by),
       })),

@@ -72,6 +72,18 @@ const collectionsReport = object({
   queueCount: optional(number),
   /** Some of the `queueCount` queues: those whose jobs have no worker, then those with the most jobs. */
   queues: optional(list(queueReport)),
+  /** Both are undefined unless this member has a gateway. The first has its own totals, and the second is the group's. */
+  gateway: optional(
+    object({
+      requests: number,
+      rejected: number,
+      calls: number,
+      repeats: number,
+      openRequests: number,
+      watches: number,
+    }),
+  ),
+  sessions: optional(object({ count: number, bytes: number, isFull: boolean })),
 });
 
 /** One member's view of a group. A group with its own secret or `require` reports only the fields up to `votersConnected`. */

@@ -165,6 +165,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "always",
     timeline: (key) => [`a schedule of queue \`${key}\` stopped`, `no schedule of queue \`${key}\` is stopped`],
   },
+  "sessions-full": {
+    severity: "advisory",
+    shared: "always",
+    timeline: () => ["the group rejected new gateway sessions", "the group accepts new gateway sessions again"],
+  },
   "duplicate-identity": {
     severity: "problem",
     shared: "never",

@@ -1,9 +1,11 @@
 import type { CollectionsReport, LockReport } from "./node-report-schema.ts";
 
 /** Statistics of a collection group. */
-export interface CollectionsSummary extends Omit<CollectionsReport, "locks"> {
+export interface CollectionsSummary extends Omit<CollectionsReport, "locks" | "gateway"> {
   /** The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`. */
   readonly locks: readonly LockSummary[];
+  /** One for each node that has a gateway. Missing if none has. */
+  readonly gateways?: readonly (NonNullable<CollectionsReport["gateway"]> & { readonly node: string })[];
 }
 
 /** A reported lock, with `sinceMs` converted to the local clock. */
@@ -14,6 +16,7 @@ export interface LockSummary extends Omit<LockReport, "holder"> {
 
 /** One member's report. */
 interface MemberView {
+  readonly id: string;
   readonly collections: CollectionsReport | undefined;
   /** How far this host's clock is ahead of the member's. */
   readonly aheadMs: number;
@@ -37,13 +40,24 @@ export function summarizeCollections(
       times.set(keyOf(lock), Math.min(sinceMs, times.get(keyOf(lock)) ?? sinceMs));
     }
   }
-  const { listed, locks, queues, queueCount, ...numbers } = collections;
+  const { listed, locks, queues, queueCount, gateway, sessions, ...numbers } = collections;
   return {
     ...numbers,
+    ...summarizeGateways(views, nameOf),
     listed: [...listed].sort((a, b) => (a.name < b.name ? -1 : 1)),
     ...(queues && { queueCount, queues: [...queues].sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     locks: locks.map((lock) => ({ ...lock, holder: nameOf(lock.holder), sinceMs: times.get(keyOf(lock)) as number })),
   };
+}
+
+function summarizeGateways(views: readonly MemberView[], nameOf: (id: string) => string) {
+  // The most credible view is listed twice.
+  const reports = [...new Map(views.map(({ id, collections }) => [id, collections]))];
+  const gateways = reports.flatMap(([id, report]) =>
+    report?.gateway ? [{ node: nameOf(id), ...report.gateway }] : [],
+  );
+  const sessions = views.find(({ collections }) => collections?.sessions)?.collections?.sessions;
+  return sessions && { sessions, gateways: gateways.sort((a, b) => (a.node < b.node ? -1 : 1)) };
 }
 
 function keyOf({ collection, token }: LockReport): string {

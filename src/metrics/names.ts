@@ -117,6 +117,35 @@ export const METRICS = {
     "Calls waiting for these locks on all nodes. Reported by nodes that have used the locks.",
   ),
 
+  gatewayRequests: counter(
+    "gateway_requests_total",
+    "group, status",
+    "Requests that this node's gateways answered, by HTTP status.",
+  ),
+  gatewayCalls: counter("gateway_calls_total", "group", "Calls in the requests to this node's gateways."),
+  gatewayRepeats: counter(
+    "gateway_repeats_total",
+    "group",
+    "Resent writes that got their first answer instead of applying again.",
+  ),
+  gatewayOpenRequests: gauge(
+    "gateway_open_requests",
+    "group",
+    "Requests in flight at this node's gateways, including watches.",
+  ),
+  gatewayWatches: gauge("gateway_watches", "group", "Open watches at this node's gateways."),
+  gatewaySessions: gauge(
+    "gateway_sessions",
+    "group",
+    "Client sessions of the whole group. Reported by nodes with a gateway.",
+  ),
+  gatewaySessionsBytes: gauge(
+    "gateway_sessions_bytes",
+    "group",
+    "Memory of the group's client sessions and their answers.",
+  ),
+  gatewaySessionsFull: gauge("gateway_sessions_full", "group", "1 while the group rejects new client sessions."),
+
   queueJobs: gauge(
     "queue_jobs",
     "group, queue, state",

@@ -1,4 +1,4 @@
-import type { QueueStats } from "../collections/index.ts";
+import type { QueueStats, RemoteStats, SessionNumbers } from "../collections/index.ts";
 import type { DiscoveryService } from "../discovery/index.ts";
 import { VERSION } from "../env/index.ts";
 import { type JoinedMember, startOf } from "../groups/index.ts";
@@ -44,6 +44,9 @@ const REFUSALS: Readonly<Record<string, readonly number[]>> = {
   version: [CLOSE.versionMismatch, CLOSE.invalidAlpn],
   overloaded: [CLOSE.overloaded],
 };
+
+/** These series start at 0, because `rate` misses the first value of a new one. */
+const GATEWAY_STATUSES = [200, 400, 401, 503];
 
 /** Collects the metrics of a node from its parts. */
 export class NetworkMetrics {
@@ -132,11 +135,16 @@ export class NetworkMetrics {
     };
   }
 
-  /** Adds how full a group of collections is, its locks and its queues. Returns a function that removes the metrics. */
+  /** Adds how full a group of collections is, and its locks, queues and gateways. Returns a function that removes the metrics. */
   addCollections(
     group: string,
-    sizes: { readonly bytes: number; readonly bytesMax: number },
+    sizes: {
+      readonly bytes: number;
+      readonly bytesMax: number;
+      readonly state?: { readonly clients: { readonly sessions: SessionNumbers } } | undefined;
+    },
     member: {
+      readonly remoteStats?: RemoteStats | undefined;
       readonly lockStats: readonly {
         readonly name: string;
         readonly lost: number;
@@ -155,6 +163,11 @@ export class NetworkMetrics {
       eachLocks(METRICS.leasesLost, "lost"),
       eachLocks(METRICS.lockWaiters, "waiting"),
       ...this.#addQueueMetrics(group, readQueues),
+      ...this.#addGatewayMetrics(
+        group,
+        () => member.remoteStats,
+        () => member.remoteStats && sizes.state?.clients.sessions,
+      ),
       ...addAll(this.#registry, { group }, [
         [METRICS.groupCollections, () => sizes.bytes],
         [METRICS.groupCollectionsMax, () => sizes.bytesMax],
@@ -163,6 +176,30 @@ export class NetworkMetrics {
     return () => {
       for (const remove of removals) remove();
     };
+  }
+
+  #addGatewayMetrics(
+    group: string,
+    stats: () => RemoteStats | undefined,
+    sessions: () => SessionNumbers | undefined,
+  ): readonly (() => void)[] {
+    const byStatus = () => {
+      const requests = stats()?.requests;
+      const statuses = requests === undefined ? [] : new Set([...GATEWAY_STATUSES, ...requests.keys()]);
+      return [...statuses].map((status) => [{ status: `${status}` }, requests?.get(status) ?? 0] as const);
+    };
+    return [
+      this.#registry.registerEach(METRICS.gatewayRequests, byStatus, { group }),
+      ...addAll(this.#registry, { group }, [
+        [METRICS.gatewayCalls, () => stats()?.calls],
+        [METRICS.gatewayRepeats, () => stats()?.repeats],
+        [METRICS.gatewayOpenRequests, () => stats()?.openRequests],
+        [METRICS.gatewayWatches, () => stats()?.watches],
+        [METRICS.gatewaySessions, () => sessions()?.count],
+        [METRICS.gatewaySessionsBytes, () => sessions()?.bytes],
+        [METRICS.gatewaySessionsFull, () => sessions() && Number(sessions()?.isFull)],
+      ]),
+    ];
   }
 
   #addQueueMetrics(group: string, read: () => readonly QueueStats[]): readonly (() => void)[] {

@@ -340,7 +340,7 @@ export class Node {
     if (slot !== undefined && dataDir !== undefined) await markInUse(this.#scope, dataDir, this.clock.nowMs);
     this.#discovery.start();
     this.#scope.everyAligned(1_000, () => {
-      this.#collections.checkQueues();
+      this.#collections.checkProblems();
       this.#services.checkProblems();
       this.#problems.tick();
     });

@@ -1,4 +1,5 @@
 import { setTimeout as sleep, setInterval as ticks } from "node:timers/promises";
+import { gateway } from "../../../src/gateway/index.ts";
 import { defineLocks, defineMap, defineService, defineStream, Network } from "../../../src/index.ts";
 
 // A node for the tests of `mosaik status` and `mosaik ui`. It tells its parent its address, and then that it is ready.
@@ -19,6 +20,7 @@ async function doWork(isSlow: boolean): Promise<void> {
   const stock = network.collections.join("stock", { expect: 3 });
   const levels = stock.collection(defineMap<string, number>("levels"));
   const counts = stock.collection(defineLocks<string>("counts"));
+  gateway({ group: stock, collections: [defineMap("levels")], token: "a-token-for-this-test-only" });
   const Prices = defineStream<Uint8Array>("prices");
   const producer = network.streams.produce(Prices, { lagging: "drop-oldest", maxQueued: 16 });
   void readPrices(network.streams.consume(Prices, { maxQueued: 16 }), isSlow ? 500 : 0);

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { gateway } from "../../../src/gateway/index.ts";
 import {
   defineLocks,
   defineMachine,
@@ -75,6 +76,7 @@ describe("the metrics of a live node", () => {
     const orders = ada.groups.join("orders", { machine: Counter, expect: 1 });
     const shelf = ada.collections.join("carts", { expect: 1 });
     const carts = shelf.collection(Carts);
+    gateway({ group: shelf, collections: [Carts], token: "a-token-for-this-test-only" });
     const [producer, consumer] = [ada.streams.produce(Prices), bob.streams.consume(Prices)];
     await producer.when.online(within());
     await producer.send(5, within());

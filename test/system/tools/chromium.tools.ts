@@ -137,6 +137,9 @@ describe("the page of a group that is well", () => {
     await rowsIn("services")
       .filter({ hasText: /^<b>quote<\/b>.*ada, bob/ })
       .waitFor();
+    await rowsIn("gateways")
+      .filter({ hasText: /^stock.*ada, bob.*00000 / })
+      .waitFor();
     await rowsIn("locks")
       .filter({ hasText: /counts.*stock.*2$/ })
       .waitFor();

@@ -1,5 +1,6 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { gateway } from "../../../src/gateway/index.ts";
 import { handler } from "../../../src/http/index.ts";
 import { defineMachine, defineMap, defineQueue, defineService, defineStream, Network } from "../../../src/index.ts";
 
@@ -20,6 +21,7 @@ const shelf = network.collections.join("carts", { expect: 3 });
 const carts = shelf.collection(defineMap<string, number>("carts"));
 const mail = shelf.collection(defineQueue<number>("mail"));
 mail.work(() => {});
+gateway({ group: shelf, collections: [defineMap("carts")], token: "a-token-for-this-test-only" });
 const prices = network.streams.produce(Prices);
 network.streams.consume(Prices);
 network.services.serve(Quote, (cents) => cents);

@@ -7,6 +7,7 @@ import { Admissions } from "./admissions.tsx";
 import { Collections } from "./collections.tsx";
 import { Events } from "./events.tsx";
 import { follow, type PageState, takeToken } from "./follow-updates.ts";
+import { Gateways } from "./gateways.tsx";
 import { Groups } from "./groups.tsx";
 import { History } from "./history.tsx";
 import { Locks } from "./locks.tsx";
@@ -53,6 +54,7 @@ function App() {
             <Events {...clusterStatus} />
             <Queues {...clusterStatus} />
             <Services {...clusterStatus} />
+            <Gateways {...clusterStatus} />
             <Streams {...clusterStatus} />
             <Locks {...clusterStatus} />
             <Collections {...clusterStatus} />
