@@ -42,7 +42,7 @@ export function Gateways({ groups }: DashboardData) {
                 </td>
               ))}
               <td data-label="Sessions">
-                {countOf(sessions.count)} <span class="soft">{sizeOf(sessions.bytes)}</span>{" "}
+                {countOf(sessions.count)} <span class="soft">({sizeOf(sessions.bytes)})</span>{" "}
                 {sessions.isFull && <b>full</b>}
               </td>
             </tr>
