@@ -52,7 +52,7 @@ test("every code of a problem has a test that reads its sentence, and one that s
     ...readSources("test/features/groups", "test/support/groups"),
     ...readSources("test/features/collections"),
     ...readSources("test/features/access"),
-    ...readSources("test/features/queues"),
+    ...readSources("test/features/queues", "test/features/gateway"),
     ...readSources("test/features/services"),
   ]) {
     walk(tree, (node) => {
