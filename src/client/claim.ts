@@ -141,7 +141,7 @@ export class Claim {
   }
 
   /**
-   * Every write renews all claims of the session, so one that is over must be released, however often that fails. In workerd this runs for any
+   * Every write or renewal renews all claims of the session, so one that is over must be released, however often that fails. In workerd this runs for any
    * incoming request, which may not use the claim's signals and timer, so a promise notifies the claim's own request.
    */
   readonly #review = (): void => {

@@ -289,6 +289,7 @@ export class Lane {
       if (hasFinal && !failure) session.confirm(batch.sent.wallMs);
       else session.keep();
     }
+    if (this.#kind === "renew" && hasFinal) session.reviewClaims();
     return failure !== undefined;
   }
 }

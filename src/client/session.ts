@@ -11,7 +11,7 @@ export class Session {
   /** Counts the changes of `history`. */
   epoch = 0;
   position = 0;
-  /** One callback for each lock claim that the group may have. They run after each write request, and when the session ends. */
+  /** One callback for each lock claim that the group may have. They run after each request that renews them, and when the session ends. */
   readonly claims = new Set<() => void>();
   readonly #env: ClientEnv;
   #seq = 0;
@@ -39,12 +39,16 @@ export class Session {
   /** The group has applied a numbered request that was sent at this time. */
   confirm(wallMs: number): void {
     this.#usableUntilMs = wallMs + IDLE_MS_MAX;
-    for (const review of this.claims) review();
+    this.reviewClaims();
   }
 
   end(id: string | undefined): void {
     if (id !== this.id) return;
     this.id = undefined;
+    this.reviewClaims();
+  }
+
+  reviewClaims(): void {
     for (const review of this.claims) review();
   }
 

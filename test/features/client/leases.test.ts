@@ -113,3 +113,11 @@ withClient("a worker that cannot report stops with the error, instead of keeping
     logged.mock.restore();
   }
 });
+
+withClient("the renewals of another lock do not keep a lock alive whose release failed", async (client, shop) => {
+  const lease = await client.collection(Doors).acquire("front");
+  await client.collection(Doors).acquire("back");
+  shop.next.push(fromProxy(401));
+  await lease.release();
+  await shop.nodes.within(6_000, shop.group.collection(Doors).acquire("front"));
+});

@@ -32,6 +32,8 @@ const REQUIRE = 'const require = process.getBuiltinModule("node:module").createR
 /** The entry points that the programs of pages import. */
 export const ENTRY_POINTS = {
   "mosaik/adapters": join(ROOT, "src/adapters/index.ts"),
+  "mosaik/client": join(ROOT, "src/client/index.ts"),
+  "mosaik/gateway": join(ROOT, "src/gateway/index.ts"),
   "mosaik/http": join(ROOT, "src/http/index.ts"),
   "mosaik/tdx": join(ROOT, "src/tdx/index.ts"),
   "mosaik/tickets": join(ROOT, "src/tickets/index.ts"),

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
 import { VERSION } from "../../../src/env/index.ts";
 import { pack } from "../../compat/package/pack.ts";
@@ -57,6 +58,25 @@ const server = createServer(handler(network)).listen(0, "127.0.0.1", async () =>
   console.log((await (await fetch("http://127.0.0.1:" + port + "/livez")).text()).trim());
   server.close();
   await network.close();
+});
+`;
+
+/** It compiles as either kind of module. The client is never closed, and its errors are those of the library. */
+const CLIENT = `
+import { createServer } from "node:http";
+import { defineMap, MosaikError, Network } from "mosaik";
+import { connect } from "mosaik/client";
+import { gateway } from "mosaik/gateway";
+const [Stock, token] = [defineMap<string, number>("stock"), "a-token-for-this-test"];
+Network.create("client", { listen: "127.0.0.1:0" }).then((network) => {
+  const group = network.collections.join("shop", { expect: 1 });
+  const server = createServer(gateway({ group, collections: [Stock], token })).listen(0, "127.0.0.1", async () => {
+    const client = connect("http://127.0.0.1:" + (server.address() as { port: number }).port, { token });
+    const sum: number = (await client.collection(Stock).increment("tea", 2)).result;
+    console.log(sum, await client.collection<typeof Stock>("hidden").size().catch((error) => error instanceof MosaikError));
+    server.close();
+    await network.close();
+  });
 });
 `;
 
@@ -183,6 +203,7 @@ function compile(): void {
   writeFileSync(join(project, "http.mts"), HTTP);
   writeFileSync(join(project, "tickets.mts"), TICKETS);
   for (const name of ["tdx.mts", "tdx.cts"]) writeFileSync(join(project, name), TDX);
+  for (const name of ["client.mts", "client.cts"]) writeFileSync(join(project, name), CLIENT);
   writeFileSync(join(project, "library.mts"), LIBRARY);
   writeFileSync(join(project, "throwing.mts"), THROWING);
   writeFileSync(join(project, "requiring.cts"), REQUIRING);
@@ -288,9 +309,9 @@ describe("the package", () => {
 
   test("has every file that its exports name", () => {
     const { exports } = JSON.parse(readFileSync(join(packaged, "package.json"), "utf8"));
-    const paths = Object.values<string | Record<string, string>>(exports).flatMap((target) =>
-      typeof target === "string" ? [target] : Object.values(target),
-    );
+    const pathsOf = (target: string | object): string[] =>
+      typeof target === "string" ? [target] : Object.values(target).flatMap(pathsOf);
+    const paths = pathsOf(exports);
     ok(paths.length >= 5);
     deepEqual(
       paths.filter((path) => !packedFiles.includes(path.replace("./", ""))),
@@ -316,6 +337,18 @@ describe("the package", () => {
 
   test("a library may export a machine, with its declaration", () => {
     match(readFileSync(join(project, "library.d.mts"), "utf8"), /M: import\("mosaik"\)\.Machine</);
+  });
+
+  test("the client is one file, and the portable one imports nothing and stays under 13.5 KiB gzipped", () => {
+    const portable = readFileSync(join(packaged, "dist", "client.js"), "utf8");
+    equal(portable.match(/\b(import|require|process|Buffer)\b/g), null);
+    ok(gzipSync(portable).length < 13.5 * 1_024, `${gzipSync(portable).length} bytes`);
+    deepEqual(filesLoadedBy("client-node.js"), ["client-node.js"]);
+  });
+
+  test("a client reaches a gateway in both module formats", () => {
+    for (const file of ["client.mjs", "client.cjs"])
+      equal(run(project, process.execPath, ["--no-experimental-require-module", file]).stdout, "2 true\n");
   });
 
   test("ten lines compile and run", () => {

@@ -10,6 +10,8 @@ import { createProgram } from "./compiler.ts";
 const ENTRIES: Readonly<Record<string, string>> = {
   mosaik: "src/index.ts",
   "mosaik/adapters": "src/adapters/index.ts",
+  "mosaik/client": "src/client/index.ts",
+  "mosaik/gateway": "src/gateway/index.ts",
   "mosaik/http": "src/http/index.ts",
   "mosaik/sim": "src/sim/index.ts",
   "mosaik/testing": "src/testing/index.ts",
