@@ -2,11 +2,11 @@ import type { Job, WorkOptions } from "../collections/index.ts";
 import { allowUnhandled, isRejection, MosaikError, mosaikError, type Timer, wrongCall } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import { check, DELAY_MS, synchronous } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import { openDraft, withWrites } from "./draft.ts";
 import { describeFailure } from "./job-failure.ts";
 import { closedError, defined, encode, isTransient, leaseLost } from "./protocol.ts";
-import type { On } from "./types.ts";
+import type { RemoteOn } from "./types.ts";
 import { ignore, nowMs, retryDelayMs, wait } from "./waits.ts";
 
 /** For this long, a job whose writes do not fit is postponed instead of failed. */
@@ -19,7 +19,7 @@ export type TakenJob = Pick<AnyJob, "id" | "token" | "idempotencyKey"> & { lease
 
 /** What an attempt needs of its worker. */
 export interface WorkerParts {
-  readonly connection: Connection;
+  readonly connection: ClientConnection;
   readonly name: string;
   readonly options: WorkOptions;
   readonly leaseMs: number;
@@ -35,7 +35,7 @@ export interface WorkerParts {
 const postponed = new WeakMap<object, number>();
 
 /** One attempt at a job, from `take` until the group has freed its slot. */
-export class Attempt {
+export class RemoteAttempt {
   /** Resolves when the handler has returned, or the worker no longer waits for it. */
   readonly returned: Promise<void>;
   readonly #worker: WorkerParts;
@@ -159,7 +159,7 @@ export class Attempt {
 
   async #write(
     method: "save" | "finish",
-    write: ((on: On) => unknown) | undefined,
+    write: ((on: RemoteOn) => unknown) | undefined,
     progress?: unknown,
   ): Promise<unknown> {
     const isFinish = method === "finish";

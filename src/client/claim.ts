@@ -1,6 +1,6 @@
 import { type Lease, LeaseHeartbeat } from "../collections/index.ts";
 import { MosaikError, onceAborted } from "../env/index.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import type { Answered } from "./lane.ts";
 import { closedError, encode, leaseLost } from "./protocol.ts";
 import { nowMs } from "./waits.ts";
@@ -15,8 +15,8 @@ type Grant = number | false;
  * A claim to a lock, from request to release. Each has its own heartbeat, because in workerd a shared timer would end with the incoming request
  * that started it. Their renewals still share requests.
  */
-export class Claim {
-  readonly #connection: Connection;
+export class RemoteClaim {
+  readonly #connection: ClientConnection;
   readonly #name: string;
   readonly #key: unknown;
   readonly #leaseMs: number;
@@ -32,7 +32,7 @@ export class Claim {
   #releasingUntilMs = 0;
   #notify!: () => void;
 
-  constructor(connection: Connection, name: string, key: unknown, leaseMs: number) {
+  constructor(connection: ClientConnection, name: string, key: unknown, leaseMs: number) {
     this.#connection = connection;
     this.#name = name;
     this.#key = key;

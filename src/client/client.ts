@@ -2,26 +2,26 @@ import type { LeaseOptions } from "../collections/index.ts";
 import { badOption, type OneOrMore } from "../env/index.ts";
 import { checkOptions, TIMEOUT_MS } from "./checks.ts";
 import { openCollection, openMachine } from "./collection.ts";
-import { Connection } from "./connection.ts";
+import { ClientConnection } from "./connection.ts";
 import { type Fetch, Gateways } from "./gateways.ts";
 import { handleOf } from "./handle.ts";
 import { publicMethod } from "./methods.ts";
 import { transact } from "./transaction.ts";
-import type { Client, ClientOptions, On } from "./types.ts";
+import type { GatewayClient, GatewayClientOptions, RemoteOn } from "./types.ts";
 import type { ClientEnv } from "./waits.ts";
 
 /** `connect`, with the platform passed in. */
 export function openClient(
   env: ClientEnv,
   url: OneOrMore<string>,
-  options: ClientOptions,
+  options: GatewayClientOptions,
   defaultFetch?: Fetch,
-): Client {
+): GatewayClient {
   checkOptions(options, { token: true, timeoutMs: TIMEOUT_MS, consistency: true, fetch: "function" });
   if (![undefined, "strong", "weak"].includes(options.consistency))
     throw badOption("consistency", "must be strong or weak");
   const gateways = new Gateways(env, url, options.token, options.fetch ?? (defaultFetch as Fetch));
-  const connection = new Connection(env, gateways, options);
+  const connection = new ClientConnection(env, gateways, options);
   let onClosed: (value?: undefined) => void;
   const closed = new Promise<undefined>((resolve) => {
     onClosed = resolve;
@@ -30,8 +30,10 @@ export function openClient(
     ...handleOf(closed, (signal) => connection.close(signal).then(() => onClosed())),
     collection: (definition: unknown) => openCollection(connection, nameOf(definition)),
     machine: (group: string) => openMachine(connection, nameOf(group)),
-    transaction: publicMethod((run: (on: On) => unknown, given?: LeaseOptions) => transact(connection, run, given)),
-  } as Client;
+    transaction: publicMethod((run: (on: RemoteOn) => unknown, given?: LeaseOptions) =>
+      transact(connection, run, given),
+    ),
+  } as GatewayClient;
 }
 
 function nameOf(definition: unknown): string {

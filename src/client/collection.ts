@@ -1,7 +1,7 @@
 import type { Written } from "../collections/index.ts";
 import { MosaikError } from "../env/index.ts";
 import { isSignal } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import type { CallOptions } from "./lane.ts";
 import { lockMethods } from "./locks.ts";
 import { encodeWrite, isAmbiguous, localOptions, publicMethod, READS, WRITES } from "./methods.ts";
@@ -11,7 +11,7 @@ import { ignore } from "./waits.ts";
 import { watch } from "./watch.ts";
 import { startWorker } from "./worker.ts";
 
-export function openCollection(connection: Connection, name: string): object {
+export function openCollection(connection: ClientConnection, name: string): object {
   let isMap: boolean | undefined;
 
   /** Encodes both meanings of an ambiguous `set` now, and chooses once the gateway has revealed the kind: a cell has no `size`. */
@@ -64,7 +64,7 @@ export function openCollection(connection: Connection, name: string): object {
   return collection;
 }
 
-export function openMachine(connection: Connection, group: string): object {
+export function openMachine(connection: ClientConnection, group: string): object {
   const methodOf = (method: "execute" | "query"): unknown =>
     publicMethod(async (value: unknown, options?: object) => {
       const input = options === undefined ? [value] : [value, { signal: undefined, ...options }];

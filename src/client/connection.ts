@@ -1,10 +1,10 @@
 import type { Options, Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import type { Gateways } from "./gateways.ts";
-import { type Answered, type CallOptions, Lane, type LaneKind } from "./lane.ts";
+import { type Answered, CallLane, type CallOptions, type LaneKind } from "./lane.ts";
 import { closedError, notApplied } from "./protocol.ts";
-import { Session } from "./session.ts";
-import type { ClientOptions } from "./types.ts";
+import { ClientSession } from "./session.ts";
+import type { GatewayClientOptions } from "./types.ts";
 import { type ClientEnv, wait } from "./waits.ts";
 
 const OPEN_CALLS_MAX = 16_384;
@@ -12,10 +12,10 @@ const OPEN_CALLS_MAX = 16_384;
 const CALL_BYTES_MAX = 2 ** 21 - 512;
 
 /** What the parts of a client share. It admits calls, and chooses their lanes. */
-export class Connection {
+export class ClientConnection {
   readonly env: ClientEnv;
   readonly gateways: Gateways;
-  readonly session: Session;
+  readonly session: ClientSession;
   readonly timeoutMs: number;
   /** The `close` of each worker. */
   readonly workers = new Set<(options: Wait) => Promise<void>>();
@@ -29,14 +29,14 @@ export class Connection {
   isAborted = false;
   #isClosed = false;
   readonly #isWeak: boolean;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #lanes = new Map<string, CallLane>();
   #open = 0;
   #onIdle: (() => void) | undefined;
 
-  constructor(env: ClientEnv, gateways: Gateways, { timeoutMs = 10_000, consistency }: ClientOptions) {
+  constructor(env: ClientEnv, gateways: Gateways, { timeoutMs = 10_000, consistency }: GatewayClientOptions) {
     this.env = env;
     this.gateways = gateways;
-    this.session = new Session(env);
+    this.session = new ClientSession(env);
     this.timeoutMs = timeoutMs;
     this.#isWeak = consistency === "weak";
   }
@@ -63,7 +63,7 @@ export class Connection {
     let lane = this.#lanes.get(key);
     // Reads and waits share a request only with those of the same tick, so they never queue behind a slow one.
     if (!lane || kind === "take" || (lane.hasStarted && (kind === "read" || kind === "query" || options.waitMs))) {
-      lane = new Lane(this, kind);
+      lane = new CallLane(this, kind);
       this.#lanes.set(key, lane);
     }
     const answer = await lane.send(text, options);

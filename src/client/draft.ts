@@ -1,18 +1,21 @@
 import { badOption, wrongCall } from "../env/index.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import { encodeWrite, isAmbiguous, localOptions, WRITES } from "./methods.ts";
 import { encode } from "./protocol.ts";
-import type { On } from "./types.ts";
+import type { RemoteOn } from "./types.ts";
 
 /** Collects the writes of a transaction, or of a job's `save` or `finish`. */
-export interface Draft {
-  readonly on: On;
+export interface RemoteDraft {
+  readonly on: RemoteOn;
   /** Returns the encoded writes. Any later use of `on` throws. */
   end(): readonly string[];
 }
 
 /** @param read - reads a map's key, or without one a cell. A job cannot read */
-export function openDraft(connection: Connection, read?: (name: string, key: unknown[]) => Promise<unknown>): Draft {
+export function openDraft(
+  connection: ClientConnection,
+  read?: (name: string, key: unknown[]) => Promise<unknown>,
+): RemoteDraft {
   const writes: string[] = [];
   const written = new Set<string>();
   let hasEnded = false;
@@ -46,7 +49,7 @@ export function openDraft(connection: Connection, read?: (name: string, key: unk
     return view;
   };
   return {
-    on: on as On,
+    on: on as RemoteOn,
     end() {
       hasEnded = true;
       return writes;

@@ -1,6 +1,6 @@
 import { badOption, type ErrorCode, type OneOrMore } from "../env/index.ts";
-import type { Answer, Failure } from "./protocol.ts";
-import type { ClientOptions } from "./types.ts";
+import type { CallAnswer, Failure } from "./protocol.ts";
+import type { GatewayClientOptions } from "./types.ts";
 import { type ClientEnv, ignore } from "./waits.ts";
 
 /** The part of `fetch` that a client uses. */
@@ -17,9 +17,9 @@ export interface HttpResponse {
 }
 
 /** What came of one request. */
-export interface Reply {
+export interface GatewayReply {
   readonly history?: string;
-  readonly answers?: readonly Answer[];
+  readonly answers?: readonly CallAnswer[];
   /** The open response to a watch. */
   readonly response?: HttpResponse;
   /** The whole request failed. */
@@ -33,7 +33,7 @@ const NOT_CONNECTED = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|CERT/;
 /** A proxy sends these statuses with its own body. */
 const PROXY_CODES: Readonly<Record<number, ErrorCode>> = { 401: "not-allowed", 403: "not-allowed", 413: "too-large" };
 
-export function noReply(reason: string, mayHaveArrived?: boolean, cause?: unknown): Reply {
+export function noReply(reason: string, mayHaveArrived?: boolean, cause?: unknown): GatewayReply {
   const outcome = mayHaveArrived ? "unknown" : "not-applied";
   return {
     error: { code: "group-offline", message: `no gateway answered: ${reason}`, outcome, cause },
@@ -47,11 +47,11 @@ export class Gateways {
   /** How far the gateways' clocks are ahead of this host's, to within a second. */
   skewMs = 0;
   readonly #env: ClientEnv;
-  readonly #token: ClientOptions["token"];
+  readonly #token: GatewayClientOptions["token"];
   readonly #fetch: Fetch;
   #turn: number | undefined;
 
-  constructor(env: ClientEnv, url: OneOrMore<string>, token: ClientOptions["token"], send: Fetch) {
+  constructor(env: ClientEnv, url: OneOrMore<string>, token: GatewayClientOptions["token"], send: Fetch) {
     this.urls = [url].flat().map((one) => `${one}`.trim());
     if (
       this.urls.length === 0 ||
@@ -77,7 +77,7 @@ export class Gateways {
   }
 
   /** Never rejects. @param count - the number of calls, or 0 for a watch */
-  async post(body: string, count: number, signal: AbortSignal): Promise<Reply> {
+  async post(body: string, count: number, signal: AbortSignal): Promise<GatewayReply> {
     const url = this.urls[this.turn % this.urls.length] as string;
     // `fetch` must not be called as a method.
     const send = this.#fetch;

@@ -6,22 +6,22 @@
  */
 import type { OneOrMore } from "../env/index.ts";
 import { openClient } from "./client.ts";
-import type { Client, ClientOptions } from "./types.ts";
+import type { GatewayClient, GatewayClientOptions } from "./types.ts";
 import { webEnv, webFetch } from "./web-platform.ts";
 
 export { MosaikError, Rejection } from "../env/index.ts";
 export type {
-  Client,
-  ClientOptions,
-  On,
-  Page,
+  ClientLocks as RemoteLocks,
+  GatewayClient as Client,
+  GatewayClientOptions as ClientOptions,
   Remote,
   RemoteCell,
   RemoteJob,
   RemoteList,
-  RemoteLocks,
   RemoteMachine,
   RemoteMap,
+  RemoteOn as On,
+  RemotePage as Page,
   RemotePriorityQueue,
   RemoteQueue,
   RemoteSet,
@@ -33,6 +33,6 @@ export type {
  *
  * @throws `bad-option`
  */
-export function connect(url: OneOrMore<string>, options: ClientOptions): Client {
+export function connect(url: OneOrMore<string>, options: GatewayClientOptions): GatewayClient {
   return openClient(webEnv, url, options, webFetch);
 }

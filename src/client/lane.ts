@@ -1,8 +1,8 @@
 import { type ClockReading, readClocks } from "../collections/index.ts";
 import type { Deadline, Options } from "../env/index.ts";
-import type { Connection } from "./connection.ts";
-import { noReply, type Reply } from "./gateways.ts";
-import { type Answer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
+import type { ClientConnection } from "./connection.ts";
+import { type GatewayReply, noReply } from "./gateways.ts";
+import { type CallAnswer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
 import { nowMs, retryDelayMs, wait } from "./waits.ts";
 
 const CALLS_MAX = 1_024;
@@ -49,7 +49,7 @@ interface Call {
   readonly options: CallOptions;
   batch?: Batch;
   wake?: () => void;
-  answer?: Answer | undefined;
+  answer?: CallAnswer | undefined;
   error?: unknown;
 }
 
@@ -70,8 +70,8 @@ interface Batch {
  * There is no background task: whichever waiting call finds the lane free makes the next attempt. In workerd, timers and I/O end with the incoming
  * request that started them, so a task would stop and strand the calls of other requests.
  */
-export class Lane {
-  readonly #connection: Connection;
+export class CallLane {
+  readonly #connection: ClientConnection;
   readonly #kind: LaneKind;
   readonly #hasEffects: boolean;
   /** The calls that are not settled, in order. */
@@ -86,7 +86,7 @@ export class Lane {
   #turn = -1;
   #abandon: (() => void) | undefined;
 
-  constructor(connection: Connection, kind: LaneKind) {
+  constructor(connection: ClientConnection, kind: LaneKind) {
     this.#connection = connection;
     this.#kind = kind;
     this.#hasEffects = kind === "write" || kind === "execute";
@@ -165,7 +165,7 @@ export class Lane {
     this.#wakeFirst();
   }
 
-  #settle(call: Call, answer: Answer | undefined, error?: unknown): void {
+  #settle(call: Call, answer: CallAnswer | undefined, error?: unknown): void {
     if (!this.#calls.delete(call)) return;
     if (call.batch) call.batch.open--;
     call.answer = answer;
@@ -223,7 +223,7 @@ export class Lane {
     this.#turn = gateways.turn;
     this.#busyUntilMs = nowMs(env) + replyMs + CHECK_MS;
     batch.arrivals++;
-    const reply = await wait<Reply>(env, replyMs, undefined, (resolve) => {
+    const reply = await wait<GatewayReply>(env, replyMs, undefined, (resolve) => {
       this.#abandon = resolve;
       gateways.post(batch.body, batch.calls.length, controller.signal).then(resolve);
     });
@@ -251,12 +251,12 @@ export class Lane {
   }
 
   /** Settles the calls that the reply decides. @returns whether the attempt has failed */
-  #receive(batch: Batch, reply: Reply): boolean {
+  #receive(batch: Batch, reply: GatewayReply): boolean {
     const { session } = this.#connection;
     const { calls, fields } = batch;
-    const answers: readonly Answer[] = reply.answers ?? calls.map(() => reply);
+    const answers: readonly CallAnswer[] = reply.answers ?? calls.map(() => reply);
     const isInDoubt = this.#hasEffects && batch.arrivals > 1;
-    const isFinal = ({ position, error }: Answer): boolean => !error || position !== undefined;
+    const isFinal = ({ position, error }: CallAnswer): boolean => !error || position !== undefined;
     const hasFinal = answers.some(isFinal);
     const isExpired = answers.some(({ error }) => error?.code === "session-expired");
     if (!hasFinal && answers.every(({ error }) => (error?.outcome ?? "not-applied") === "not-applied"))
@@ -266,7 +266,7 @@ export class Lane {
     // Calls that have had no effect start again in a new session.
     const startsAgain = isExpired && !(this.#hasEffects && batch.arrivals);
     if (startsAgain) this.#batch = undefined;
-    const mayRetry = (answer: Answer): boolean => {
+    const mayRetry = (answer: CallAnswer): boolean => {
       const code = !isFinal(answer) && answer.error?.code;
       if (code === "session-expired") return startsAgain;
       return (

@@ -1,15 +1,15 @@
 import type { Lease } from "../collections/index.ts";
 import { type Deadline, MosaikError, type Options } from "../env/index.ts";
 import { check, checkOptions, LEASE_MS, TIMEOUT_MS } from "./checks.ts";
-import { Claim } from "./claim.ts";
-import type { Connection } from "./connection.ts";
+import { RemoteClaim } from "./claim.ts";
+import type { ClientConnection } from "./connection.ts";
 import { publicMethod } from "./methods.ts";
 import { leaseLost } from "./protocol.ts";
 import { nowMs, retryDelayMs, wait } from "./waits.ts";
 
 type LockOptions = Deadline & Options<{ leaseMs: number }>;
 
-export function lockMethods(connection: Connection, name: string): object {
+export function lockMethods(connection: ClientConnection, name: string): object {
   const { env } = connection;
 
   /** Makes a new claim whenever one is lost before the application has it. */
@@ -25,7 +25,7 @@ export function lockMethods(connection: Connection, name: string): object {
       signal?.throwIfAborted();
       connection.admit();
       try {
-        return await new Claim(connection, name, key, leaseMs).acquire(mayWait, deadlineMs - nowMs(env), signal);
+        return await new RemoteClaim(connection, name, key, leaseMs).acquire(mayWait, deadlineMs - nowMs(env), signal);
       } catch (error) {
         signal?.throwIfAborted();
         if (nowMs(env) >= deadlineMs || !MosaikError.is(error, "lease-lost", "outcome-unknown", "session-expired"))

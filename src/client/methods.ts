@@ -1,6 +1,6 @@
 import { allowUnhandled, badOption, type Deadline, isClosedOrAborted } from "../env/index.ts";
 import { checkOptions, isObject, TIMEOUT_MS } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import { defined, encode } from "./protocol.ts";
 
 // A client knows only a collection's name, so it offers the methods of every kind, and the gateway rejects the wrong ones.
@@ -34,7 +34,7 @@ export function isAmbiguous(method: string, input: readonly unknown[]): boolean 
 
 /** Separates what the gateway gets from the call's deadline. @throws `bad-option`, `not-encodable` */
 export function encodeWrite(
-  connection: Connection,
+  connection: ClientConnection,
   name: string,
   method: string,
   input: readonly unknown[],
@@ -49,7 +49,7 @@ export function encodeWrite(
 }
 
 /** How a fenced write names its lease. @throws `bad-option` */
-export function claimOf(connection: Connection, lease: unknown): object | undefined {
+export function claimOf(connection: ClientConnection, lease: unknown): object | undefined {
   const claim = connection.leases.get(lease as object);
   if (!claim && lease !== undefined) throw badOption("lease", "must be a lease of this client");
   return claim?.();

@@ -12,7 +12,7 @@ export interface Failure {
 }
 
 /** An answer with a `position` is final. Any other describes only one attempt. */
-export interface Answer {
+export interface CallAnswer {
   readonly position?: number;
   readonly result?: unknown;
   readonly error?: Failure;

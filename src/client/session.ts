@@ -5,7 +5,7 @@ import type { ClientEnv } from "./waits.ts";
 const IDLE_MS_MAX = 100_000;
 
 /** What a client knows of the group: its history, the latest position, and the session that numbers the client's writes. */
-export class Session {
+export class ClientSession {
   id: string | undefined;
   history: string | undefined;
   /** Counts the changes of `history`. */

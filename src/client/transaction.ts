@@ -1,23 +1,23 @@
 import type { LeaseOptions, MapEntry, WriteOptions, Written } from "../collections/index.ts";
 import { MosaikError } from "../env/index.ts";
 import { check, checkOptions, synchronous, TIMEOUT_MS } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import { openDraft, withWrites } from "./draft.ts";
 import type { CallOptions } from "./lane.ts";
 import { claimOf } from "./methods.ts";
 import { defined, encode, notApplied } from "./protocol.ts";
-import type { On } from "./types.ts";
+import type { RemoteOn } from "./types.ts";
 import { nowMs, retryDelayMs, wait } from "./waits.ts";
 
 /** A retry gets at least this long, so that the deadline does not turn a conflict into an unknown outcome. */
 const RETRY_MS_MIN = 1_000;
 
-type Run = (on: On) => unknown;
+type Run = (on: RemoteOn) => unknown;
 type OnEntry = (position: number) => void;
 
 /** @param onEntry - sees the position of each entry that `run` reads, and may throw */
 export async function transact(
-  connection: Connection,
+  connection: ClientConnection,
   run: Run,
   options: LeaseOptions = {},
   onEntry?: OnEntry,
@@ -60,7 +60,7 @@ export async function transact(
 
 /** @returns undefined after a conflict */
 async function runOnce(
-  connection: Connection,
+  connection: ClientConnection,
   run: Run,
   lease: unknown,
   options: () => CallOptions,
@@ -98,7 +98,7 @@ async function runOnce(
 
 /** @param key - a map's key, or nothing for a cell */
 export function update(
-  connection: Connection,
+  connection: ClientConnection,
   collection: object,
   key: unknown[],
   next: (now: unknown) => unknown,

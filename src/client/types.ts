@@ -26,7 +26,7 @@ import type {
 import type { Handle, Options, Subscription, Wait } from "../env/index.ts";
 import type { AnyMachine, Group, Reset } from "../groups/index.ts";
 
-export type ClientOptions = Readonly<{
+export type GatewayClientOptions = Readonly<{
   /** A function is called for each request, so that it can return a renewed token. */
   token: string | (() => string | Promise<string>);
 }> &
@@ -40,7 +40,7 @@ export type ClientOptions = Readonly<{
   }>;
 
 /** `close` waits for running jobs, releases the client's locks, and ends its watches. */
-export interface Client extends Handle {
+export interface GatewayClient extends Handle {
   /** To keep `mosaik` itself out of a bundle, use `import type`, and write `collection<typeof Orders>("orders")`. */
   collection<D extends CollectionDefinition<unknown>>(
     definition: D | string,
@@ -52,11 +52,11 @@ export interface Client extends Handle {
    *
    * @throws `overloaded` if conflicts last until the timeout; `lease-lost`; `condition-failed`
    */
-  transaction<R>(run: (on: On) => R | Promise<R>, options?: LeaseOptions): Written<R>;
+  transaction<R>(run: (on: RemoteOn) => R | Promise<R>, options?: LeaseOptions): Written<R>;
 }
 
 /** A collection's writes, which are sent when the transaction ends, and for a map, its tracked `get`. */
-export type On = <C extends object>(collection: C) => WritesOf<C> & Pick<C, keyof C & TrackedRead<C>>;
+export type RemoteOn = <C extends object>(collection: C) => WritesOf<C> & Pick<C, keyof C & TrackedRead<C>>;
 type TrackedRead<C> = C extends { readonly increment: unknown } ? "get" : never;
 
 /** Writes keep their signatures. Reads return promises, and a property such as `size` becomes a method. */
@@ -64,7 +64,7 @@ export type Remote<C> =
   C extends Queue<infer V, infer Result, infer Progress, infer In>
     ? RemoteQueue<V, Result, Progress, In>
     : C extends Locks<infer K>
-      ? RemoteLocks<K>
+      ? ClientLocks<K>
       : C extends ReplicatedMap<infer K, infer V, infer In>
         ? RemoteMap<K, V, In>
         : C extends PriorityQueue<infer K, infer V, infer In>
@@ -85,7 +85,7 @@ type Reads<C, Names extends keyof C> = {
     : () => Promise<C[Name]>;
 };
 /** `limit` is at most 1,000, which is also the default. Pages are separate reads, so writes in between shift them. */
-export type Page = Options<{ offset: number; limit: number }>;
+export type RemotePage = Options<{ offset: number; limit: number }>;
 /** After a gap, such as a failover, the subscription yields `reset`: clear your copy, because the current entries follow. */
 type Watch<Change, Filter = unknown> = (options?: Wait & Filter) => Subscription<Change | Reset>;
 /** `prefix` selects string keys. The gateway scans the collection for them. */
@@ -97,16 +97,16 @@ export interface RemoteMap<K, V, In = V>
   extends Reads<ReplicatedMap<K, V, In>, "get" | "has" | "entry" | "size">,
     Pick<ReplicatedMap<K, V, In>, "set" | "delete" | "clear" | "touch" | "update"> {
   increment(this: RemoteMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
-  keys(page?: Page & Prefix): Promise<K[]>;
-  values(page?: Page & Prefix): Promise<V[]>;
-  entries(page?: Page & Prefix): Promise<[K, V][]>;
+  keys(page?: RemotePage & Prefix): Promise<K[]>;
+  values(page?: RemotePage & Prefix): Promise<V[]>;
+  entries(page?: RemotePage & Prefix): Promise<[K, V][]>;
   readonly watch: Watch<MapChange<K, V>, Initial & Prefix>;
 }
 
 export interface RemoteSet<K>
   extends Reads<ReplicatedSet<K>, "has" | "size">,
     Pick<ReplicatedSet<K>, "add" | "delete" | "clear"> {
-  keys(page?: Page & Prefix): Promise<K[]>;
+  keys(page?: RemotePage & Prefix): Promise<K[]>;
   readonly watch: Watch<SetChange<K>, Initial & Prefix>;
 }
 
@@ -118,23 +118,23 @@ export interface RemoteCell<V, In = V>
 export interface RemoteList<V, In = V>
   extends Reads<ReplicatedList<V, In>, "length" | "at" | "changedAt">,
     Pick<ReplicatedList<V, In>, "push" | "pop" | "shift" | "splice" | "watch"> {
-  values(page?: Page): Promise<V[]>;
+  values(page?: RemotePage): Promise<V[]>;
 }
 
 export interface RemotePriorityQueue<K, V, In = V>
   extends Reads<PriorityQueue<K, V, In>, "get" | "size" | "min" | "max">,
     Pick<PriorityQueue<K, V, In>, "set" | "update" | "delete" | "deleteRange" | "takeMin" | "takeMax"> {
-  range(range?: Range & Page & Options<{ descending: boolean }>): Promise<Ranked<K, V>[]>;
+  range(range?: Range & RemotePage & Options<{ descending: boolean }>): Promise<Ranked<K, V>[]>;
   readonly watch: Watch<PriorityQueueChange<K, V>, Initial>;
 }
 
 /** The same locks as those of members, with the same order and fencing tokens. */
-export interface RemoteLocks<K> extends Pick<Locks<K>, "acquire" | "tryAcquire" | "run"> {}
+export interface ClientLocks<K> extends Pick<Locks<K>, "acquire" | "tryAcquire" | "run"> {}
 
 export interface RemoteQueue<V, Result = void, Progress = unknown, In = V>
   extends Reads<Queue<V, Result, Progress, In>, "get" | "counts" | "isPaused">,
     Pick<Queue<V, Result, Progress, In>, "add" | "cancel" | "retry" | "delete" | "pause" | "resume"> {
-  jobs(state: JobState, page?: Page): Promise<JobInfo<V, Result, Progress>[]>;
+  jobs(state: JobState, page?: RemotePage): Promise<JobInfo<V, Result, Progress>[]>;
   work(
     handler: (job: RemoteJob<V, Result, Progress>) => Result | Promise<Result>,
     options?: WorkOptions<V, Result>,

@@ -1,7 +1,7 @@
 import { onceAborted, type Subscription, type Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import { checkOptions } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import type { HttpResponse } from "./gateways.ts";
 import { defined, encode, errorOf } from "./protocol.ts";
 import { type ClientEnv, ignore, retryDelayMs, wait, within } from "./waits.ts";
@@ -14,7 +14,7 @@ const OPENING_MS = 500;
 type Filter = { initial?: boolean; since?: number };
 
 /** Connects immediately, but reads only as fast as the application does. The gateway disconnects a reader that falls too far behind. */
-export function watch(connection: Connection, name: string, options: Wait & Filter = {}): Subscription<unknown> {
+export function watch(connection: ClientConnection, name: string, options: Wait & Filter = {}): Subscription<unknown> {
   const { signal, ...filter } = checkOptions(options, { signal: true, initial: true, prefix: true, since: true });
   connection.admit();
   const stopped = new AbortController();
@@ -58,7 +58,7 @@ export function watch(connection: Connection, name: string, options: Wait & Filt
 
 /** Yields the events of one response after another, until the signal aborts. */
 async function* follow(
-  connection: Connection,
+  connection: ClientConnection,
   name: string,
   filter: Filter,
   signal: AbortSignal,

@@ -1,8 +1,8 @@
 import { type Job, LeaseHeartbeat, type WorkOptions } from "../collections/index.ts";
 import { type Handle, type MosaikError, onceAborted } from "../env/index.ts";
-import { Attempt, type TakenJob, type WorkerParts } from "./attempt.ts";
+import { RemoteAttempt, type TakenJob, type WorkerParts } from "./attempt.ts";
 import { check, checkOptions, DELAY_MS, LEASE_MS } from "./checks.ts";
-import type { Connection } from "./connection.ts";
+import type { ClientConnection } from "./connection.ts";
 import { handleOf } from "./handle.ts";
 import { defined, encode, isTransient, randomName } from "./protocol.ts";
 import { retryDelayMs, wait } from "./waits.ts";
@@ -12,7 +12,12 @@ const HAND_BACK_MS = 1_000;
 
 type Handler = (job: Job<unknown, unknown>) => unknown;
 
-export function startWorker(connection: Connection, name: string, handler: Handler, options: WorkOptions = {}): Handle {
+export function startWorker(
+  connection: ClientConnection,
+  name: string,
+  handler: Handler,
+  options: WorkOptions = {},
+): Handle {
   const positive = [1, Infinity] as const;
   check("handler", handler, "function");
   checkOptions(options, {
@@ -34,7 +39,7 @@ export function startWorker(connection: Connection, name: string, handler: Handl
 
 /** Keeps one `take` in flight, which fetches jobs, renews the worker's lease, and reveals cancellations. */
 class RemoteWorker implements WorkerParts {
-  readonly connection: Connection;
+  readonly connection: ClientConnection;
   readonly name: string;
   readonly options: WorkOptions;
   readonly leaseMs: number;
@@ -43,16 +48,16 @@ class RemoteWorker implements WorkerParts {
   readonly #handler: Handler;
   readonly #heartbeat: LeaseHeartbeat;
   /** The attempts that the group has no final report of. */
-  readonly #attempts = new Set<Attempt>();
+  readonly #attempts = new Set<RemoteAttempt>();
   /** A handler may continue after `finish` has freed its slot, so the next job can have to wait here. */
-  readonly #waiting: Attempt[] = [];
+  readonly #waiting: RemoteAttempt[] = [];
   #running = 0;
   #epoch = -1;
   #isClosing = false;
   #failure: MosaikError | undefined;
   #take: AbortController | undefined;
 
-  constructor(connection: Connection, name: string, handler: Handler, options: WorkOptions) {
+  constructor(connection: ClientConnection, name: string, handler: Handler, options: WorkOptions) {
     this.connection = connection;
     this.name = name;
     this.options = options;
@@ -146,7 +151,7 @@ class RemoteWorker implements WorkerParts {
   }
 
   #accept(job: TakenJob): void {
-    const attempt = new Attempt(this, job);
+    const attempt = new RemoteAttempt(this, job);
     this.#attempts.add(attempt);
     this.#waiting.push(attempt);
     void attempt.report().then(() => {

@@ -36,7 +36,7 @@ function write(value: unknown, depth: number): unknown {
   if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
   if (typeof value === "number") {
     if (Object.is(value, -0)) return { $number: "-0" };
-    // From 1e21, a number is printed with an exponent, so nobody takes it for a 64-bit id.
+    // From 1e21, a number is printed with an exponent, so it cannot be mistaken for a 64-bit id.
     const size = Math.abs(value);
     return size < 2 ** 53 || (size >= 1e21 && size < Infinity) ? value : { $number: `${value}` };
   }

@@ -20,7 +20,7 @@ const WORKERD: Program = [
 
 function client(name: string, [npmName, version, file]: Program): Trial {
   return {
-    name: `client in ${name}`,
+    name: `client in runtime ${name}`,
     async run({ folder, pack }) {
       const program = join(npmPackage(npmName, version), "node_modules", npmName, file);
       const project = await copyProject("client", folder);
