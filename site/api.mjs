@@ -1,4 +1,5 @@
 // Generates the API pages with TypeDoc, for every export of package.json.
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Application, Comment, Converter, OptionDefaults, ReflectionFlag, ReflectionKind } from "typedoc";
 import { MemberRouter } from "typedoc-plugin-markdown";
@@ -7,13 +8,13 @@ import { PAGES, ROOT } from "./paths.mjs";
 
 /** The source file of each entry point, by the name under which users import it. */
 export function entryPoints() {
-  const { paths } = JSON.parse(read("tsconfig.json")).compilerOptions;
   const subpaths = Object.keys(JSON.parse(read("package.json")).exports).filter((path) => !path.endsWith(".json"));
   return new Map(
     subpaths.map((subpath) => {
       const name = subpath.replace(".", "mosaik");
-      if (!(name in paths)) throw new Error(`package.json exports ${name}: add it to "paths" in tsconfig.json`);
-      return [name, join(ROOT, paths[name][0]).replaceAll("\\", "/")];
+      const source = join(ROOT, "src", subpath, "index.ts");
+      if (!existsSync(source)) throw new Error(`package.json exports ${name}, so its source must be ${source}`);
+      return [name, source.replaceAll("\\", "/")];
     }),
   );
 }

@@ -46,6 +46,7 @@ for (const [query, page] of [
   ["cron", "docs/guides/jobs"],
   ["leader election", "docs/guides/leader"],
   ["autoscaling", "docs/operating/deploy"],
+  ["serverless", "docs/guides/clients"],
   ["state machine", "docs/guides/state"],
 ]) {
   test(`the first result for "${query}" is in ${page}.md`, () => {

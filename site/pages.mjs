@@ -31,7 +31,8 @@ export function copyPages(apiIndex) {
     const text = markdownOf(path).replace(BLOCK_OR_LINK, (block, link) => {
       if (link === undefined) return block;
       const target = posix.join(posix.dirname(path), link).replace(/\/$/, "");
-      if (!existsSync(join(ROOT, target))) throw new Error(`${path} links to ${link}, which does not exist`);
+      // A dead link fails the build later, but must not stop the server while you write.
+      if (!existsSync(join(ROOT, target))) return link;
       paths.add(target);
       return `./${posix.relative(posix.dirname(path), pageOf(target))}`;
     });
@@ -59,7 +60,8 @@ function markdownOf(path) {
 /** Asks git, so that the data and keys that a run of an example leaves behind are never published. */
 function trackedNames(folder) {
   const paths = execFileSync("git", ["ls-files", "-z"], { cwd: join(ROOT, folder), encoding: "utf8" });
-  return paths.split("\0").filter((path) => path !== "");
+  // VitePress ignores hidden files.
+  return paths.split("\0").filter((path) => path !== "" && !/(^|\/)\./.test(path));
 }
 
 /** Skips an unchanged file, because the server would reload it. */
