@@ -99,7 +99,8 @@ export class CallRunner {
     if (step.type !== "task") await this.#catchUp(!this.#request.isWeak || step.type === "stale" || "isStrong" in step);
     if (step.type === "stale") return this.#startCall(call, index, true);
     try {
-      reply.checkRoom();
+      // A lease must be renewed, however much was read before.
+      if (call[1] !== "renew") reply.checkRoom();
       if (step.type === "task" && step.isRepeatable !== true) return reply.set(index, await step.run());
       const found = step.type === "task" ? await step.run() : undefined;
       // The reads of many requests resume together.

@@ -115,7 +115,7 @@ export class GatewayCore {
       if (expiry !== undefined) throw expiry;
       return this.#watch(open, caller, request, request.watch);
     }
-    const reply = new ReplyBuilder(open, request.calls.length);
+    const reply = new ReplyBuilder(open, request);
     host.stats.calls += request.calls.length;
     if (expiry === undefined) await new CallRunner(this.#o, request, caller, reply).run();
     else reply.failRest(expiry);
@@ -191,7 +191,9 @@ export class GatewayCore {
     { isWeak, atLeast }: RemoteRequest,
     watch: NonNullable<RemoteRequest["watch"]>,
   ): Promise<void> {
-    await this.#o.host.catchUp(caller, isWeak ? atLeast : undefined);
+    // Only the leader knows whether a `since` that this replica lacks is still to come.
+    const isAhead = Number(Object(watch.options).since) > this.#o.host.group.position;
+    await this.#o.host.catchUp(caller, isWeak && !isAhead ? atLeast : undefined);
     await this.#o.pacer.pause();
     caller.history.throwIfAborted();
     const stream = new WatchStream(this.#o, open, caller, watch);

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type Env, type Handle, LIMITS, type Wait, wrongCall } from "../env/index.ts";
+import { type Env, type Handle, LIMITS, type Wait, whenAborted, wrongCall } from "../env/index.ts";
 import type { HttpHandler } from "../http/index.ts";
 import { GatewayCore } from "./core.ts";
 import type { Exchange } from "./open-request.ts";
@@ -11,7 +11,10 @@ export interface Gateway extends HttpHandler, Handle {}
 
 /**
  * Creates a request handler that serves collections to `mosaik/client` and to any HTTP client: `createServer(gateway({ group, collections, token }))`.
- * It also works as Express middleware and as a Fastify `onRequest` hook. It closes with its group.
+ * It closes with its group.
+ *
+ * In an application, give it a path, ahead of any body parser: `app.use("/mosaik", handler)` in Express, and
+ * `app.post("/mosaik", { onRequest: handler }, () => {})` in Fastify. Behind a parser, that parser's limits and rounding of numbers apply.
  *
  * @throws `bad-option`: neither `token` nor `authorize` is set, or a name occurs twice
  */
@@ -29,6 +32,18 @@ export function gateway(options: GatewayOptions): Gateway {
   };
   const close = (wait?: Wait): Promise<void> => core.close(wait);
   return Object.assign(handler, { close, closed: core.closed, [Symbol.asyncDispose]: () => close() });
+}
+
+const CLOSE_SIGNALS = new WeakMap<object, AbortSignal>();
+
+/** Gives all requests of a connection one listener, because Node warns above ten. */
+function closeSignalOf(socket: IncomingMessage["socket"]): AbortSignal {
+  if (!CLOSE_SIGNALS.has(socket)) {
+    const closed = new AbortController();
+    socket.once("close", () => closed.abort());
+    CLOSE_SIGNALS.set(socket, closed.signal);
+  }
+  return CLOSE_SIGNALS.get(socket) as AbortSignal;
 }
 
 class NodeExchange implements Exchange {
@@ -64,7 +79,6 @@ class NodeExchange implements Exchange {
   }
 
   write(text: string): Promise<void> | undefined {
-    if (this.#request.socket.destroyed) this.#reportClose();
     if (this.#onClose === undefined || this.#response.writableEnded || this.#response.write(text)) return undefined;
     if (this.#drained === undefined) {
       let resolve = (): void => {};
@@ -84,14 +98,16 @@ class NodeExchange implements Exchange {
 
   destroy(): void {
     this.#request.socket.destroy();
-    // A pipelined response that still waits for the socket never emits `close`.
-    this.#reportClose();
   }
 
   onClose(callback: () => void): void {
     this.#onClose = callback;
     if (this.#request.socket.destroyed) return this.#reportClose();
-    this.#response.on("close", () => this.#reportClose());
+    const report = (): void => this.#reportClose();
+    this.#response.on("close", report);
+    // A pipelined response that still waits for the socket never emits `close`.
+    if (this.#response.socket === null)
+      this.#response.once("socket", whenAborted(closeSignalOf(this.#request.socket), report));
   }
 
   #reportClose(): void {

@@ -2,6 +2,8 @@ import { type Env, LIMITS, type MosaikError, mosaikError, type Timer } from "../
 
 /** A chunk of a body costs this much besides its bytes. */
 const CHUNK_BYTES = 256;
+/** A quarter of the gateway's memory is divided among its requests, so that large ones cannot keep out the renewal of a lease. */
+const OWN_BYTES = LIMITS.remoteBufferedBytesMax / 4 / LIMITS.remoteRequestsMax;
 
 /** One HTTP request and its response, without the socket. */
 export interface Exchange {
@@ -98,8 +100,9 @@ export class OpenRequest {
   }
 
   /** @param share - how much of the gateway's memory may be in use afterwards. @returns false if it has no room */
-  tryHold(bytes: number, share = 1): boolean {
-    if (this.#buffered.bytes + bytes > share * LIMITS.remoteBufferedBytesMax) return false;
+  tryHold(bytes: number, share = 3 / 4): boolean {
+    if (this.#bytes + bytes > OWN_BYTES && this.#buffered.bytes + bytes > share * LIMITS.remoteBufferedBytesMax)
+      return false;
     this.hold(bytes);
     return true;
   }

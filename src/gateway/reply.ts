@@ -3,6 +3,7 @@ import type { RemoteAnswer } from "../collections/remote/index.ts";
 import { isError, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
 import { tagged } from "../typed-json/index.ts";
 import { gatewayFull, type OpenRequest } from "./open-request.ts";
+import type { RemoteRequest } from "./request.ts";
 
 /** An error can quote the name of an option, which the client chooses. */
 const MESSAGE_LENGTH_MAX = 1_000;
@@ -12,21 +13,26 @@ const ISSUES_MAX = 8;
 export class ReplyBuilder {
   readonly #open: OpenRequest;
   readonly #answers: (string | undefined)[];
+  readonly #isNumbered: boolean;
   #bytes = 0;
   /** Why no further read fits. */
   #full: MosaikError | undefined;
 
-  constructor(open: OpenRequest, count: number) {
+  constructor(open: OpenRequest, { calls, seq }: RemoteRequest) {
+    this.#isNumbered = seq !== undefined;
     this.#open = open;
-    this.#answers = new Array(count).fill(undefined);
+    this.#answers = new Array(calls.length).fill(undefined);
   }
 
-  /** Sets an answer that cannot be left out, because its call may have had an effect. */
+  /** Sets an answer of a call that may have had an effect. Only a numbered request can ask for it again, so no other is ever left out. */
   set(index: number, answer: RemoteAnswer): void {
-    const text = answerText(answer);
+    let text = answerText(answer);
+    if (!this.#open.tryHold(text.length)) {
+      if (this.#isNumbered && text.length > MESSAGE_LENGTH_MAX) text = answerText({ error: noRoomForAnswer() });
+      this.#open.hold(text.length);
+    }
     this.#answers[index] = text;
     this.#bytes += text.length;
-    this.#open.hold(text.length);
   }
 
   /** @param result - from `encodeRead` */
@@ -60,6 +66,12 @@ export class ReplyBuilder {
   text(history: string): string {
     return `{"history":"${history}","answers":[${this.#answers.join(",")}]}\n`;
   }
+}
+
+function noRoomForAnswer(): MosaikError {
+  return mosaikError("outcome-unknown", "this gateway has no memory for the answer: send the request again", {
+    outcome: "unknown",
+  });
 }
 
 function replyTooLarge(): MosaikError {

@@ -1,4 +1,4 @@
-import { type Caller, changeBytes, type RemoteWatch } from "../collections/remote/index.ts";
+import type { Caller, RemoteWatch } from "../collections/remote/index.ts";
 import { LIMITS, type Timer, whenAnyAborted } from "../env/index.ts";
 import type { GatewayParts } from "./call-runner.ts";
 import type { OpenRequest } from "./open-request.ts";
@@ -9,6 +9,8 @@ const KEEP_ALIVE_MS = 2_000;
 const AUTHORIZE_EVERY_MS = 30_000;
 /** Slow watchers leave the rest of the gateway's memory to calls. */
 const MEMORY_SHARE = 1 / 2;
+/** Events that are ready together are written together, up to this length. */
+const CHUNK_LENGTH = 8_192;
 
 /** Sends a collection's events to one client, one per line. On any trouble it closes the response, and the client starts over. */
 export class WatchStream {
@@ -17,10 +19,8 @@ export class WatchStream {
   readonly #caller: Caller;
   readonly #watch: RemoteWatch;
   readonly #timers: { keepAlive?: Timer; grant?: Timer } = {};
-  /** It waits for the client or for a time slice, so changes pile up. */
+  /** It waits for the client to read. */
   #isBlocked = false;
-  /** The changes that arrived while it was blocked, less what it has sent since. */
-  #behindBytes = 0;
   #isEnded = false;
 
   /** @throws `not-allowed`, `bad-option` */
@@ -33,10 +33,9 @@ export class WatchStream {
     this.#o = parts;
     this.#open = open;
     this.#caller = caller;
-    this.#watch = parts.collections.watch(caller.grant, collection, options, (bytes) => this.#onChange(bytes));
+    this.#watch = parts.collections.watch(caller.grant, collection, options, () => this.#end());
   }
 
-  /** Read them in the tick that created the stream, because they name the position at which it starts. */
   get headers(): Record<string, string> {
     const { host } = this.#o;
     return {
@@ -44,14 +43,15 @@ export class WatchStream {
       // Keeps nginx from buffering the events.
       "x-accel-buffering": "no",
       "mosaik-history": host.history,
-      "mosaik-position": `${host.group.position}`,
+      "mosaik-position": `${this.#watch.position}`,
+      ...(this.#watch.type === "list" && { "mosaik-earlier-items": `${this.#watch.earlierItems}` }),
       "mosaik-watch": this.#watch.type,
     };
   }
 
   /** Never rejects. @param checkGrant - throws if the caller may no longer watch */
   async run(checkGrant: () => Promise<unknown>): Promise<void> {
-    const { host, pacer } = this.#o;
+    const { host } = this.#o;
     const signals = [this.#open.interruption, this.#caller.history];
     const stopListening = whenAnyAborted(signals, () => this.#end());
     host.stats.watches++;
@@ -59,12 +59,7 @@ export class WatchStream {
     this.#scheduleKeepAlive();
     this.#scheduleGrantCheck(checkGrant);
     try {
-      if (signals.some(({ aborted }) => aborted)) return;
-      const events = this.#watch.events[Symbol.asyncIterator]();
-      for (let next = await events.next(); next.done !== true; next = await events.next()) {
-        await this.#waitFor(pacer.pause());
-        if (!this.#isEnded) await this.#sendLine(`${jsonOf(next.value)}\n`);
-      }
+      if (!signals.some(({ aborted }) => aborted)) await this.#sendEvents();
     } catch (cause) {
       host.access.logger.debug({ cause }, "a remote watch has ended with an error");
     } finally {
@@ -74,33 +69,40 @@ export class WatchStream {
     }
   }
 
-  async #sendLine(line: string): Promise<void> {
-    const sentBytes = Math.min(this.#behindBytes, line.length + changeBytes("", ""));
-    this.#behindBytes -= sentBytes;
-    this.#open.hold(-sentBytes);
-    if (!this.#open.tryHold(line.length, MEMORY_SHARE)) return this.#end();
-    await this.#waitFor(this.#open.exchange.write(line));
-    this.#open.hold(-line.length);
+  async #sendEvents(): Promise<void> {
+    let { initialBytes } = this.#watch;
+    if (!this.#open.tryHold(initialBytes, MEMORY_SHARE)) return;
+    let chunk = "";
+    while (!this.#isEnded) {
+      const next = this.#watch.next();
+      if (typeof next === "object") chunk += `${jsonOf(next.event)}\n`;
+      if (chunk.length >= CHUNK_LENGTH || (next === undefined && chunk !== "")) {
+        await this.#write(chunk);
+        chunk = "";
+      } else if (next === undefined) {
+        this.#open.hold(-initialBytes);
+        initialBytes = 0;
+        await this.#watch.untilChanged();
+      }
+      const pause = this.#o.pacer.pause();
+      if (pause !== undefined) await pause;
+    }
   }
 
-  async #waitFor(ready: Promise<void> | undefined): Promise<void> {
-    if (ready === undefined) return;
-    this.#isBlocked = true;
-    await ready;
+  async #write(chunk: string): Promise<void> {
+    if (!this.#open.tryHold(chunk.length, MEMORY_SHARE)) return this.#end();
+    const drained = this.#open.exchange.write(chunk);
+    this.#isBlocked = drained !== undefined;
+    if (drained !== undefined) await drained;
     this.#isBlocked = false;
-  }
-
-  #onChange(bytes: number): void {
-    if (!this.#isBlocked) return;
-    const fits = this.#behindBytes + bytes <= LIMITS.remoteReplyBytesMax && this.#open.tryHold(bytes, MEMORY_SHARE);
-    if (fits) this.#behindBytes += bytes;
-    else this.#end();
+    this.#open.hold(-chunk.length);
   }
 
   /** A member that is not online stays silent, so that the client moves to another gateway. */
   #scheduleKeepAlive(): void {
     const { env, group } = this.#o.host;
     this.#timers.keepAlive = env.after(KEEP_ALIVE_MS, () => {
+      if (this.#isBlocked && this.#watch.behindBytes > LIMITS.remoteReplyBytesMax) return this.#end();
       if (group.state === "online" && !this.#isBlocked) void this.#open.exchange.write("\n");
       this.#scheduleKeepAlive();
     });
@@ -123,7 +125,7 @@ export class WatchStream {
     if (this.#isEnded) return;
     this.#isEnded = true;
     for (const timer of Object.values(this.#timers)) timer.cancel();
-    void this.#watch.events.close();
+    this.#watch.close();
     if (this.#isBlocked) this.#open.exchange.destroy();
     else this.#open.exchange.end("");
   }

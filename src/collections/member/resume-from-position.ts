@@ -36,13 +36,18 @@ export async function resume<T>(
       isCurrent = await sync().then(() => true, falseIfOffline);
       if (subscription.isEnded) return;
     }
-    const { start, position, now } = view();
-    if (position < since) reader.resume(now, { since: 0, start });
-    else reader.resume(now, since < start ? { since, start } : undefined);
+    resumeAt(reader, view());
     subscription.wake();
   } catch (reason) {
     subscription.end(MosaikError.is(reason, "closed") ? undefined : { reason });
   }
+}
+
+/** Continues a paused reader on a replica that has reached its position, or is current. */
+export function resumeAt(reader: Resumable, { start, position, now }: ReturnType<ReadReplica["view"]>): void {
+  const { since = 0 } = reader;
+  if (position < since) reader.resume(now, { since: 0, start });
+  else reader.resume(now, since < start ? { since, start } : undefined);
 }
 
 function falseIfOffline(error: unknown): false {

@@ -58,7 +58,11 @@ export function planAttemptCall({ host, sender, writes }: Parts, call: RemoteCal
       slotsMax,
     });
   };
-  const onLeaseLost = (): Promise<void> => sender.sendRepeatable(caller, [report()]);
+  const onLeaseLost = async (): Promise<void> => {
+    // The lease may be that of a lock which fences one of the writes.
+    const isRunning = queueIn(host.stateFor(caller), collection)?.entries.get(id)?.isRunningAs(token);
+    if (isRunning !== true) await sender.sendRepeatable(caller, [report()]);
+  };
   const request = writes.atomicRequestOf(options.writes ?? [], context, [
     { type: "lease", collection, key: id, position, number: token },
   ]);

@@ -5,6 +5,7 @@ import type { Access, Request } from "../member/access-types.ts";
 import type { RemoteMethods } from "../remote-methods.ts";
 import type { Collection } from "../state/index.ts";
 import { checkArity, flagOf, quoted, type RemoteCall } from "./calls.ts";
+import { ChangeFeed } from "./change-feed.ts";
 
 export type AnyView = Record<string, unknown>;
 
@@ -24,6 +25,7 @@ export class Exposed {
   readonly methods: RemoteMethods<AnyView>;
   readonly view: AnyView;
   readonly access: Access;
+  readonly feed: ChangeFeed;
   #scope: WriteScope | undefined;
   #request: Request<unknown> | undefined;
   #lastRead: { key: Key | undefined; collection: Collection | undefined } | undefined;
@@ -48,6 +50,7 @@ export class Exposed {
     this.access = Object.assign(Object.create(base), overrides);
     this.view = openCollection(definition, this.access) as AnyView;
     this.name = definition.name;
+    this.feed = new ChangeFeed(base, this.name);
     this.methods = remoteMethodsOf(definition as CollectionDefinition<AnyView>);
   }
 

@@ -64,7 +64,13 @@ export class RemoteHost {
   /** Waits until the replica has every acknowledged write, or with `atLeast`, that position. */
   async catchUp(caller: Caller, atLeast?: number): Promise<void> {
     const consistency = atLeast === undefined ? "strong" : { atLeast };
-    await this.group.query("nothing", { timeoutMs: this.deadlineOf(caller).timeoutMs, consistency });
+    // The client chooses `atLeast`, so that position may never come.
+    const signal = (atLeast ?? 0) > this.group.position ? caller.interruption() : undefined;
+    try {
+      await this.group.query("nothing", { timeoutMs: this.deadlineOf(caller).timeoutMs, consistency, signal });
+    } catch (error) {
+      throw signal?.aborted === true ? this.offline("the wait for `atLeast` was interrupted") : error;
+    }
     if (atLeast === undefined) this.member.onSynced();
     else if (!this.member.readsReplica) throw this.offline("this gateway is still catching up");
   }

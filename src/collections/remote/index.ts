@@ -6,7 +6,6 @@
 export { countOf } from "../queue/options.ts";
 export type { WatchType } from "../remote-methods.ts";
 export { SESSION } from "../state/index.ts";
-export { changeBytes } from "../views/entry-change-buffer.ts";
 export {
   type Caller,
   checkAllowed,

@@ -8,7 +8,7 @@ import { LOCK_CALLS, RemoteLocks } from "./locks.ts";
 import { planPage } from "./pages.ts";
 import type { RemoteSender } from "./sender.ts";
 import { Take, TakeSource } from "./take.ts";
-import { openWatch, type RemoteWatch } from "./watches.ts";
+import { RemoteWatch } from "./watches.ts";
 import { RemoteWrites } from "./writes.ts";
 
 type Method = Readonly<{ need: "read" | "write"; plan: (call: RemoteCall, context: CallContext) => Step }>;
@@ -49,9 +49,14 @@ export class RemoteCollections {
     );
   }
 
-  /** See `openWatch`. */
-  watch(grant: Permissions, name: string, options: unknown, onChange: (bytes: number) => void): RemoteWatch {
-    return openWatch(checkAllowed(grant, "read", name, this.#exposed.get(name)), options, onChange);
+  /** @param onLost - see `FeedReader` */
+  watch(grant: Permissions, name: string, options: unknown, onLost: () => void): RemoteWatch {
+    return new RemoteWatch(
+      this.#parts.host,
+      checkAllowed(grant, "read", name, this.#exposed.get(name)),
+      options,
+      onLost,
+    );
   }
 
   #methodsOf(exposed: Exposed): ReadonlyMap<string, Method> {

@@ -57,6 +57,8 @@ export class RemoteSender {
   async send(caller: Caller, steps: readonly WriteStep[], bytes: number, onAnswer: OnAnswer): Promise<void> {
     const { session } = caller;
     const isAllUrgent = steps.every(({ request: { operations, notes = NONE } }) => isUrgent({ operations, notes }));
+    if (!isAllUrgent && this.#host.member.isWindowNearlyFull)
+      throw overloaded("this gateway has too many writes in flight");
     const cleanUps: Promise<void>[] = [];
     const deliver = ({ index, onLeaseLost }: WriteStep, answer: RemoteAnswer): void => {
       const isLost = "error" in answer ? MosaikError.is(answer.error, "lease-lost") : answer.result === false;
@@ -98,7 +100,7 @@ export class RemoteSender {
   ): Promise<void> {
     const host = this.#host;
     const send = async (step: WriteStep): Promise<RemoteAnswer> => {
-      const { request, checks = 0 } = step;
+      const { request } = step;
       const [first] = request.operations;
       if (first !== undefined && request.isTake === true)
         withRefusalErrors(first.collection, () =>
@@ -108,8 +110,7 @@ export class RemoteSender {
         operations: request.operations,
         notes: request.notes,
         resultOf: (answer) => ({ answer }),
-        // A member's conflict does not name its note.
-        resultOfRefusal: (refused) => (refused.reason === "conflict" && checks > 0 ? { ...refused, data: 0 } : refused),
+        resultOfRefusal: (refused) => refused,
       };
       const { position, result } = await host.access.write(() => raw, host.deadlineOf(caller));
       if ("answer" in result) caller.answerBytes += valueBytes(result.answer);
@@ -238,7 +239,8 @@ function answerOf({ request, checks }: WriteStep, outcome: CallOutcome): RemoteA
     if (reason === "lease-lost" && data === SCHEMA_REJECTED.position) throw request.failure?.error ?? sumRejected();
     if (reason !== "conflict" || checks === undefined)
       return { position, result: resultOfRefusal({ ...request, failure: undefined }, outcome) };
-    if ((data as number) < checks) return { position, result: false };
+    // Before version 3, a conflict does not name its note.
+    if (Number(data ?? 0) < checks) return { position, result: false };
     throw conditionFailed((request.notes?.[data as number] ?? request.operations[0])?.collection ?? "");
   } catch (error) {
     if (MosaikError.is(error)) return { position, error };

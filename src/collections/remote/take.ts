@@ -23,6 +23,7 @@ import {
   type SlotReport,
   startsAllowed,
   type Work,
+  type WorkerRecord,
   wakeLanes,
   workInQueue,
 } from "../state/queue/index.ts";
@@ -41,11 +42,20 @@ export class TakeSource {
   readonly lanes: LaneReview;
   /** New workers that the replica does not show yet. */
   registering = 0;
+  #next: { readonly changedAt: number; readonly timeMs: number; readonly worker: WorkerRecord | undefined } | undefined;
 
   constructor(parts: QueueParts) {
     this.parts = parts;
     // Each `take` asks again, so the review needs no timer.
     this.lanes = new LaneReview(parts.limitPerKey, () => {});
+  }
+
+  /** A new job wakes all waiting calls, which share one search. */
+  nextWorkerIn(queue: QueueCollection, timeMs: number): WorkerRecord | undefined {
+    const { changedAt } = queue;
+    if (this.#next?.changedAt !== changedAt || Math.abs(timeMs - this.#next.timeMs) > GRACE_MS)
+      this.#next = { changedAt, timeMs, worker: nextWorker(queue, timeMs) };
+    return this.#next.worker;
   }
 }
 
@@ -148,7 +158,7 @@ export class Take {
     if (queue === undefined || isBusy || queue.isPaused || queue.readyCount === 0) return NEVER;
     const available = Math.min(queue.readyCount, startsAllowed(queue, registration, timeMs));
     if (available === 0) return Math.max(0, nextStartMs(queue.starts, registration.limit.rate) - timeMs) || NEVER;
-    const first = nextWorker(queue, timeMs);
+    const first = this.#source.nextWorkerIn(queue, timeMs);
     if (first !== undefined && first.enlistment.id !== registration.id && available <= first.slotsMax - first.running) {
       const stamp = `${first.enlistment.id}/${first.tookAt}`;
       if (this.#grace?.stamp !== stamp) this.#grace = { stamp, endsMs: nowMs + GRACE_MS };

@@ -376,10 +376,9 @@ export class CollectionsState extends Store {
   /** Rejects a command whose reads are out of date. */
   #rejectFailedPrecondition(write: Write, note: Precondition): never {
     if (note.type === "lease") refuse("lease-lost", note.position);
-    // A remote transaction runs again after a failed check, but not after a failed `ifPosition`.
-    if (write.session !== undefined) refuse("conflict", write.notes.indexOf(note));
     if (write.isRepeated) this.line.join(write, this.#keysNeededBy(write), this);
-    refuse("conflict");
+    // A remote transaction runs again after a failed check, but not after a failed `ifPosition`.
+    refuse("conflict", this.version >= 3 ? write.notes.indexOf(note) : undefined);
   }
 
   /** Rejects a write to keys for which it is another call's turn. */

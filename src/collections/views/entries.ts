@@ -252,7 +252,9 @@ export class Entries<K extends Key, V, In> {
     const now = this.#access.read(name, kind);
     const changes = new EntryChangeBuffer(isWanted, eventOf);
     if (first !== undefined) changes.push(first);
-    if (initial === true) changes.begin(now, (entry) => this.#isUnexpired(entry));
+    const isLive = (entry: StoredEntry): boolean => this.#isUnexpired(entry);
+    if (initial === true && this.#access.isRemote === true) changes.beginLazily(now, isLive);
+    else if (initial === true) changes.begin(now, isLive);
     return this.#access.watch(name, changes, { signal });
   }
 

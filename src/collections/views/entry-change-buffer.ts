@@ -48,6 +48,7 @@ export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
   /** The keys that `begin` skipped as expired. Such an entry can still be renewed, if this replica lags or its clock is ahead. */
   readonly #skipped = new Set<Key>();
   #isLive: (entry: StoredEntry) => boolean = () => true;
+  #initial: Iterator<StoredEntry, undefined> | undefined;
 
   constructor(where: (key: Key) => boolean, eventOf: (change: EntryChange, mark: GapMark | undefined) => T) {
     this.#where = where;
@@ -61,6 +62,21 @@ export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
       if (isLive(change.after as StoredEntry)) this.push(change, 0);
       else this.#skipped.add(change.key);
     }
+  }
+
+  /** Like `begin`, but in order of insertion and without a copy. The reader must call `addInitial` for all of them before any `add`. */
+  beginLazily(collection: Collection | undefined, isLive: (entry: StoredEntry) => boolean): void {
+    this.#isLive = isLive;
+    this.#initial = (collection as KeyedCollection | undefined)?.items()[Symbol.iterator]();
+  }
+
+  addInitial(): boolean {
+    const after = this.#initial?.next().value;
+    if (after === undefined) this.#initial = undefined;
+    else if (!this.#where(after.key)) return true;
+    else if (!this.#isLive(after)) this.#skipped.add(after.key);
+    else this.push({ key: after.key, position: after.position, before: undefined, after, isExpired: false }, 0);
+    return after !== undefined;
   }
 
   add({ before, after, position, isExpired, isRenewal }: ItemChange): void {

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { defineList } from "../../../src/collections/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { Doors, Orders, SESSION, serveOne, serveThree, TOKEN, times } from "./kit.ts";
+import { Doors, Items, Orders, SESSION, serveOne, serveThree, TOKEN, times } from "./kit.ts";
 
 const LARGE = "x".repeat(900_000);
 
@@ -85,6 +85,7 @@ scenario("a watcher is closed once it is far behind, but not for its initial ent
   const { send, group, close } = await serveOne(nodes);
   const stalled = await send({ watch: ["orders"] });
   for (let at = 0; at < 7; at++) await group.collection(Orders).set(`${at}`, LARGE);
+  await nodes.sleep(2_000);
   await rejects(stalled.text(), /reset/);
   const slow = await send({ watch: ["orders", { initial: true }] });
   await nodes.sleep(20_000);
@@ -117,4 +118,47 @@ scenario("a removed item that a codec decodes to a class instance reaches its ca
   };
   const { numbered } = await serveOne(nodes, { token: TOKEN, collections: [defineList("links", { codec })] });
   deepEqual(await numbered(1, ["links", "push", "http://localhost/a"], ["links", "pop"]), [1, "http://localhost/a"]);
+});
+
+scenario("many watchers share one burst of changes, and none is dropped for waiting its turn", async (nodes) => {
+  const { send, group, close } = await serveOne(nodes);
+  const texts = (await Promise.all(times(50, () => send({ watch: ["orders"] })))).map((response) => response.text());
+  await group.collection(Orders).setMany(times(100, (at) => [`${at}`, "x".repeat(10_000)]));
+  await nodes.sleep(100);
+  await close();
+  deepEqual(
+    (await Promise.all(texts)).map((text) => text.trim().split("\n").length),
+    times(50, () => 100),
+  );
+});
+
+scenario("a gateway without memory still renews leases, and sends a large answer later", async (nodes) => {
+  const { send, numbered, group, close } = await serveOne(nodes);
+  await group.collection(Items).push(LARGE);
+  const [token] = await numbered(1, ["doors", "acquire", "k", { claim: 1 }]);
+  const waiting = JSON.stringify({ consistency: "weak", atLeast: 1e9, timeoutMs: 3_000, calls: [["orders", "size"]] });
+  for (let bytes = 2 ** 21; bytes >= 128; bytes /= 2) {
+    for (let count = bytes === 2 ** 21 ? 32 : 3; count > 0; count--, await nodes.sleep(0))
+      void send(waiting.padEnd(bytes));
+  }
+  equal((await send(waiting.padEnd(10_000))).status, 503);
+  deepEqual(await numbered(undefined, ["doors", "renew", "k", { claim: 1 }]), [token]);
+  deepEqual(await numbered(2, ["items", "shift"]), ["outcome-unknown"]);
+  await nodes.sleep(3_000);
+  deepEqual(await numbered(2, ["items", "shift"]), [LARGE]);
+  void send(waiting);
+  await nodes.sleep(10);
+  await nodes.within(100, close());
+});
+
+scenario("remote writes that have timed out still leave room for the member's own", async (nodes) => {
+  const all = await serveThree(nodes);
+  const at = all.findIndex(({ group }) => group.isLeader);
+  const [{ results, group }, names] = [all[at] ?? all[0], ["ada", "bob", "cyd"]];
+  await group.collection(Orders).set("own", 0);
+  nodes.cut(names.splice(at, 1), names);
+  for (let count = 0; count < 5; count++)
+    await results({ timeoutMs: 1, calls: times(1_024, () => ["orders", "delete", "a"]) });
+  await rejects(group.collection(Orders).set("own", 1, { timeoutMs: 1 }), { code: "outcome-unknown" });
+  nodes.heal();
 });

@@ -130,6 +130,7 @@ scenario("a transaction tells a failed check from a failed condition, and writes
   ];
   deepEqual(await numbered(1, ...failing), [false, "condition-failed", "schema-rejected", "bad-option"]);
   deepEqual([await call(...of(position)), await call(...of(0)), await call(...of(0, sell))], [true, false, false]);
+  equal(await call(...(failing[1] ?? [])), "condition-failed");
   const mail = ["mails", "add", 1];
   deepEqual(await numbered(2, of(position, ["stock", "set", "tea", 9, { keepLifetime: true }], mail, mail)), [true]);
   ok(group.collection(Stock).entry("tea")?.expiresInMs);

@@ -67,3 +67,12 @@ scenario("remote workers leave half of a queue's places to members", async (node
   const answers = await Promise.all(times(520, (at) => call("mails", "take", { worker: `${at}` })));
   equal(answers.filter((one) => one === "overloaded").length, 8);
 });
+
+scenario("a `finish` that has lost only a lock keeps its job", async (nodes) => {
+  const { call, numbered, group } = await serveOne(nodes);
+  await group.collection(Mails).add(1);
+  const [{ lease }] = (await call("mails", "take", { worker: "w" })).jobs;
+  const writes = [["orders", "clear", { lease: { collection: "doors", key: "k", claim: 1 } }]];
+  deepEqual(await numbered(1, ["mails", "finish", lease, { writes }]), ["lease-lost"]);
+  equal(await call("mails", "fail", lease), true);
+});
