@@ -12,6 +12,7 @@ const SILENCE_MS = 6_000;
 const OPENING_MS = 500;
 
 type Filter = { initial?: boolean; since?: number };
+type Event = { type: string; position: number; isPartial?: true };
 
 /** Connects immediately, but reads only as fast as the application does. The gateway disconnects a reader that falls too far behind. */
 export function watch(connection: ClientConnection, name: string, options: Wait & Filter = {}): Subscription<unknown> {
@@ -66,6 +67,8 @@ async function* follow(
 ): AsyncGenerator<[event: unknown, isAfterGap: boolean]> {
   const { env, gateways, session } = connection;
   let lastHistory: string | undefined;
+  /** The length of a list, as far as the events have shown it. */
+  let length: number | undefined;
   for (let failures = 0; !signal.aborted; await wait(env, retryDelayMs(env, ++failures), signal)) {
     const { turn } = gateways;
     const fields = connection.fields("read");
@@ -79,7 +82,7 @@ async function* follow(
       else if (error && !mayRetry) throw errorOf(error);
       if (!response) continue;
       onOpen();
-      const [kind, history, start] = ["watch", "history", "position"].map(
+      const [kind, history, start, earlier] = ["watch", "history", "position", "earlier-items"].map(
         (one) => response.headers.get(`mosaik-${one}`) as string,
       );
       const position = Number(start);
@@ -95,14 +98,19 @@ async function* follow(
         filter.since ??= position;
         if (isNewHistory) {
           // Positions of the previous history mean nothing in this one.
-          filter.since = 0;
+          filter.since = length = 0;
           yield [{ type: "reset", position: 0 }, true];
           continue;
         }
+        // A list does not remember its deletions, so only its length shows that some were missed.
+        if (Number(earlier) !== (length ?? Number(earlier))) yield [{ type: "reset", position: filter.since }, true];
+        length = Number(earlier);
       }
-      for await (const line of linesOf(env, response, signal)) {
-        const event = untagged(JSON.parse(line)) as { position: number };
-        if (kind === "list") filter.since = event.position;
+      for await (const event of eventsOf(linesOf(env, response, signal), kind === "list")) {
+        if (kind === "list") {
+          filter.since = event.position;
+          (length as number) += Number(event.type === "insert") - Number(event.type === "delete");
+        }
         if (kind !== "value") session.observe(history, event.position);
         yield [event, isAfterGap];
         isAfterGap = false;
@@ -114,6 +122,17 @@ async function* follow(
       controller.abort();
       if (!signal.aborted) gateways.moveOn(turn);
     }
+  }
+}
+
+/** Holds back the items of one write until the last has arrived, because a list cannot resume between them. */
+async function* eventsOf(lines: AsyncIterable<string>, isList: boolean): AsyncGenerator<Event> {
+  const held: Event[] = [];
+  for await (const line of lines) {
+    const event = untagged(JSON.parse(line)) as Event;
+    held.push(event);
+    if (isList && event.isPartial) delete event.isPartial;
+    else yield* held.splice(0);
   }
 }
 

@@ -17,6 +17,8 @@ export interface ChangeBuffer<T> extends EventBuffer<T> {
    * @param before - undefined: the collection was empty, as `after`
    */
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void;
+  /** A reader that resumed from the position of the last event would get some items again. */
+  readonly isPartial?: boolean;
   /** Queues the next initial entry, if the buffer has left that to its reader. @returns false if none is left */
   addInitial?(): boolean;
   /** Called before `replace` if the next state is of a different history. @param start - the position at which that one started */

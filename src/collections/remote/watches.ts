@@ -60,7 +60,8 @@ export class RemoteWatch implements FeedReader {
   /** Does one small step. @returns an event, `more` if another step may find one, or undefined if it has caught up */
   next(): { readonly event: unknown } | "more" | undefined {
     const found = this.#buffer.take();
-    if (found !== undefined) return found;
+    if (found !== undefined)
+      return this.#buffer.isPartial ? { event: { ...(found.event as object), isPartial: true } } : found;
     if (this.#buffer.addInitial?.() === true) return "more";
     const first = this.#place.next;
     for (

@@ -62,6 +62,10 @@ export class ListChangeBuffer<V> implements ChangeBuffer<ListChange<V> | Reset> 
     this.resumable = { since, pause: () => this.#pause(), resume: (now, reset) => this.#resume(now, reset) };
   }
 
+  get isPartial(): boolean {
+    return this.#last !== undefined;
+  }
+
   add(change: ItemChange, now: Collection | undefined, nowAt: number): void {
     if (this.#isPaused) return;
     const { before, after, position } = change;
