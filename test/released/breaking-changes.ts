@@ -46,10 +46,10 @@ function parse(snapshot: string): { module: string; exports: Map<string, string>
   const exports = new Map<string, string>();
   for (const section of snapshot.split(/^\/\/ ── /m).slice(1)) {
     const [entry = "", text = ""] = section.split(" ──\n");
-    for (const statement of text.split(/^(?=\w)/m)) {
+    for (const statement of text.split(/^(?=\w|\/\* as )/m)) {
       statements.add(statement.trim());
-      const name = /^export (?:declare )?\w+ (\w+)/.exec(statement)?.[1];
-      if (name !== undefined && entry.startsWith("mosaik")) exports.set(`${entry}: ${name}`, name);
+      const [, alias, name] = /^(?:\/\* as (\w+) \*\/ )?export (?:declare )?\w+ (\w+)/.exec(statement) ?? [];
+      if (name !== undefined && entry.startsWith("mosaik")) exports.set(`${entry}: ${alias ?? name}`, name);
     }
   }
   return { module: PRELUDE + [...statements].join("\n"), exports };
