@@ -1,7 +1,7 @@
 // Draws a `mermaid` block in the browser. Mermaid is copied as a finished script, so the build does not spend time on bundling it.
 import mermaidUrl from "@mermaid-js/tiny/dist/mermaid.tiny.js?url";
 import { getScrollOffset, useData } from "vitepress";
-import { h, nextTick, onMounted, ref, watch } from "vue";
+import { h, onMounted, ref, watch } from "vue";
 
 let loading;
 let count = 0;
@@ -32,7 +32,8 @@ export const Diagram = {
     watch([source, isDark], update);
     onMounted(async () => {
       await update();
-      await nextTick();
+      // VitePress scrolls in the next frame, to a position that it has already measured.
+      await new Promise(requestAnimationFrame);
       // The drawing has moved the heading that a link or a search result points to.
       const heading = document.getElementById(decodeURIComponent(location.hash.slice(1)));
       if (heading !== null) scrollBy(0, heading.getBoundingClientRect().top - getScrollOffset());
