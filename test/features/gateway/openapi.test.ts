@@ -34,28 +34,32 @@ it("openapi.json describes the requests that a gateway accepts, and each of its 
   for (const name of ["Reply", "Answer", "Error", "Failure"]) components.schemas[name].additionalProperties = false;
   const ajv = new Ajv2020({ strict: false }).addSchema({ components }, "api");
   const fits = ({ $ref }: { $ref: string }, value: unknown) => ajv.validate(`api${$ref}`, value);
+  const headers = new Set<string>();
   const statuses = new Set<string>();
   async function check(response: Response): Promise<number> {
     const [type = ""] = response.headers.get("content-type")?.split(";") ?? [];
-    const { content, headers } = responses[response.status];
+    const { content } = responses[response.status];
     statuses.add(String(response.status));
     ok(type in content, type);
     if (type === "application/json") ok(fits(content[type].schema, await response.json()), ajv.errorsText());
-    else
-      deepEqual(
-        [...response.headers.keys()].filter((name) => name.startsWith("mosaik-")),
-        Object.keys(headers),
-      );
+    for (const name of response.headers.keys()) if (name.startsWith("mosaik-")) headers.add(name);
     return response.status;
   }
 
-  await using server = await serveHere(["map:stock"]);
+  await using server = await serveHere(["map:stock", "list:log"]);
   await untilReady(server.url);
   deepEqual(Object.keys(FIELDS), Object.keys(components.schemas.CallsRequest.properties));
   const varied = Object.entries(FIELDS).flatMap(([field, values]) =>
     values.map((value) => ({ calls, session: TOKEN, [field]: value })),
   );
-  const watches = [[], ["stock"], ["stock", { initial: true, prefix: "t" }], ["stock", { first: 1 }], ["missing", {}]];
+  const watches = [
+    ["log", { since: 0 }],
+    [],
+    ["stock"],
+    ["stock", { initial: true, prefix: "t" }],
+    ["stock", { first: 1 }],
+    ["missing", {}],
+  ];
   for (const request of [
     ...[example, {}, { calls, seq: 1 }, { calls, unknown: 1 }, { calls, watch: ["stock"] }, ...varied],
     ...[...watches.map((watch) => ({ watch })), { watch: ["stock"], history: "old" }],
@@ -68,4 +72,5 @@ it("openapi.json describes the requests that a gateway accepts, and each of its 
   await using waiting = await serveHere(["map:stock", "--expect", "3", "--listen", "127.0.0.1:0"]);
   await check(await post(waiting.url, example));
   deepEqual([...statuses].sort(), Object.keys(responses));
+  deepEqual(headers, new Set(Object.keys(responses[200].headers)));
 });
