@@ -48,7 +48,31 @@ export const collectionTargets: readonly FuzzTarget[] = [
     },
   },
   { name: "queue-snapshot", make: (chance) => encodeSnapshot(stateOfQueues(chance)), decode: decodeSnapshot },
+  {
+    name: "session-command",
+    make: (chance) => encodeWrite(sessionWrite(chance)),
+    decode(bytes) {
+      const command = CODEC.read(new ByteReader(bytes), bytes.length);
+      const target = new CollectionsState(OPERATION_TYPES);
+      for (let copy = 0; copy < 2; copy++) applyInVersion3(target, command);
+      return command;
+    },
+  },
+  { name: "session-snapshot", make: (chance) => encodeSnapshot(stateOfSessions(chance)), decode: decodeSnapshot },
 ];
+
+/** A renewal, or a call of a session's first or second request. */
+function sessionWrite(chance: FuzzRandom): Write {
+  const call = chance.pick([0, 1_024, 1_024, 1_025, 1_026, 2_048]);
+  const session = { hash: "0123456789abcdef", notAfterMs: chance.number() };
+  return { ...write(chance), call, settled: call, first: call, doubtful: [], session };
+}
+
+function stateOfSessions(chance: FuzzRandom): CollectionsState {
+  const made = new CollectionsState(OPERATION_TYPES);
+  for (let count = 0; count < 8; count++) applyInVersion3(made, sessionWrite(chance));
+  return made;
+}
 
 function encodeSnapshot(captured: CollectionsState): Uint8Array {
   const writer = new ByteWriter();

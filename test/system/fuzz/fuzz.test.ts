@@ -2,6 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { DecodeError } from "../../../src/wire/index.ts";
 import { fuzz } from "./fuzz.ts";
+import { fuzzLiveRequests } from "./live-requests.ts";
 import type { FuzzTarget } from "./target.ts";
 import { TARGETS } from "./targets.ts";
 
@@ -17,6 +18,12 @@ test("every decoder gives a value or refuses, whatever comes", (t) => {
     ok(refused > 0, `${name} refuses what is damaged`);
   }
   t.diagnostic(JSON.stringify(report.decoders));
+});
+
+test("damaged calls harm neither the group nor the calls next to them", async () => {
+  const { count, failures } = await fuzzLiveRequests(100, 1);
+  deepEqual(failures, []);
+  ok(count.accepted > 0 && count.refused > 0);
 });
 
 test("one seed, one report", () => {

@@ -1,18 +1,22 @@
 import { parseArgs } from "node:util";
 import { fuzz } from "./fuzz.ts";
+import { fuzzLiveRequests, LIVE_REQUESTS, REQUESTS_PER_GROUP } from "./live-requests.ts";
 import { TARGETS } from "./targets.ts";
 
 class UsageError extends Error {}
 
+const INPUTS_PER_LIVE_REQUEST = 100;
+
 const USAGE = `npm run fuzz -- [--inputs COUNT=1000000] [--seed SEED=1] [--decoder NAME [--input HEX]] [--json]
 
 Gives damaged and random bytes to every decoder that sees bytes of a peer or of a file. Each must give a value or refuse, soon and without much memory.
---decoder takes one of them only, and --input one input, as a failure printed it.`;
+--decoder takes one of them only, and --input one input, as a failure printed it.
+For every ${INPUTS_PER_LIVE_REQUEST} inputs, ${LIVE_REQUESTS} also sends a request with damaged calls to a simulated group.`;
 
 /** Exit codes: 0 success, 1 a decoder failed, 2 wrong usage, 3 the fuzzer itself failed. */
-function main(): 0 | 1 | 2 | 3 {
+async function main(): Promise<0 | 1 | 2 | 3> {
   try {
-    return run();
+    return await run();
   } catch (error) {
     const isUsage = error instanceof UsageError;
     console.error(isUsage ? `${error.message}\n\n${USAGE}` : error);
@@ -37,10 +41,10 @@ function parse() {
   }
 }
 
-function run(): 0 | 1 {
+async function run(): Promise<0 | 1> {
   const { inputs, seed, decoder, input, json } = parse();
   const targets = TARGETS.filter(({ name }) => decoder === undefined || name === decoder);
-  if (targets.length === 0)
+  if (targets.length === 0 && (decoder !== LIVE_REQUESTS || input !== undefined))
     throw new UsageError(`no such decoder; there are ${TARGETS.map(({ name }) => name).join(", ")}`);
   if (input !== undefined) {
     if (decoder === undefined) throw new UsageError("--input needs --decoder");
@@ -49,10 +53,15 @@ function run(): 0 | 1 {
   }
   const startMs = performance.now();
   const wanted = { inputs: wholeNumber("--inputs", inputs), seed: wholeNumber("--seed", seed) };
-  const { decoders, failed, failures } = fuzz(targets, wanted.inputs, wanted.seed);
+  const bytes = fuzz(targets, targets.length > 0 ? wanted.inputs : 0, wanted.seed);
+  const live = await fuzzLiveRequests(liveRequestsOf(decoder, wanted.inputs), wanted.seed);
+  const decoders = { ...bytes.decoders, ...(live.count.inputs > 0 && { [LIVE_REQUESTS]: live.count }) };
+  const failed = bytes.failed + live.failures.length;
+  const failures = [...bytes.failures, ...live.failures.map((failure) => ({ decoder: LIVE_REQUESTS, ...failure }))];
   const wallMs = Math.round(performance.now() - startMs);
   for (const failure of failures) {
-    const replay = `npm run fuzz -- --decoder ${failure.decoder} --input ${failure.hex}`;
+    const which = "hex" in failure ? `--input ${failure.hex}` : `--inputs ${REQUESTS_PER_GROUP} --seed ${failure.seed}`;
+    const replay = `npm run fuzz -- --decoder ${failure.decoder} ${which}`;
     if (json) console.log(JSON.stringify({ type: "failure", ...failure, seed: wanted.seed, replay }));
     else console.log(`${failure.decoder}: ${failure.reason} (seed ${wanted.seed})\nreplay: ${replay}\n`);
   }
@@ -67,10 +76,17 @@ function run(): 0 | 1 {
   return failed === 0 ? 0 : 1;
 }
 
+function liveRequestsOf(decoder: string | undefined, inputs: number): number {
+  if (decoder === undefined) return Math.floor(inputs / INPUTS_PER_LIVE_REQUEST);
+  return decoder === LIVE_REQUESTS ? inputs : 0;
+}
+
 function wholeNumber(name: string, text: string): number {
   const value = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(value)) throw new UsageError(`${name} must be a whole number`);
   return value;
 }
 
-process.exitCode = main();
+void main().then((code) => {
+  process.exitCode = code;
+});

@@ -31,6 +31,7 @@ import { inspectionTargets } from "./inspection-targets.ts";
 import { mdnsTargets } from "./mdns-targets.ts";
 import { quoteTargets } from "./quote-targets.ts";
 import { relayTargets } from "./relay-targets.ts";
+import { requestTargets } from "./request-targets.ts";
 import { serviceTargets } from "./service-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
 import { streamTargets } from "./stream-targets.ts";
@@ -144,6 +145,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...mdnsTargets,
   ...dhtTargets,
   ...bootTargets,
+  ...requestTargets,
 ];
 
 /** Makes a random value of plain data. @param more - makes additional kinds of values */
