@@ -67,7 +67,7 @@ const TAGGED = [
     { $map: [[{}, 1]] },
   ],
 ];
-const OTHERS = [
+const OTHERS: readonly unknown[] = [
   null,
   true,
   false,
