@@ -1,10 +1,20 @@
-/** A process with clients. No fault hits it, so its history is exact. It calls members through plain sockets. */
+/** A process with clients. No fault hits it, so its history is exact. It calls members through plain sockets and gateways. */
 import { connect, type Socket } from "node:net";
 import { SeededRandom } from "../../../src/env/index.ts";
 import type { Operation, OperationName } from "../../sim/linearizability/history.ts";
 import { Keys } from "./keys.ts";
 import { onLines, writeLine } from "./lines.ts";
-import { type Call, type ClientInit, type FromClient, isList, type Reply, type ToClient } from "./protocol.ts";
+import {
+  type Call,
+  type ClientInit,
+  type FromClient,
+  isList,
+  isRemote,
+  REMOTE,
+  type Reply,
+  type ToClient,
+} from "./protocol.ts";
+import { RemoteLine } from "./remote-line.ts";
 
 /** Longer than the timeout of a member. */
 const REPLY_TIMEOUT_MS = 5_000;
@@ -19,6 +29,7 @@ const PROCESSES_MAX = 100;
 const init = JSON.parse(process.argv[2] ?? "{}") as ClientInit;
 const random = new SeededRandom(init.seed, "clients", String(init.number));
 const keys = new Keys(init.operationsPerKey);
+const remoteKeys = new Keys(init.operationsPerKey);
 const lastSeen = new Map<string, unknown>();
 let done: Operation[] = [];
 let isStopped = false;
@@ -89,6 +100,9 @@ class Line {
 }
 
 const lines = init.members.map((address) => new Line(address));
+/** Fewer than the remote clients, so that some calls share a request. */
+const remoteLines = [new RemoteLine(init.gateways), new RemoteLine(init.gateways)];
+type AnyLine = Line | RemoteLine;
 
 /** Numbers that no other client of the run uses. The processes take them in turns. */
 function unique(): number {
@@ -100,15 +114,15 @@ function unique(): number {
  * Runs one client after another. A client whose call has no known outcome never calls again, since that call may still
  * take effect.
  */
-async function clients(): Promise<void> {
+async function clients(choices: readonly AnyLine[], takeKey: () => string): Promise<void> {
   let client = nextClient++;
   let nextMs = performance.now();
   while (!isStopped) {
     await sleep(Math.max(0, nextMs - performance.now()));
     nextMs = performance.now() + random.between(PERIOD_MS.from, PERIOD_MS.to);
-    const line = random.pick(lines);
+    const line = random.pick(choices);
     if (!line.isOpen || isStopped) continue;
-    const key = keys.take(random);
+    const key = takeKey();
     if (!(await perform(line, client, key, ...choose(key)))) client = nextClient++;
   }
 }
@@ -122,7 +136,13 @@ function choose(key: string): [op: OperationName, input: unknown] {
 }
 
 /** Returns false if the outcome of the call is unknown. */
-async function perform(line: Line, client: number, key: string, op: OperationName, input: unknown): Promise<boolean> {
+async function perform(
+  line: AnyLine,
+  client: number,
+  key: string,
+  op: OperationName,
+  input: unknown,
+): Promise<boolean> {
   const call = nowNs();
   const reply = await line.call(op, key, input);
   const outcome = reply?.outcome ?? (op === "read" ? "fail" : "unknown");
@@ -148,14 +168,19 @@ function report(): void {
 async function finalReads(wanted: readonly string[]): Promise<void> {
   const client = nextClient++;
   for (const [i, key] of wanted.entries()) {
-    const open = lines.filter(({ isOpen }) => isOpen);
+    const open = isRemote(key) ? remoteLines : lines.filter(({ isOpen }) => isOpen);
     const line = open[i % open.length];
     if (line !== undefined) await perform(line, client, key, "read", null);
   }
 }
 
 const reporting = setInterval(report, REPORT_MS);
-const running = Promise.all(Array.from({ length: init.clients }, clients));
+const running = Promise.all([
+  ...Array.from({ length: init.clients }, () => clients(lines, () => keys.take(random))),
+  ...Array.from({ length: init.remoteClients }, () =>
+    clients(remoteLines, () => remoteKeys.take(random) + REMOTE.suffix),
+  ),
+]);
 process.on("disconnect", () => process.exit(0));
 process.on("message", async (order: ToClient) => {
   if (order.type === "stop") {

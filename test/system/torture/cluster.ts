@@ -37,10 +37,12 @@ export class Cluster {
   static async start({ script, folder, dataFolders, secret, startsFile }: ClusterOptions): Promise<Cluster> {
     const places: Place[] = [];
     const servePorts: number[] = [];
+    const gatewayPorts: number[] = [];
     const ports = freePorts();
     for (let number = 0; number < MEMBERS; number++) {
       const host = hostOf(number);
       places.push({ host, port: await ports.next(host), proxyPort: await ports.next(PROXY_HOST) });
+      gatewayPorts.push(await ports.next(host));
       servePorts.push(await ports.next(host));
     }
     const net = new Net(places);
@@ -55,6 +57,7 @@ export class Cluster {
         dataDir: dataFolders[number] as string,
         stampFile: join(folder, STAMP_FILE),
         startsFile,
+        gatewayPort: gatewayPorts[number] as number,
         serve: { host, port: servePorts[number] as number },
       };
       return new NodeProcess(number, script, init, join(folder, `member-${number}.log`));

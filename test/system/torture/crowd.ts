@@ -5,6 +5,7 @@ import type { ClientInit, FromClient, ToClient } from "./protocol.ts";
 
 const PROCESSES = 3;
 const CLIENTS_EACH = 16;
+const REMOTE_CLIENTS_EACH = 4;
 /**
  * Operations of one process on a key. Those of all processes, with the last reads, stay below 500, which the checker
  * can handle.
@@ -21,6 +22,8 @@ export class Crowd {
         seed,
         number,
         clients: CLIENTS_EACH,
+        remoteClients: REMOTE_CLIENTS_EACH,
+        gateways: members.map(({ init: { serve, gatewayPort } }) => `http://${serve.host}:${gatewayPort}`),
         operationsPerKey: OPERATIONS_PER_KEY,
         members: members.map(({ init: { serve } }) => serve),
       };

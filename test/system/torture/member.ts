@@ -1,7 +1,10 @@
-/** A process with one member: a peer with a data directory, and a port for clients. */
+/** A process with one member: a peer with a data directory, a port for clients, and a gateway. */
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:net";
 import { inspect } from "node:util";
-import { type Group, type Logger, MosaikError, Network } from "../../../src/index.ts";
+import { gateway } from "../../../src/gateway/index.ts";
+import { defineMap, type Group, type Logger, MosaikError, Network } from "../../../src/index.ts";
 import { MemberBank } from "./bank/member-bank.ts";
 import { MemberJobs } from "./jobs/member-jobs.ts";
 import { onLines, writeLine } from "./lines.ts";
@@ -16,6 +19,7 @@ import {
   MEMBERS,
   type MemberInit,
   type Question,
+  REMOTE,
   type Reply,
   type View,
 } from "./protocol.ts";
@@ -47,6 +51,8 @@ const jobs = init.startsFile === undefined ? undefined : new MemberJobs(collecti
 for (const { closed } of [group, collections]) void closed.then((cause) => end(cause));
 process.on("message", (asked: Question & { readonly id: number }) => void answer(asked));
 await serve();
+const remote = gateway({ group: collections, collections: [defineMap(REMOTE.map)], token: REMOTE.token });
+await once(createHttpServer(remote).listen(init.gatewayPort, init.serve.host), "listening");
 tell({ type: "listening", peer: network.peerId });
 
 function end(cause: MosaikError | undefined): void {

@@ -7,6 +7,8 @@ export const GROUP = "torture";
 export const BANK = "bank";
 export const GROUPS = 2;
 export const MEMBERS = 5;
+/** Remote clients use one map, with keys that end in `suffix`. */
+export const REMOTE = { map: "remote", suffix: "-remote", token: "the-token-of-this-run" } as const;
 
 /** The settings of a member, as JSON in its first argument. */
 export interface MemberInit {
@@ -21,6 +23,8 @@ export interface MemberInit {
   readonly startsFile?: string | undefined;
   /** The port for clients, which no fault affects. */
   readonly serve: { readonly host: string; readonly port: number };
+  /** On the same host as `serve`. */
+  readonly gatewayPort: number;
 }
 
 /** Questions of the harness to a member, over IPC. */
@@ -77,6 +81,8 @@ export interface ClientInit {
   /** The number of the process. The numbers of its clients and its values derive from it. */
   readonly number: number;
   readonly clients: number;
+  readonly remoteClients: number;
+  readonly gateways: readonly string[];
   readonly operationsPerKey: number;
   readonly members: readonly { readonly host: string; readonly port: number }[];
 }
@@ -88,3 +94,4 @@ export type FromClient =
 
 /** Keys of lists begin with `l`. All others are registers. */
 export const isList = (key: string): boolean => key.startsWith("l");
+export const isRemote = (key: string): boolean => key.endsWith(REMOTE.suffix);

@@ -9,11 +9,11 @@ import { Cluster } from "./cluster.ts";
 import { Crowd } from "./crowd.ts";
 import { available } from "./faults.ts";
 import { HistoryFile } from "./history-file.ts";
-import { MEMBERS } from "./protocol.ts";
+import { isRemote, MEMBERS } from "./protocol.ts";
 import { SETTLE_MS, Storm } from "./storm.ts";
 import { findTools, mountTmpfs, type Tools, unmount } from "./tools.ts";
 import { countOf, Tracer } from "./tracer.ts";
-import { evaluate, type Findings, type Verdict } from "./verdict.ts";
+import { countsOf, evaluate, type Findings, type Verdict } from "./verdict.ts";
 
 /** Members whose data directory is a small, dedicated file system, if this host can mount one. Their disks fill up. */
 const SMALL = { members: [0, 1], mebibytes: 192 } as const;
@@ -111,6 +111,7 @@ async function runFaults(
     tell({ type: "peace" });
     const peace = await makePeace(cluster, crowd, bank, history, tools);
     if (peace.bank !== undefined) tell({ type: "bank", ...countsOfBank(peace.bank) });
+    tell({ type: "remote", ...countsOf(history.operations.filter(({ key }) => isRemote(key))) });
     if (peace.syncs !== undefined) tell({ type: "syncs", ...peace.syncs });
     const crashes = cluster.members.flatMap((member) => member.crashes);
     const stalls = [...storm.stalls, ...peace.stalls];

@@ -2,10 +2,12 @@ import { type CheckResult, checkLinearizability } from "../../sim/linearizabilit
 import type { Operation } from "../../sim/linearizability/history.ts";
 import type { BankVerdict } from "./bank/checker.ts";
 import type { Crash } from "./node-process.ts";
+import { isRemote } from "./protocol.ts";
 
 /** Steps of the checker for each operation, on average, before it gives up. */
 const STEPS_PER_OPERATION = 2_000;
 const OK_PER_MINUTE_MIN = 2_000;
+const REMOTE_OK_PER_MINUTE_MIN = 200;
 const OPERATIONS_PER_KEY_MAX = 500;
 const TIMES_IN_TEN_MINUTES_MIN = 5;
 
@@ -91,6 +93,10 @@ function thinOf({ minutes, operations, faults, leftOut, bank }: Findings): reado
   const { ok = 0 } = countsOf(operations);
   // A run of less than a minute only shows that the harness works.
   if (minutes >= 1 && ok < OK_PER_MINUTE_MIN * minutes) thin.push(`${ok} operations in ${minutes} min ended ok`);
+  const remote = operations.filter(({ key }) => isRemote(key));
+  const { ok: remoteOk = 0 } = countsOf(remote);
+  if (minutes >= 1 && remote.length > 0 && remoteOk < REMOTE_OK_PER_MINUTE_MIN * minutes)
+    thin.push(`${remoteOk} remote operations in ${minutes} min ended ok`);
   const perKey = new Map<string, number>();
   for (const { key } of operations) perKey.set(key, (perKey.get(key) ?? 0) + 1);
   const most = Math.max(0, ...perKey.values());
@@ -102,7 +108,7 @@ function thinOf({ minutes, operations, faults, leftOut, bank }: Findings): reado
   return thin;
 }
 
-function countsOf(operations: readonly Operation[]): Readonly<Record<string, number>> {
+export function countsOf(operations: readonly Operation[]): Readonly<Record<string, number>> {
   const counts: Record<string, number> = { ok: 0, fail: 0, unknown: 0 };
   for (const { outcome } of operations) counts[outcome] = (counts[outcome] ?? 0) + 1;
   return counts;
