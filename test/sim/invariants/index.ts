@@ -99,6 +99,9 @@ type OwnInvariantName =
   | ServiceInvariantName
   | AccessInvariantName
   | CollectionsInvariantName
+  | "remote-copies-agree"
+  | "remote-not-applied"
+  | "remote-order"
   | "failed-commands"
   | "deploys"
   | "exactly-once"

@@ -9,6 +9,7 @@ import {
   runSeedAccess,
   runSeedCollections,
   runSeedCore,
+  runSeedGateway,
   runSeedGossip,
   runSeedHistories,
   runSeedHostile,
@@ -44,6 +45,7 @@ every twentieth lets all jobs fail for an hour, and every third scales a service
 --story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, jobs, outage or scaling;
 mixed, collections and jobs next to members of the latest release, which needs the git history;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
+gateway, with remote clients whose requests are lost, delayed and duplicated;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
 With --pin it also writes the seed that caught each into the mutation's file.`;
@@ -62,6 +64,7 @@ const PARTS = [
   "hostile",
   "services",
   "access",
+  "gateway",
 ];
 
 /** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
@@ -157,6 +160,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "hostile") return runSeedHostile;
   if (name === "services") return runSeedServices;
   if (name === "access") return runSeedAccess;
+  if (name === "gateway") return runSeedGateway;
   if (name === "nodes") return runSeedNodes();
   const style = RUN_STYLES.find((one) => one === name);
   if (style !== undefined) return runSeedNodes(style);

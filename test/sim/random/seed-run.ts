@@ -5,6 +5,7 @@ import { latestRelease } from "../../compat/builds/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
+import { runGateway } from "./gateway/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import { runHistories } from "./histories/index.ts";
 import { runJobs, runOutage } from "./jobs/index.ts";
@@ -27,7 +28,7 @@ export interface SeedReport extends RunReport {
   readonly values?: object | undefined;
   /** Figures of the hostile peers. Only for a run of streams. */
   readonly hostile?: object | undefined;
-  /** How often calls ended in each way, were repeated, and so on. Only for a run of services. */
+  /** How often calls ended in each way, were repeated, and so on. Only for a run of services or gateways. */
   readonly calls?: object | undefined;
 }
 
@@ -124,6 +125,11 @@ export const runSeedServices: SeedRunner = async (seed, keepTrace) => {
 /** Runs tickets, rules and secrets. They are not a part of `runSeed`. */
 export const runSeedAccess: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runAccess(seed, { keepTrace })), core: undefined };
+};
+
+/** Runs remote clients. They are not a part of `runSeed`. */
+export const runSeedGateway: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runGateway(seed, { keepTrace })), core: undefined };
 };
 
 /** @param style - default: drawn from the seed */

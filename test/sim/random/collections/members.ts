@@ -4,6 +4,7 @@ import { type Group, type OpenOptions, type RoleOptions, THIS_CODE } from "../..
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { type Build, CURRENT } from "../../../compat/builds/builds.ts";
+import { putBackup } from "../../disks/backups.ts";
 import type { CollectionsInvariantName, JobInvariantName } from "../../invariants/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { GroupMembers } from "../nodes/cast.ts";
@@ -204,6 +205,22 @@ export class Members {
     }
     simulation.trace.add("sim", "all is calm");
     this.context.isCalm = true;
+  }
+
+  /** Destroys all nodes with their disks, and after `downMs` starts new ones from the backup. */
+  async restore(backup: Uint8Array, downMs: number): Promise<void> {
+    const { simulation } = this.context;
+    for (const node of simulation.nodes) node.crash();
+    simulation.invariants.onExtinct();
+    await simulation.sleep(downMs);
+    for (const node of simulation.nodes) {
+      node.forget(WORKLOAD_GROUP);
+      await node.restart({ keepDisk: false });
+      if (!this.#plan.observers.includes(node.name)) putBackup(node, WORKLOAD_GROUP, backup);
+      this.#startPrograms(this.#join(node));
+    }
+    await this.expect("all are online after the restore", HEAL_MS, () => this.cast.areAllOnline);
+    simulation.faults.count("restore");
   }
 
   reachSamePosition(): Promise<void> {
