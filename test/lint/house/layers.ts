@@ -37,9 +37,10 @@ const LAYERS: Readonly<Record<string, number>> = {
   sim: 6,
   testing: 6,
   cli: 6.2,
-  // These are not part of the package: the checker of histories, released code, simulated files, our own invariants, the stories and the random runs.
+  // These are not part of the package: the checker of histories, released code, simulated gateways and files, our own invariants, the stories and the random runs.
   "test/sim/linearizability": 0.1,
   "test/compat/builds": 6.5,
+  "test/support/gateway.ts": 6.5,
   "test/sim/disks": 6.5,
   "test/sim/invariants": 6.5,
   "test/sim/stories": 7,
@@ -47,7 +48,10 @@ const LAYERS: Readonly<Record<string, number>> = {
 };
 
 /** The folders whose files have a layer. */
-export const LAYERED = ["src", ...Object.keys(LAYERS).filter((name) => name.startsWith("test/"))];
+export const LAYERED = [
+  "src",
+  ...Object.keys(LAYERS).filter((name) => name.startsWith("test/") && !name.endsWith(".ts")),
+];
 
 /** Finds imports that do not go to a lower layer, or do not go through an `index.ts`. */
 export function layerFindings(source: Source): readonly Finding[] {

@@ -1,5 +1,5 @@
 /**
- * Gateway runs: the members of a collections run, each with a gateway, and real clients on hosts of their own.
+ * Gateway runs: the members of a collections run, each with a gateway, and real clients on separate hosts.
  *
  * - `run.ts` picks the faults of a seed and executes them, and `proxy.ts` drops, delays and duplicates requests and replies.
  * - `actor.ts` is an application, on a member or behind a client.

@@ -1,5 +1,6 @@
 // A job's `finish` counts the id of its `add`, so the ledger sees a job that is lost, added twice or finished twice.
 import { type CollectionGroup, defineQueue } from "../../../../src/collections/index.ts";
+import { mosaikError } from "../../../../src/env/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import type { Actor } from "./actor.ts";
 import { Counts, type Ledger } from "./ledger.ts";
@@ -19,10 +20,17 @@ export function startWorker(actor: Actor, ledger: Ledger): void {
       await actor.sleep(random.between(1, random.pick([50, 50, 2_000])));
       if (random.chance(1, 8)) throw new Error("try again");
       const finish = (id: number) =>
-        job.finish((on) => {
-          for (const key of [job.value, id]) on(store.collection(Counts)).increment(key);
-        });
-      const finished = await ledger.write(actor, "finish", finish, "job-failed").catch(fail);
+        job
+          .finish((on) => {
+            for (const key of [job.value, id]) on(store.collection(Counts)).increment(key);
+          })
+          .catch((error: unknown) => {
+            // As `finish` documents, it may have committed even if it throws the reason of `signal`.
+            throw error === job.signal.reason
+              ? mosaikError("outcome-unknown", `${error}`, { outcome: "unknown" })
+              : error;
+          });
+      const finished = await ledger.write(actor, "finish", finish).catch(fail);
       if (finished?.type !== "ok") throw new Error("`finish` has failed");
     },
     { concurrency: 3, leaseMs: LEASE_MS, attempts: 100, backoffMs: 100 },

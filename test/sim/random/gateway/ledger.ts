@@ -1,5 +1,4 @@
 import { type CollectionGroup, defineList, defineMap } from "../../../../src/collections/index.ts";
-import type { ErrorCode } from "../../../../src/env/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import type { CallResult } from "../collections/client.ts";
 import type { Actor } from "./actor.ts";
@@ -23,12 +22,11 @@ export class Ledger {
     actor: Actor<unknown>,
     what: string,
     write: (id: number) => Promise<T>,
-    ...expected: readonly ErrorCode[]
   ): Promise<CallResult<T> & { readonly id: number }> {
     const id = actor.unique();
     const entry: Entry = { actor: actor.name, what, outcome: "unknown", mayBeLost: false };
     this.#entries.set(id, entry);
-    const result = await actor.call(`${what} ${id}`, write(id), ...expected);
+    const result = await actor.call(`${what} ${id}`, write(id));
     entry.outcome = result.type;
     return { ...result, id };
   }

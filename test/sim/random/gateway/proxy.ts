@@ -11,6 +11,7 @@ const DELAYS_MS = [50, 1_000, 6_000, 20_000];
 /** The longest outlasts the group's memory of a session. */
 const LONG_DELAYS_MS = [...DELAYS_MS, 80_000, 200_000];
 
+type Fetch = ReturnType<typeof simulatedGateway>["fetch"];
 type Answer = Readonly<{ position?: number; result?: unknown; error?: { code: string } }>;
 
 /** The unreliable path between clients and gateways. It also checks that all copies of a request get the same answers. */
@@ -24,7 +25,7 @@ export class FaultyProxy {
   readonly hasLongDelays: boolean;
   readonly #simulation: Simulation;
   readonly #random: SeededRandom;
-  readonly #gateways = new Map<string, { readonly home: Home; readonly fetch: typeof fetch }>();
+  readonly #gateways = new Map<string, { readonly home: Home; readonly fetch: Fetch }>();
   readonly #answers = new Map<string, string>();
 
   constructor(simulation: Simulation) {
@@ -42,7 +43,7 @@ export class FaultyProxy {
   }
 
   /** Replies arrive as events of this host, so a frozen client gets them late. */
-  fetchOn(host: string): typeof fetch {
+  fetchOn(host: string): Fetch {
     const env = this.#simulation.world.env(host);
     return (url, init = {}) =>
       new Promise((resolve, reject) => {
@@ -56,8 +57,11 @@ export class FaultyProxy {
         if (fault !== undefined && fault !== "request-copied" && this.#random.chance(2, 3)) fail("ECONNRESET");
         if (fault === "request-lost") return;
         if (fault === "request-copied") this.#send(this.#random.pick(this.urls), init, true, () => {});
-        this.#send(`${url}`, init, fault === "request-late", (response) => {
-          if (fault !== "reply-lost")
+        this.#send(`${url}`, init, fault === "request-late", (response, isFinal) => {
+          // A client takes a rejection as proof that its attempt had no effect, which a copy would make untrue.
+          const hidesCopy = fault === "request-copied" && !isFinal;
+          if (hidesCopy) fail("ECONNRESET");
+          else if (fault !== "reply-lost")
             env.after(this.#delayMs(fault === "reply-late"), () => resolve(this.#streamedTo(env, response)));
         });
       });
@@ -73,18 +77,24 @@ export class FaultyProxy {
     return this.#random.between(maxMs / 2, maxMs);
   }
 
-  #send(url: string, init: RequestInit, isLate: boolean, onResponse: (response: Response) => void): void {
+  #send(
+    url: string,
+    init: RequestInit,
+    isLate: boolean,
+    onResponse: (response: Response, isFinal: boolean) => void,
+  ): void {
     const { world, trace } = this.#simulation;
-    const exchange = async (send: typeof fetch): Promise<void> => {
+    const exchange = async (send: Fetch): Promise<void> => {
       const isWatch = "watch" in JSON.parse(init.body as string);
       // A gateway does not learn that the sender of a call has given up.
       const response = await send(url, isWatch ? init : { ...init, signal: null }).catch(() => undefined);
       if (response === undefined) return;
-      if (isWatch) return onResponse(response);
+      if (isWatch) return onResponse(response, true);
       const text = await response.text();
       trace.add(url, `answers ${init.body} with ${text}`);
       this.#compare(init.body as string, text);
-      onResponse({ ...response, text: async () => text });
+      const isFinal = response.ok && JSON.parse(text).answers.every(({ position }: Answer) => position !== undefined);
+      onResponse({ ...response, text: async () => text }, isFinal);
     };
     if (isLate) this.delayed++;
     world.env("proxy").after(this.#delayMs(isLate), () => {

@@ -146,7 +146,7 @@ class GatewayRun {
     ];
   }
 
-  /** The first request of a session has rules of its own, so a run needs many short-lived clients. */
+  /** The first request of a session has special rules, so a run needs many short-lived clients. */
   #startScript(): void {
     const actor = this.#connect("scripts");
     this.#start(actor, async () => {
