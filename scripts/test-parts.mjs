@@ -43,6 +43,7 @@ export const PARTS = [
   seeds("streams", 4, "--story=streams", "--seeds=100"),
   seeds("hostile", 3, "--story=hostile", "--seeds=50"),
   seeds("services", 3, "--story=services", "--seeds=300"),
+  seeds("gateway", 5, "--story=gateway", "--seeds=100"),
   seeds("jobs", 5, "--story=jobs", "--seeds=200"),
   fullTests("mixed-model", 1),
   part("mixed-seeds", 4, "sim", ["--story=mixed", "--seeds=100"]),
