@@ -13,6 +13,8 @@ const RESEND_MS_MAX = 60_000;
 const REPLY_MS = 3_000;
 /** How often a waiting call checks that the lane is still moving. */
 const CHECK_MS = 1_000;
+/** Replaces a call that was reported as not applied, so that the others of its request keep their numbers. */
+const NO_CALL = '["",""]';
 
 /**
  * - `write`: numbered, and resent unchanged, so it applies once
@@ -56,7 +58,6 @@ interface Call {
 interface Batch {
   readonly calls: readonly Call[];
   readonly fields: Options<{ session: string; history: string }>;
-  readonly body: string;
   readonly sent: ClockReading;
   /** How many of its calls are not settled. */
   open: number;
@@ -156,6 +157,7 @@ export class CallLane {
   #giveUp(call: Call, cause?: unknown): void {
     const message = "the call was sent, but no gateway confirmed it in time";
     const isUnknown = this.#hasEffects && call.batch?.arrivals;
+    if (!isUnknown) call.text = NO_CALL;
     this.#settle(
       call,
       undefined,
@@ -185,8 +187,8 @@ export class CallLane {
     const [sent, atMs, last] = [readClocks(env), nowMs(env), this.#batch];
     if (last?.open && this.#hasEffects) {
       const isRecent = this.#kind === "write" && sent.wallMs - last.sent.wallMs < RESEND_MS_MAX;
-      // A call that was reported as not applied must not be sent again.
-      if (isRecent && (last.arrivals || last.open === last.calls.length)) return last;
+      // Even a rejected request keeps its number, because a proxy may have sent a copy to another gateway.
+      if (isRecent) return last;
       if (last.arrivals) for (const call of last.calls) this.#giveUp(call);
     }
     // Its last attempt was never completed.
@@ -205,9 +207,7 @@ export class CallLane {
     }
     if (calls.length === 0) return undefined;
     const fields = { ...this.#connection.fields(this.#kind), timeoutMs };
-    const texts = calls.map(({ text }) => text);
-    const body = `${JSON.stringify(fields).slice(0, -1)},"calls":[${texts}]}`;
-    const batch = { calls, fields, body, sent, open: calls.length, arrivals: 0 };
+    const batch = { calls, fields, sent, open: calls.length, arrivals: 0 };
     for (const call of calls) call.batch = batch;
     return batch;
   }
@@ -222,10 +222,11 @@ export class CallLane {
     const replyMs = this.#replyMs(batch);
     this.#turn = gateways.turn;
     this.#busyUntilMs = nowMs(env) + replyMs + CHECK_MS;
+    const body = `${JSON.stringify(batch.fields).slice(0, -1)},"calls":[${batch.calls.map(({ text }) => text)}]}`;
     batch.arrivals++;
     const reply = await wait<GatewayReply>(env, replyMs, undefined, (resolve) => {
       this.#abandon = resolve;
-      gateways.post(batch.body, batch.calls.length, controller.signal).then(resolve);
+      gateways.post(body, batch.calls.length, controller.signal).then(resolve);
     });
     if (!reply) controller.abort();
     // A waiting call has taken over, because this attempt was overdue.

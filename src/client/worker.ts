@@ -9,6 +9,8 @@ import { retryDelayMs, wait } from "./waits.ts";
 
 /** How long a `close` whose signal has aborted still waits for the group. */
 const HAND_BACK_MS = 1_000;
+/** How long a worker without jobs tries to leave. Otherwise its lease expires. */
+const LEAVE_MS = 2_000;
 
 type Handler = (job: Job<unknown, unknown>) => unknown;
 
@@ -95,7 +97,7 @@ class RemoteWorker implements WorkerParts {
       const { signal } = this.#take;
       try {
         const text = encode(name, "take", defined({ worker, after, waitMs, stop, concurrency, attempts, leaseMs }));
-        const options = { waitMs, leaseMs, epoch, signal, timeoutMs: isLast ? undefined : Infinity, isInternal: true };
+        const options = { waitMs, leaseMs, epoch, signal, timeoutMs: isLast ? LEAVE_MS : Infinity, isInternal: true };
         const { result, sent } = await connection.call<{ jobs: TakenJob[]; running: string[] }>("take", text, options);
         this.#heartbeat.record(sent);
         // The reply is too old to prove that the jobs are still this worker's.

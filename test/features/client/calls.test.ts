@@ -204,3 +204,17 @@ test("the client runs under `simulate`", () =>
     },
     { seeds: 1 },
   ));
+
+withClient(
+  "a write applies once behind a proxy that resends it and shows only the second gateway's 503",
+  async (client, shop) => {
+    const text = async () => '{"error":{"code":"group-offline","message":"no leader"}}';
+    shop.route = async () => ({ status: 503, text }) as Response;
+    shop.next.push((deliver, request) => deliver().then(() => shop.route(deliver, request)));
+    const stock = client.collection(Stock);
+    const [hasty, patient] = [stock.increment("milk", 1, { timeoutMs: 500 }), stock.increment("tea")];
+    await rejects(hasty, { code: "group-offline" });
+    shop.route = delivered;
+    deepEqual([(await patient).result, await stock.get("tea")], [1, 1]);
+  },
+);

@@ -121,3 +121,10 @@ withClient("the renewals of another lock do not keep a lock alive whose release 
   await lease.release();
   await shop.nodes.within(6_000, shop.group.collection(Doors).acquire("front"));
 });
+
+withClient("an idle worker closes soon, even if no gateway is left", async (client, shop) => {
+  const worker = client.collection(Jobs).work(() => {});
+  await shop.nodes.sleep(1_000);
+  shop.route = refused;
+  await shop.nodes.within(3_000, worker.close());
+});
