@@ -20,6 +20,7 @@ export {
   groupsIn,
   hasBegun,
   isNoRoom,
+  isSameFile,
   type OpenFile,
   type OpenMode,
   openDataDirectory,

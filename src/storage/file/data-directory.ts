@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { dirname, resolve as resolvePath } from "node:path";
-import { type Env, MosaikError, mosaikError, type Timer } from "../../env/index.ts";
+import { type Env, isError, MosaikError, mosaikError, type Timer } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import { DurationHistogram } from "../../metrics/index.ts";
 import type { StorageFactory } from "../types.ts";
@@ -72,9 +72,10 @@ export async function openDataDirectory(env: Env, path: string): Promise<DataDir
     lock = await lockDirectory(env, directory);
   } catch (cause) {
     await threads.close();
-    if (MosaikError.is(cause, "data-dir-locked")) throw cause;
+    if (MosaikError.is(cause, "data-dir-locked", "storage-failed")) throw cause;
     if (isNoRoom(cause)) throw startError(cause, directory);
-    const message = `the data directory cannot be used: check that \`${directory}\` is a directory that this process may write to`;
+    const reason = isError(cause) ? ` (${cause.message})` : "";
+    const message = `the data directory cannot be used: check that \`${directory}\` is a directory that this process may write to${reason}`;
     throw mosaikError("storage-failed", message, { details: { path: directory }, cause });
   }
   return new LockedDirectory({ env, files, path: directory, lock, syncs, threads });
@@ -326,7 +327,15 @@ function unlockedHold(files: FileSystem, directory: string): DirectoryGuard {
 /** Creates the directory and its missing parents, which other workers may be creating too. Each new name is made durable in the folder above it. */
 async function makeDirectories(files: FileSystem, directory: string): Promise<void> {
   const missing: string[] = [];
-  for (let at = directory; statSync(at, { throwIfNoEntry: false }) === undefined; at = dirname(at)) missing.unshift(at);
+  for (let at = directory; statSync(at, { throwIfNoEntry: false }) === undefined; at = dirname(at)) {
+    if (at === dirname(at)) {
+      throw Object.assign(new Error(`ENOENT: the drive or share does not exist, '${at}'`), {
+        code: "ENOENT",
+        path: at,
+      });
+    }
+    missing.unshift(at);
+  }
   for (const folder of missing) {
     await files.makeDirectory(folder);
     await files.syncDirectory(dirname(folder));

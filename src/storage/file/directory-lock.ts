@@ -6,7 +6,7 @@
  * process, and is deleted. If two processes start concurrently, the later one to listen always finds the other, so
  * they never both hold the directory. At worst, both back off and retry.
  *
- * The kernel closes the socket of a killed process. A stopped process still answers. Containers that share the
+ * The kernel closes the socket of a killed process. A paused one keeps it (see `lock-owner.ts`). Containers that share the
  * directory see each other's sockets, because a socket file belongs to the file system and not to a network namespace.
  *
  * A full disk may have no space for the socket file, so a spare file that was created earlier is deleted to free
@@ -14,7 +14,7 @@
  *
  * The socket file may be deleted externally. On Linux, an abstract socket named after the directory's device and
  * inode keeps other processes out until the file is restored. Abstract sockets belong to a network namespace, so
- * containers cannot see each other's, and one is never sufficient at startup. On Windows, the whole lock is one pipe
+ * containers cannot see each other's, and one is never sufficient at startup. On Windows, the whole lock is a pipe
  * named after the directory.
  */
 import {
@@ -33,9 +33,11 @@ import { connect, createServer, type Server } from "node:net";
 import { type Env, mosaikError } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { codeOf, type FileLocation, isNoRoom, isSystemError } from "./file-system.ts";
+import { isOwnerPaused, LOCK_NAME, lockName } from "./lock-owner.ts";
 import { type SocketFolder, socketFolder } from "./short-socket-path.ts";
 
-const NAME = /^lock-[0-9a-f]{8}\.sock$/;
+/** How `listen` fails where there are no Unix sockets. File systems do not agree on a code. */
+const NO_SOCKETS = new Set<unknown>(["ENOTSUP", "EOPNOTSUPP", "EPERM", "EINVAL", "ENOSYS", "EAFNOSUPPORT"]);
 const SPARE = "spare";
 /** A full XFS creates no name unless it has 400 KiB in reserve, though it uses none of them. */
 const SPARE_BYTES = 1024 * 1024;
@@ -100,8 +102,8 @@ type Listen = (path: string) => Promise<Server>;
  * Locks the directory.
  *
  * @param listen - for tests
- * @throws `data-dir-locked` if this or another process has locked it; `ENOSPC` and `EDQUOT`; `storage-failed` if this
- *   directory cannot be locked at all
+ * @throws `data-dir-locked` if this or another process has locked it; `ENOSPC` and `EDQUOT`; `storage-failed` if the
+ *   directory cannot hold a socket; other errors of the file system
  */
 export async function lockDirectory(env: Env, directory: string, listen: Listen = listenAt): Promise<DirectoryLock> {
   const locked = mosaikError(
@@ -115,8 +117,14 @@ export async function lockDirectory(env: Env, directory: string, listen: Listen 
     return holds;
   } catch (cause) {
     await holds.release();
-    if (cause === locked || isNoRoom(cause)) throw cause;
-    throw mosaikError("storage-failed", "the data directory cannot be locked", { details: { path: directory }, cause });
+    const code = codeOf(cause);
+    if (!NO_SOCKETS.has(code) || (cause as NodeJS.ErrnoException).syscall !== "listen") throw cause;
+    const fix =
+      code === "EAFNOSUPPORT"
+        ? "add AF_UNIX to the service's `RestrictAddressFamilies`"
+        : "move `dataDir` to a local file system that supports them, unlike FAT, network shares, WSL's Windows drives and a VM's shared folders";
+    const message = `the data directory cannot be locked, because Unix sockets cannot be created in \`${directory}\` (${code}): ${fix}`;
+    throw mosaikError("storage-failed", message, { details: { path: directory }, cause });
   }
 }
 
@@ -154,7 +162,7 @@ class SocketLock implements DirectoryLock {
     const { env, directory, locked } = this.#o;
     if (process.platform === "win32") {
       this.#number = numberOf(statSync(directory));
-      this.#file ??= await lockPipe(directory, locked);
+      this.#file ??= await lockPipes(this.#o);
       return;
     }
     await this.#openAndLockDirectory();
@@ -236,14 +244,16 @@ class SocketLock implements DirectoryLock {
   async #lockBySocketFile(): Promise<HeldSocket | undefined> {
     const { env, directory, listen } = this.#o;
     const folder = socketFolder(directory);
-    const name = `lock-${env.random.uint32().toString(16).padStart(8, "0")}.sock`;
+    const name = lockName(env.random.uint32());
     const isTaken = async (): Promise<boolean> => {
-      const others = readdirSync(directory).filter((other) => NAME.test(other) && other !== name);
+      const others = readdirSync(directory).filter((other) => LOCK_NAME.test(other) && other !== name);
       return (await Promise.all(others.map((other) => isAlive(`${folder.path}/${other}`)))).some(Boolean);
     };
     let server: Server | undefined;
     try {
       server = await listen(`${folder.path}/${name}`).catch(async (cause: unknown) => {
+        // The next attempt has a different name.
+        if (codeOf(cause) === "EADDRINUSE") return undefined;
         if (!isNoRoom(cause)) throw cause;
         // Looking for others deletes the sockets of dead processes, which also frees space.
         if (await isTaken()) return undefined;
@@ -312,7 +322,7 @@ async function isAlive(path: string): Promise<boolean> {
   });
   if (code === "ENOENT") return false;
   // A full queue or a missing permission shows that a process listens.
-  if (code !== "ECONNREFUSED") return true;
+  if (code !== "ECONNREFUSED" || (await isOwnerPaused(path))) return true;
   try {
     unlinkSync(path);
   } catch (cause) {
@@ -343,13 +353,21 @@ function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => server.close(() => resolve()));
 }
 
-async function lockPipe(directory: string, locked: Error): Promise<HeldSocket> {
-  const name = hash("mosaik data directory", realpathSync(directory).toLowerCase());
+/**
+ * Only the native `realpath` resolves 8.3 names and `subst` drives, but it fails on some RAM disks. Versions up to 0.3.0
+ * use only the other one, so there is a pipe for each.
+ */
+async function lockPipes({ directory, locked, listen }: SocketLockOptions): Promise<HeldSocket> {
+  const paths = new Set<string>();
+  attempt(() => paths.add(realpathSync.native(directory).toLowerCase()));
+  paths.add(realpathSync(directory).toLowerCase());
+  const servers: Server[] = [];
+  const release = async (): Promise<void> => void (await Promise.all(servers.map(closeServer)));
   try {
-    const server = await listenAt(`\\\\.\\pipe\\mosaik-${name}`);
-    return { isThere: () => true, release: () => closeServer(server) };
+    for (const path of paths) servers.push(await listen(`\\\\.\\pipe\\mosaik-${hash("mosaik data directory", path)}`));
+    return { isThere: () => true, release };
   } catch (cause) {
-    if (codeOf(cause) === "EADDRINUSE") throw locked;
-    throw cause;
+    await release();
+    throw codeOf(cause) === "EADDRINUSE" ? locked : cause;
   }
 }

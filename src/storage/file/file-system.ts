@@ -1,3 +1,5 @@
+import { constants } from "node:os";
+
 /** `read` and `write` open an existing file. `create` opens a file for writing, creates it if it is missing, and does not empty it. */
 export type OpenMode = "read" | "write" | "create";
 
@@ -43,17 +45,19 @@ export interface FileSystem {
   makeDirectory(path: string): Promise<void>;
   /** Returns the names in a folder, sorted. */
   list(path: string): Promise<readonly string[]>;
-  /** Renames a file or folder. Replaces a file with the new name atomically. */
+  /** Renames a file or folder. Replaces a file with the new name atomically. If it fails for an open file, that file must be closed. */
   rename(from: string, to: string): Promise<void>;
   /** Removes a file, if it exists. */
   remove(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
 }
 
-/** Returns `cause.code`, as Node's file functions set it. */
+/** Returns `cause.code`, as Node's file functions set it. Also names the errors that libuv does not, such as `EDQUOT` and `ESTALE`. */
 export function codeOf(cause: unknown): string | undefined {
   if (typeof cause !== "object" || cause === null || !("code" in cause)) return undefined;
-  return typeof cause.code === "string" ? cause.code : undefined;
+  if (typeof cause.code !== "string") return undefined;
+  if (!/^unknown/i.test(cause.code) || !("errno" in cause)) return cause.code;
+  return Object.entries(constants.errno).find(([, number]) => -number === cause.errno)?.[0] ?? "EUNKNOWN";
 }
 
 /** True if the disk, or this user's quota, is used up. */

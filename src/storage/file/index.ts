@@ -12,7 +12,7 @@
 export { type DataDirectory, type DiskStats, fileStorageFactory, openDataDirectory } from "./data-directory.ts";
 export { type FileLocation, type FileSystem, isNoRoom, type OpenFile, type OpenMode } from "./file-system.ts";
 export { groupsIn, hasBegun } from "./list-stored-groups.ts";
-export { realFileSystem } from "./real-file-system.ts";
+export { isSameFile, realFileSystem } from "./real-file-system.ts";
 export type { SegmentSizes } from "./segment-write-planner.ts";
 export { type SocketFolder, socketFolder } from "./short-socket-path.ts";
 export { GROUPS } from "./store-folder.ts";

@@ -1,4 +1,5 @@
 import nodeFs from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../env/index.ts";
 import type { DurationHistogram } from "../../metrics/index.ts";
 import { codeOf, type FileLocation, type FileSystem, type OpenFile, type OpenMode } from "./file-system.ts";
@@ -20,6 +21,9 @@ const BULK_BYTES = 1024 * 1024;
  * syncing 1 KB within a unit of 1 MiB takes a fifth more CPU time.
  */
 const FILL_BYTES = 64 * 1024;
+/** On Windows, virus scanners and indexers briefly open new files, which cannot be renamed meanwhile. */
+const RENAME_PAUSES_MS = [10, 30, 100, 300, 600];
+const NO_DESCRIPTOR = -1;
 
 type RunCall = (...call: SystemCall) => Promise<unknown>;
 type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
@@ -35,11 +39,18 @@ function expect(cause: unknown, ...codes: readonly string[]): void {
   if (!codes.includes(codeOf(cause) ?? "")) throw cause;
 }
 
+/** Ignores the device on Windows, where libuv 1.49 and 1.50 report different ones for a path and for its open file. */
+export function isSameFile(one: FileStats, other: FileStats): boolean {
+  return one.ino === other.ino && (one.dev === other.dev || process.platform === "win32");
+}
+
 class RealFile implements OpenFile {
   path: string;
   readonly #run: JobRunner;
   readonly #syncs: DurationHistogram | undefined;
-  readonly #descriptor: number;
+  readonly #onClose: () => void;
+  #descriptor: number;
+  #renaming: Promise<unknown> | undefined;
   #identity: FileStats | undefined;
   #unsyncedBytes = 0;
   #callsInFlight = 0;
@@ -49,12 +60,33 @@ class RealFile implements OpenFile {
   constructor(
     run: JobRunner,
     syncs: DurationHistogram | undefined,
-    { descriptor, path }: { descriptor: number; path: string },
+    { descriptor, path, onClose }: { descriptor: number; path: string; onClose: () => void },
   ) {
     this.#run = run;
     this.#syncs = syncs;
     this.#descriptor = descriptor;
     this.path = path;
+    this.#onClose = onClose;
+  }
+
+  get isIdle(): boolean {
+    return this.#callsInFlight === 0;
+  }
+
+  /** Closes, renames and reopens the file, because on WSL's Windows drives a descriptor stops working when its file is renamed. */
+  async rename(to: string): Promise<void> {
+    const descriptor = this.#descriptor;
+    this.#descriptor = NO_DESCRIPTOR;
+    this.#identity = undefined;
+    const calls: SystemCall[] = [
+      ["close", descriptor],
+      ["rename", this.path, to],
+    ];
+    this.#renaming = this.#run({ calls }).then(async () => {
+      this.path = to;
+      this.#descriptor = (await this.#run({ calls: [["open", to, "r+", FILE_MODE]] })) as number;
+    });
+    await this.#renaming;
   }
 
   async size(): Promise<number> {
@@ -127,13 +159,16 @@ class RealFile implements OpenFile {
   /** @param found - the file that the path leads to */
   async #locateFile(found: FileStats | null): Promise<FileLocation> {
     this.#identity ??= await this.#stat();
-    if (found?.ino === this.#identity.ino && found.dev === this.#identity.dev) return "here";
+    if (found !== null && isSameFile(found, this.#identity)) return "here";
     return (await this.#stat()).nlink === 0 ? "deleted" : "elsewhere";
   }
 
   /** Closes the descriptor only after all calls that use it, because the system may reuse its number immediately. */
   async #close(): Promise<void> {
+    this.#onClose();
     const size = await this.size().catch(() => 0);
+    await this.#renaming?.catch(() => undefined);
+    if (this.#descriptor === NO_DESCRIPTOR) return;
     if (this.#callsInFlight > 0) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
@@ -147,7 +182,7 @@ class RealFile implements OpenFile {
   }
 
   async #runSystemCall<T>(job: DiskJob): Promise<T> {
-    if (this.#closing !== undefined) {
+    if (this.#closing !== undefined || this.#descriptor === NO_DESCRIPTOR) {
       throw Object.assign(new Error(`EBADF: the file is closed, '${this.path}'`), { code: "EBADF", path: this.path });
     }
     this.#callsInFlight++;
@@ -179,20 +214,45 @@ export const onNodePool: JobRunner = (job) => poolRunner(nodeFs)(job);
  */
 export function realFileSystem(run: JobRunner = onNodePool, syncs?: DurationHistogram): FileSystem {
   const one: RunCall = (...call) => run({ calls: [call] });
+  /** The open files that may be renamed, by their first path. */
+  const created = new Map<string, RealFile>();
   return {
-    open: async (path, mode) => new RealFile(run, syncs, { descriptor: await openDescriptor(one, path, mode), path }),
+    open: async (path, mode) => {
+      const descriptor = await openDescriptor(one, path, mode);
+      const onClose = (): void => {
+        if (created.get(path) === file) created.delete(path);
+      };
+      const file = new RealFile(run, syncs, { descriptor, path, onClose });
+      if (mode === "create") created.set(path, file);
+      return file;
+    },
     makeDirectory: async (path) => {
       await one("mkdir", path, FOLDER_MODE).catch((cause: unknown) => expect(cause, "EEXIST"));
     },
     list: async (path) => ((await one("readdir", path)) as string[]).sort(),
     rename: async (from, to) => {
-      await one("rename", from, to);
+      const file = created.get(from);
+      created.delete(from);
+      if (file?.isIdle && process.platform !== "win32") await file.rename(to);
+      else await renameWithRetries(one, from, to);
     },
     remove: async (path) => {
       await one("unlink", path).catch((cause: unknown) => expect(cause, "ENOENT"));
     },
     syncDirectory: (path) => syncDirectory(one, path),
   };
+}
+
+async function renameWithRetries(run: RunCall, from: string, to: string): Promise<unknown> {
+  for (const pauseMs of process.platform === "win32" ? RENAME_PAUSES_MS : []) {
+    try {
+      return await run("rename", from, to);
+    } catch (cause) {
+      expect(cause, "EPERM", "EBUSY", "EACCES");
+    }
+    await sleep(pauseMs);
+  }
+  return run("rename", from, to);
 }
 
 /** The disk space available to this user in a folder. Undefined if the system does not report it. */
@@ -237,7 +297,7 @@ async function syncDirectory(run: RunCall, path: string): Promise<void> {
   try {
     await run("fsync", descriptor);
   } catch (cause) {
-    expect(cause, "EPERM", "EISDIR", "EINVAL", "ENOTSUP");
+    expect(cause, "EPERM", "EISDIR", "EINVAL", "ENOTSUP", "EOPNOTSUPP");
   } finally {
     await run("close", descriptor);
   }
