@@ -1,5 +1,6 @@
 import { promises as files, type Stats } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { isSameFile, realFileSystem } from "../storage/index.ts";
 import { EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./cli-failure.ts";
 
@@ -29,8 +30,9 @@ export async function writeWholeFile<T>(
       const written = await fill((bytes) => file.writeFile(bytes));
       await file.sync();
       await checkOwner(part, await file.stat());
-      await files.rename(part, path);
-      await syncFolder(path);
+      const disk = realFileSystem();
+      await disk.rename(part, path);
+      await disk.syncDirectory(dirname(resolve(path)));
       return written;
     } catch (error) {
       if (await isAt(part, await file.stat())) await files.rm(part, { force: true });
@@ -90,19 +92,7 @@ async function checkOwner(part: string, own: Stats): Promise<void> {
   throw new CliFailure(EXIT.no, "not-written", "another process is writing the same file");
 }
 
-async function isAt(path: string, { dev, ino }: Stats): Promise<boolean> {
+async function isAt(path: string, own: Stats): Promise<boolean> {
   const found = await files.stat(path).catch(() => undefined);
-  return found?.ino === ino && found.dev === dev;
-}
-
-/** Makes the new name survive a power loss. */
-async function syncFolder(path: string): Promise<void> {
-  // Windows cannot open folders.
-  if (process.platform === "win32") return;
-  const folder = await files.open(dirname(resolve(path)), "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
+  return found !== undefined && isSameFile(found, own);
 }

@@ -11,7 +11,7 @@ import {
   spawnGuard,
   thisMoment,
 } from "./process-guard.ts";
-import { canShareTerminal, type Family, killFamily } from "./process-tree.ts";
+import { canShareTerminal, type Family, killFamily, SHARES_CONSOLE } from "./process-tree.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 /** What allows a program to run. */
@@ -43,7 +43,7 @@ export async function runGuarded(
   const guard = spawnGuard(program, {
     // With `--json` standard output is for the document.
     stdio: ["inherit", output.isJson ? 2 : "inherit", "inherit", "ipc"],
-    detached: !canShareTerminal(),
+    detached: !SHARES_CONSOLE && !canShareTerminal(),
     env: { ...process.env, ...variables },
   });
   const order = (given: GuardOrder): void => sendOrder(guard, given);
@@ -73,7 +73,7 @@ export async function runGuarded(
   else lost.addEventListener("abort", onLost, { once: true });
   let wasAskedToStop = false;
   const endPassing = signals.passTo((signal) => {
-    wasAskedToStop ||= signal === "SIGTERM" || signal === "SIGINT" || signal === "SIGQUIT";
+    wasAskedToStop ||= ["SIGTERM", "SIGINT", "SIGQUIT", "SIGBREAK"].includes(signal);
     order({ signal, isForwarded: true });
   });
   try {

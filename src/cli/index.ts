@@ -7,7 +7,7 @@ import { whenAborted } from "../env/index.ts";
 import { EXIT } from "./cli-command.ts";
 import { main } from "./main.ts";
 import { GUARD, runGuard } from "./process-guard.ts";
-import { EndSignals } from "./signals.ts";
+import { EndSignals, isBrokenPipe } from "./signals.ts";
 
 const FLUSH_MS = 1_000;
 
@@ -19,7 +19,7 @@ function runCommand(): void {
   const signals = new EndSignals();
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // Exit quietly when the pipe is closed, as in `mosaik listen prices | head -1`.
-    if (error.code === "EPIPE") return signals.endQuietly();
+    if (isBrokenPipe(error.code)) return signals.endQuietly();
     process.stderr.write(`mosaik: cannot write the output: ${error.message}\n`);
     process.exit(EXIT.no);
   });

@@ -5,6 +5,7 @@ import {
   isGoneWithin,
   killFamily,
   markedEnvironment,
+  SHARES_CONSOLE,
   sharedFamily,
   sharesTerminal,
   signalFamily,
@@ -50,6 +51,8 @@ export const GUARD = "--guard";
 /** The exit codes that shells use for a program that does not run. */
 export const EXIT_CANNOT_START = 126;
 const EXIT_NOT_FOUND = 127;
+const BATCH_FILE_ADVICE =
+  "Batch files such as npm and npx are not supported, because their children would outlive the lock: run the program itself, as in `node job.js`";
 
 /** How often the lease holder renews the guard's deadline. */
 export const BEAT_MS = 300;
@@ -113,7 +116,7 @@ class Guard {
     this.#mayStart = program.length > 0;
     setInterval(() => this.#killIfPastDeadline(), SUSPENDED_CHECK_MS);
     const isInJob = this.#mayStart && sharesTerminal();
-    if (this.#mayStart) {
+    if (this.#mayStart && !SHARES_CONSOLE) {
       this.#witness = new SignalBroadcastDetector(isInJob, (name) => {
         this.#hasFamilyGotSigterm ||= name === "SIGTERM";
       });
@@ -160,6 +163,8 @@ class Guard {
 
   /** Passes a signal on to the processes in the program's group that have not received it. */
   async #forwardSignal(signal: NodeJS.Signals): Promise<void> {
+    // The console has sent it to the program too, and sending it again would kill the program without any cleanup.
+    if (SHARES_CONSOLE && signal !== "SIGTERM") return;
     const [wasForAll, wasForJob] = await Promise.all(
       [this.#witness, this.#jobWitness].map((one) => one?.wasBroadcast(signal)),
     );
@@ -201,11 +206,20 @@ class Guard {
     this.#mayStart = false;
     const [file = "", ...args] = this.#program;
     const mark = sharesTerminal() ? randomUUID() : undefined;
-    const placement = mark === undefined ? { detached: true } : { env: markedEnvironment(mark) };
-    const child = spawn(file, args, { stdio: "inherit", ...placement });
-    child.on("error", (error: NodeJS.ErrnoException) => {
-      this.#failToStart(`${error.code}`, error.code === "ENOENT" ? EXIT_NOT_FOUND : EXIT_CANNOT_START);
-    });
+    const placement = mark === undefined ? { detached: !SHARES_CONSOLE } : { env: markedEnvironment(mark) };
+    const onError = ({ code }: NodeJS.ErrnoException): void => {
+      const mayBeBatchFile = process.platform === "win32" && (code === "ENOENT" || code === "EINVAL");
+      const reason = mayBeBatchFile ? `${code}. ${BATCH_FILE_ADVICE}` : `${code}`;
+      this.#failToStart(reason, code === "ENOENT" ? EXIT_NOT_FOUND : EXIT_CANNOT_START);
+    };
+    let child: ChildProcess;
+    try {
+      child = spawn(file, args, { stdio: "inherit", ...placement }).on("error", onError);
+    } catch (error) {
+      // Node emits only a few errors, and throws the others.
+      onError(error as NodeJS.ErrnoException);
+      return;
+    }
     child.on("exit", async (code, signal) => {
       // The backup may have killed the program while this guard was suspended.
       if (signal === "SIGKILL") this.#killIfPastDeadline();

@@ -31,6 +31,11 @@ const MARKS = "MOSAIK_GUARDS";
 const KILLED_MS = 500;
 const POLL_MS = 20;
 const HAS_PROC = hasOwnProc();
+/**
+ * On Windows, a detached process loses the console. One that is not detached gets Ctrl-C directly, and the system kills it when its parent
+ * dies.
+ */
+export const SHARES_CONSOLE = process.platform === "win32";
 
 /**
  * Whether programs stay in this process's group. Node can only create a process group together with a session, which has no terminal.

@@ -1,7 +1,9 @@
 import { constants } from "node:os";
 import { EXIT } from "./cli-command.ts";
 
-export const END_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
+/** Ctrl-Break on Windows corresponds to Ctrl-\ elsewhere. */
+const QUIT = "SIGBREAK" in constants.signals ? "SIGBREAK" : "SIGQUIT";
+export const END_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", QUIT];
 /** Signals that `mosaik` itself does not use. */
 const OTHER_SIGNALS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2", "SIGWINCH"];
 /** Signals that `mosaik` forwards to a program that it runs. */
@@ -10,6 +12,11 @@ export const PASSED_SIGNALS = [...END_SIGNALS, ...OTHER_SIGNALS];
 /** The exit code that shells report for a signal. */
 export function exitCodeOfSignal(name: NodeJS.Signals): number {
   return 128 + constants.signals[name];
+}
+
+/** Whether a write failed because its reader is gone. On Windows, older versions of libuv report that as `EOF`. */
+export function isBrokenPipe(code: string | undefined): boolean {
+  return code === "EPIPE" || code === "EOF";
 }
 
 /** Handles termination signals. The first starts a graceful shutdown, and the second exits immediately. */
@@ -21,6 +28,9 @@ export class EndSignals {
     for (const name of END_SIGNALS) process.on(name, () => this.#onSignal(name));
     // Without a handler, SIGUSR1 would open Node's debugger and SIGUSR2 would kill a process that is still waiting to run its program.
     for (const name of OTHER_SIGNALS) process.on(name, () => this.#receiver?.(name));
+    // pm2's `shutdown_with_message` replaces the signal, which Windows cannot deliver.
+    if (process.env["pm_id"] !== undefined)
+      process.on("message", (message) => message === "shutdown" && this.#onSignal("SIGTERM"));
   }
 
   /** Aborts with the first signal. */

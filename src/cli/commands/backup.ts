@@ -6,6 +6,7 @@ import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
 import { operateNode } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
+import { isBrokenPipe } from "../signals.ts";
 
 export const backup = defineCommand({
   name: "backup",
@@ -62,7 +63,7 @@ async function writeToPipe(
     return await writeAll(pieces, (bytes) => orAborted(write(bytes), signals.asked));
   } catch (error) {
     const { code, syscall, message } = error as NodeJS.ErrnoException;
-    if (signals.asked.reason !== "SIGPIPE" && code !== "EPIPE")
+    if (signals.asked.reason !== "SIGPIPE" && !isBrokenPipe(code))
       throw syscall === undefined ? error : new CliFailure(EXIT.no, "not-written", `cannot write the file: ${message}`);
     output.note("mosaik: the pipe was closed before the backup was complete");
     return undefined;

@@ -1,6 +1,7 @@
 import { existsSync, promises as files } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { FoundGroup } from "../../operate/index.ts";
+import { realFileSystem } from "../../storage/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
@@ -144,13 +145,7 @@ async function makeFolder(path: string): Promise<void> {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return;
     throw new CliFailure(EXIT.no, "not-written", `cannot create the directory: ${(error as Error).message}`);
   }
-  if (process.platform === "win32") return;
-  const above = await files.open(dirname(path), "r");
-  try {
-    await above.sync();
-  } finally {
-    await above.close();
-  }
+  await realFileSystem().syncDirectory(dirname(path));
 }
 
 /** The user of the service has to read what root has written. */

@@ -30,6 +30,11 @@ describe("mosaik lock", () => {
     deepEqual([exitCode, stderr], [127, "mosaik: cannot run the command: ENOENT\n"]);
   });
 
+  it("ends with 126 and one line if starting the command throws", async () => {
+    const { exitCode, stderr } = await mosaik(["lock", "shop", "a", "--", `${process.execPath}/job`], env);
+    deepEqual([exitCode, stderr], [126, "mosaik: cannot run the command: ENOTDIR\n"]);
+  });
+
   it("shares its locks with the service, and ends with 75 if one is not free in time", async () => {
     const lease = await group.collection(defineLocks("orders")).acquire("o-1");
     for (const wait of ["0s", "10ms"]) {
