@@ -245,7 +245,12 @@ class LinkEndpoint implements CountingEndpoint {
   async listen(): Promise<void> {
     this.#isListening = true;
     const protocols = [...this.#handlers.keys()];
-    await this.#options.transport.listen(protocols, (connection) => void this.#onConnection(connection));
+    const { transport, logger } = this.#options;
+    await transport.listen(protocols, (connection) => void this.#onConnection(connection));
+    if (!transport.isGuessingAddresses || this.#advertised !== undefined) return;
+    const text =
+      "cannot list the host's network interfaces, so this node advertises only the addresses that its connections use";
+    logger.warn({}, `${text}: set \`advertise\`, or add AF_NETLINK to the service's \`RestrictAddressFamilies\``);
   }
 
   onAlive(id: PeerId): void {

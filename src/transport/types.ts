@@ -57,6 +57,8 @@ export interface DialOptions {
 export interface Transport {
   /** Addresses at which peers can reach this node, with the bound port. Empty before `listen`. Updated by `refresh`. */
   readonly localAddresses: readonly Address[];
+  /** True if the host's interfaces cannot be listed, so `localAddresses` has only loopback and those that connections have used. */
+  readonly isGuessingAddresses?: boolean;
   /**
    * Rereads the host's addresses. Connections from a removed address are closed with a cause, because they would
    * otherwise hang forever.

@@ -1,4 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
+import { platform } from "node:os";
 import { type SecureContext, TLSSocket } from "node:tls";
 import { badOption, type Env, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
@@ -218,13 +219,26 @@ function peekByte(tcp: Socket): number | undefined {
   return first[0];
 }
 
+/** Names the ports that the operating system itself takes. */
+function systemHint(address: Address, code: string | undefined): string {
+  if (platform() === "darwin" && code === "EADDRINUSE" && /:[57]000$/.test(address))
+    return ". On macOS, AirPlay Receiver uses ports 5000 and 7000";
+  if (platform() === "win32" && code === "EACCES")
+    return ". Windows may have reserved the port: see `netsh interface ipv4 show excludedportrange protocol=tcp`";
+  return "";
+}
+
 function listenError(address: Address, cause: Error & { code?: string | undefined }): MosaikError {
+  const hint = systemHint(address, cause.code);
   if (cause.code === "EADDRINUSE") {
     return mosaikError(
       "address-in-use",
-      `cannot listen on ${address} because it is already in use: stop the process that uses it, or choose a different port in \`listen\``,
+      `cannot listen on ${address} because it is already in use: stop the process that uses it, or choose a different port in \`listen\`${hint}`,
       { details: { address }, cause },
     );
   }
-  return badOption("listen", `must be an address this host can bind, got ${address} (${cause.code ?? cause.message})`);
+  return badOption(
+    "listen",
+    `must be an address this host can bind, got ${address} (${cause.code ?? cause.message})${hint}`,
+  );
 }

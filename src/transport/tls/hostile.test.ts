@@ -1,8 +1,8 @@
 import { strict as assert } from "node:assert";
 import { webcrypto, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { connect as connectTcp, createServer, type Server, type Socket } from "node:net";
-import { after, test } from "node:test";
+import { connect as connectTcp, createServer, Server, type Socket } from "node:net";
+import { after, mock, test } from "node:test";
 import {
   type ConnectionOptions,
   connect as connectTls,
@@ -20,6 +20,27 @@ import { tlsTransport } from "./transport.ts";
 const env = realEnv();
 const cleanups: (() => unknown)[] = [];
 after(() => Promise.all(cleanups.map((cleanup) => cleanup())));
+
+/** The only loopback address of macOS is 127.0.0.1, so there the listener is shown the address that a client would have used. */
+const HAS_ONE_ADDRESS = process.platform === "darwin";
+const bindable = (host: string): string => (HAS_ONE_ADDRESS ? "127.0.0.1" : host);
+const sources = new Map<Socket, string>();
+let dialSource: string | undefined;
+if (HAS_ONE_ADDRESS) {
+  const { emit } = Server.prototype;
+  const accept = mock.method(
+    Server.prototype,
+    "emit",
+    function (this: Server, name: string, socket: Socket, ...rest: unknown[]) {
+      if (name === "connection") {
+        const value = [...sources].findLast(([client]) => client.localPort === socket.remotePort)?.[1] ?? dialSource;
+        if (value !== undefined) Object.defineProperty(socket, "remoteAddress", { value });
+      }
+      return Reflect.apply(emit, this, [name, socket, ...rest]);
+    },
+  );
+  cleanups.push(() => accept.mock.restore());
+}
 
 interface Victim {
   readonly identity: Identity;
@@ -41,7 +62,8 @@ async function victim(limits: Partial<TransportLimits> = {}, listen = "127.0.0.1
 
 /** Asserts that a correct client from this address is accepted and gets an answer. */
 async function assertServes(target: Victim, from = "127.0.0.1"): Promise<void> {
-  const client = tlsTransport({ env, identity: newIdentity(), listen: `${from}:0` });
+  const client = tlsTransport({ env, identity: newIdentity(), listen: `${bindable(from)}:0` });
+  dialSource = from;
   const before = target.incoming.length;
   const peer = { id: target.identity.peerId, addresses: [`127.0.0.1:${target.port}`] };
   const near = await client.dial(peer, PROTOCOL, { signal: never() });
@@ -51,6 +73,7 @@ async function assertServes(target: Victim, from = "127.0.0.1"): Promise<void> {
   });
   near.write(Buffer.from("ping"));
   await until(() => target.incoming.length > before);
+  dialSource = undefined;
   const far = target.incoming.at(-1);
   assert(far !== undefined);
   far.start({ onData: (bytes) => void far.write(bytes), onEnd: () => far.end(), onDrain: () => {}, onClose: () => {} });
@@ -60,7 +83,8 @@ async function assertServes(target: Victim, from = "127.0.0.1"): Promise<void> {
 }
 
 function tcp(target: Victim, localAddress = "127.0.0.1"): Socket {
-  const socket = connectTcp({ host: "127.0.0.1", port: target.port, localAddress });
+  const socket = connectTcp({ host: "127.0.0.1", port: target.port, localAddress: bindable(localAddress) });
+  sources.set(socket, localAddress);
   socket.on("error", () => {});
   socket.resume();
   cleanups.push(() => socket.destroy());

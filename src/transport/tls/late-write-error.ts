@@ -16,7 +16,7 @@ export class LateWriteError {
     const write = socket._write;
     let callback: Callback;
     const onWritten = (error?: NodeJS.ErrnoException | null): void => {
-      const isReset = error?.code === "EPIPE" || error?.code === "ECONNRESET";
+      const isReset = error?.code === "EPIPE" || error?.code === "ECONNRESET" || error?.code === "ECONNABORTED";
       if (isReset && socket.readable && isReading()) this.#report = () => callback(error);
       else callback(error);
     };

@@ -57,6 +57,7 @@ const SHARED_RETRY_MS = 1_000;
 
 class TlsTransport implements Transport {
   readonly counters = newTransportCounters();
+  isGuessingAddresses = false;
   readonly #env: Env;
   readonly #identity: Identity;
   readonly #limits: TransportLimits;
@@ -136,7 +137,12 @@ class TlsTransport implements Transport {
   refresh(): void {
     if (this.#port === undefined || this.#closing !== undefined) return;
     const interfaces = interfaceAddresses();
+    if (interfaces === undefined && isWildcard(this.#listen.host) && this.#hosts.size === 0) {
+      this.#guessAddresses(this.#port);
+      return;
+    }
     if (interfaces === undefined && this.#localAddresses.length > 0) return;
+    this.isGuessingAddresses = false;
     const [former, last] = [this.#formerHosts, this.#hosts];
     this.#formerHosts = last;
     this.#hosts = new Set(interfaces?.map(({ address }) => address));
@@ -150,6 +156,18 @@ class TlsTransport implements Transport {
       else if (former.has(localHost))
         connection.breakDown(new Error(`this host no longer has the address ${localHost}`));
     }
+  }
+
+  /** Keeps the last guess while there is no connection to a different host. */
+  #guessAddresses(port: number): void {
+    this.isGuessingAddresses = true;
+    const hosts = [...this.#connections]
+      .map(({ localHost = "" }) => localHost)
+      .filter((host) => isIP(host) === 4 || (isIP(host) === 6 && this.#listen.host === "::"))
+      .filter((host) => !/^(127\.|169\.254\.|fe80:|::1$)/.test(host))
+      .sort();
+    if (hosts.length === 0 && this.#localAddresses.length > 0) return;
+    this.#localAddresses = [...new Set(hosts), "127.0.0.1"].map((host) => formatAddress(host, port));
   }
 
   async resolve(address: Address, signal: AbortSignal): Promise<readonly Address[]> {
@@ -265,7 +283,7 @@ class TlsTransport implements Transport {
 
   #localHostForDials(): string | undefined {
     const { host } = this.#listen;
-    return isIP(host) === 0 || host === "0.0.0.0" || host === "::" ? undefined : host;
+    return isIP(host) === 0 || isWildcard(host) ? undefined : host;
   }
 
   #scheduleAddressRecheck(): void {
@@ -296,7 +314,7 @@ function reachableAddresses(
   { host, port }: HostAndPort,
   interfaces: readonly NetworkInterfaceInfo[],
 ): readonly Address[] {
-  if (host !== "0.0.0.0" && host !== "::") return [formatAddress(host, port)];
+  if (!isWildcard(host)) return [formatAddress(host, port)];
   const addresses = interfaces
     .filter(({ family, address }) => (family === "IPv4" ? !address.startsWith("169.254.") : host === "::"))
     .filter(({ scopeid }) => (scopeid ?? 0) === 0)
@@ -306,7 +324,11 @@ function reachableAddresses(
   return [...new Set(addresses)];
 }
 
-/** Returns the addresses of all interfaces that are up, or undefined if the process has no free file descriptor. */
+function isWildcard(host: string): boolean {
+  return host === "0.0.0.0" || host === "::";
+}
+
+/** Returns the addresses of all interfaces that are up, or undefined if the process has no free file descriptor or may not use AF_NETLINK. */
 function interfaceAddresses(): readonly NetworkInterfaceInfo[] | undefined {
   try {
     return Object.values(networkInterfaces()).flatMap((each) => each ?? []);
