@@ -107,3 +107,4 @@ process.once("SIGINT", async () => {
   await network.close(); // lets running jobs finish first
   process.exit();
 });
+process.on("message", (message) => message === "shutdown" && process.emit("SIGINT", "SIGINT")); // pm2 on Windows

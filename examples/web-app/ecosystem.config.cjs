@@ -17,6 +17,8 @@ module.exports = {
       listen_timeout: dataDir ? 7_000 : 60_000,
       // Leaves time for in-flight requests (4 s), running jobs (6 s) and the rest of `network.close()` (10 s).
       kill_timeout: 20_000,
+      // On Windows, a signal would kill the worker immediately.
+      shutdown_with_message: process.platform === "win32",
       env: {
         ...(dataDir && { MOSAIK_DATA_DIR: dataDir }),
         MOSAIK_WORKERS: workers,

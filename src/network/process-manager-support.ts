@@ -1,6 +1,6 @@
 /** How a worker deals with its process manager: pm2's settings, the signals that stop it, and its successor. */
 import { connect } from "node:net";
-import type { Env } from "../env/index.ts";
+import { type Env, realEnv, type Timer } from "../env/index.ts";
 import { parseAddress } from "../transport/index.ts";
 import type { CheckedOptions } from "./options.ts";
 
@@ -21,22 +21,33 @@ export interface Pm2Worker {
 
 /** Undefined outside pm2's cluster mode. In fork mode the process may fork workers, which all inherit one id. */
 export function pm2Worker(): Pm2Worker | undefined {
-  const { exec_mode, pm_id: id, restart_time, wait_ready, listen_timeout, kill_timeout } = process.env;
+  const { exec_mode, pm_id: id, restart_time, wait_ready, listen_timeout } = process.env;
   if (exec_mode !== "cluster_mode" || id === undefined) return undefined;
-  const { PM2_GRACEFUL_LISTEN_TIMEOUT, PM2_KILL_TIMEOUT } = process.env;
+  const { PM2_GRACEFUL_LISTEN_TIMEOUT } = process.env;
   return {
     id,
     isSuccessor: Number(restart_time) > 0,
     waitsForReady: wait_ready === "true",
     listenTimeoutMs: Number(listen_timeout) || Number(PM2_GRACEFUL_LISTEN_TIMEOUT) || 3_000,
-    killTimeoutMs: Number(kill_timeout) || Number(PM2_KILL_TIMEOUT) || 1_600,
+    killTimeoutMs: pm2KillTimeoutMs(),
   };
+}
+
+function pm2KillTimeoutMs(): number {
+  const { kill_timeout, PM2_KILL_TIMEOUT } = process.env;
+  return Number(kill_timeout) || Number(PM2_KILL_TIMEOUT) || 1_600;
 }
 
 /** Warns if pm2 may stop the old workers before a new one has the state. */
 export function warnOfPm2Settings({ workers, dataDir, logger }: CheckedOptions): void {
   const pm2 = pm2Worker();
   if (pm2 === undefined || workers === undefined || dataDir !== undefined) return;
+  const { shutdown_with_message, PM2_KILL_USE_MESSAGE } = process.env;
+  if (process.platform === "win32" && shutdown_with_message !== "true" && !PM2_KILL_USE_MESSAGE) {
+    const text =
+      "`pm2 reload` can lose all data of in-memory groups, because on Windows a signal kills a worker immediately";
+    logger.warn({}, `${text}. Set \`dataDir\`, or start pm2 with \`--shutdown-with-message\``);
+  }
   const unsafe = [
     ...(pm2.waitsForReady ? [] : ["wait_ready is off"]),
     ...(pm2.listenTimeoutMs < SAFE_TIMEOUT_MS ? [`listen_timeout is ${pm2.listenTimeoutMs} ms`] : []),
@@ -74,6 +85,7 @@ function isListening(address: string): Promise<boolean> {
 /** The workers in this process that are open. */
 const open = new Set<{ close(): Promise<void> }>();
 let isExiting = false;
+let shutdownTimer: Timer | undefined;
 
 /**
  * Closes the node before a signal that the application does not handle ends the process. pm2 stops two workers at a time, and an in-memory group of three
@@ -81,6 +93,7 @@ let isExiting = false;
  */
 export function closeBeforeExit(node: { close(): Promise<void>; readonly closed: Promise<unknown> }): void {
   if (open.size === 0) for (const signal of SIGNALS) process.prependListener(signal, onSignal);
+  if (open.size === 0 && process.env["pm_id"] !== undefined) process.prependListener("message", onMessage);
   open.add(node);
   void node.closed.then(() => {
     open.delete(node);
@@ -90,10 +103,25 @@ export function closeBeforeExit(node: { close(): Promise<void>; readonly closed:
 
 function stopListening(): void {
   for (const signal of SIGNALS) process.off(signal, onSignal);
+  process.off("message", onMessage);
+  shutdownTimer?.cancel();
+}
+
+/**
+ * With `shutdown_with_message`, which Windows needs, pm2 sends a message instead of SIGINT. Another listener may be the application's shutdown, but pm2
+ * adds listeners too. So the message then counts as SIGINT only if a node is still open when pm2's timeout approaches.
+ */
+function onMessage(message: unknown): void {
+  if (message !== "shutdown") return;
+  process.off("message", onMessage);
+  const timeoutMs = process.listenerCount("message") > 0 ? pm2KillTimeoutMs() : 0;
+  const delayMs = Math.max(timeoutMs / 2, timeoutMs - SAFE_TIMEOUT_MS);
+  shutdownTimer = realEnv().after(delayMs, () => process.emit("SIGINT", "SIGINT"));
 }
 
 /** Stays registered while the nodes close, because `signal-exit` ends the process as soon as it is the only listener. */
 function onSignal(signal: NodeJS.Signals): void {
+  shutdownTimer?.cancel();
   // The application decides when to exit, or a second signal insists. A listener that acts only when it is the last one must not count this one.
   if (isExiting || process.listenerCount(signal) > 1 + signalExitListeners()) {
     process.off(signal, onSignal);

@@ -113,6 +113,20 @@ test("a worker closes before `signal-exit` ends the process", async (t) => {
   equal(await wasClosed, true);
 });
 
+test("pm2's shutdown message closes a worker and then ends the process", async (t) => {
+  const others = process.listeners("SIGINT");
+  process.removeAllListeners("SIGINT");
+  t.after(() => {
+    for (const other of others) process.on("SIGINT", other);
+  });
+  await using node = await underPm2(1, { listen: await listenOn(3), workers: 1 });
+  let isClosed = false;
+  void node.closed.then(() => (isClosed = true));
+  const killed = new Promise((resolve) => t.mock.method(process, "kill", () => resolve(isClosed)));
+  equal(process.emit("message", "shutdown", undefined), true);
+  equal(await killed, true);
+});
+
 test("a `dataDir` of workers is not opened as a single node's", async () => {
   const [listen, dataDir] = [await listenOn(2), join(folder, "layout")];
   mkdirSync(join(dataDir, "worker-0"), { recursive: true });
