@@ -1,4 +1,5 @@
 import { type CollectionGroup, defineList, defineMap } from "../../../../src/collections/index.ts";
+import { MosaikError } from "../../../../src/env/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import type { CallResult } from "../collections/client.ts";
 import type { Actor } from "./actor.ts";
@@ -12,6 +13,8 @@ interface Entry {
   outcome: CallResult<unknown>["type"];
   /** A restore may have undone it. */
   mayBeLost: boolean;
+  /** The client has reported it as not applied, so only a proxy's copy can apply it, and at any time. */
+  isWithdrawn?: boolean;
 }
 
 /** Each write has a unique id, which it counts in `Counts` or appends to `Journal`. The final state must match what its caller was told. */
@@ -28,6 +31,7 @@ export class Ledger {
     this.#entries.set(id, entry);
     const result = await actor.call(`${what} ${id}`, write(id));
     entry.outcome = result.type;
+    entry.isWithdrawn = result.type !== "ok" && MosaikError.is(result.error) && result.error.outcome === "not-applied";
     return { ...result, id };
   }
 
@@ -75,7 +79,8 @@ export class Ledger {
     }
     const latest = new Map<string, number>();
     for (const id of journal) {
-      const { actor } = this.#entries.get(id) as Entry;
+      const { actor, isWithdrawn } = this.#entries.get(id) as Entry;
+      if (isWithdrawn) continue;
       if (id < (latest.get(actor) ?? 0))
         throw new RunViolation("remote-order", `push ${id} of ${actor} was applied after ${latest.get(actor)}`);
       latest.set(actor, id);

@@ -9,7 +9,7 @@ const FAULTS = ["request-lost", "request-late", "request-copied", "reply-lost", 
 type Fault = (typeof FAULTS)[number];
 const DELAYS_MS = [50, 1_000, 6_000, 20_000];
 /** The longest outlasts the group's memory of a session. */
-const LONG_DELAYS_MS = [...DELAYS_MS, 80_000, 200_000];
+const LONG_DELAYS_MS = [...DELAYS_MS, 80_000, 200_000, 200_000];
 
 type Fetch = ReturnType<typeof simulatedGateway>["fetch"];
 type Answer = Readonly<{ position?: number; result?: unknown; error?: { code: string } }>;
@@ -42,29 +42,40 @@ export class FaultyProxy {
     this.#gateways.set(`http://${home.node.name}.test`, { home, fetch: simulatedGateway(options).fetch });
   }
 
-  /** Replies arrive as events of this host, so a frozen client gets them late. */
-  fetchOn(host: string): Fetch {
+  /**
+   * Replies arrive as events of this host, so a frozen client gets them late. Half of the clients are behind a load balancer.
+   *
+   * @param onHiddenCopy - called when a write is rejected, but this proxy has sent a copy that may still apply
+   */
+  fetchOn(host: string, onHiddenCopy: () => void): Fetch {
     const env = this.#simulation.world.env(host);
-    return (url, init = {}) =>
+    const isBalanced = this.#random.chance(1, 2);
+    return (given, init = {}) =>
       new Promise((resolve, reject) => {
-        const fault = this.#random.chance(this.faultPercent, 100) ? this.#random.pick(FAULTS) : undefined;
+        const url = isBalanced ? this.#random.pick(this.urls) : `${given}`;
+        const { seq } = JSON.parse(init.body as string);
+        const fault = this.#drawFault(seq);
         const fail = (code: string): void => void env.after(1, () => reject(Object.assign(new TypeError(), { code })));
         init.signal?.addEventListener("abort", () => fail("ABORT_ERR"));
-        if (this.#find(`${url}`) === undefined) return fail("ECONNREFUSED");
+        if (this.#find(url) === undefined) return fail("ECONNREFUSED");
         this.#simulation.trace.add(host, `posts to ${url} (${fault ?? "no fault"}): ${init.body}`);
         if (fault !== undefined) this.counts[fault]++;
         // Otherwise the client has to notice the silence.
         if (fault !== undefined && fault !== "request-copied" && this.#random.chance(2, 3)) fail("ECONNRESET");
         if (fault === "request-lost") return;
         if (fault === "request-copied") this.#send(this.#random.pick(this.urls), init, true, () => {});
-        this.#send(`${url}`, init, fault === "request-late", (response, isFinal) => {
-          // A client takes a rejection as proof that its attempt had no effect, which a copy would make untrue.
-          const hidesCopy = fault === "request-copied" && !isFinal;
-          if (hidesCopy) fail("ECONNRESET");
-          else if (fault !== "reply-lost")
+        this.#send(url, init, fault === "request-late", (response, isFinal) => {
+          if (fault === "request-copied" && !isFinal && seq !== undefined) onHiddenCopy();
+          if (fault !== "reply-lost")
             env.after(this.#delayMs(fault === "reply-late"), () => resolve(this.#streamedTo(env, response)));
         });
       });
+  }
+
+  #drawFault(seq: number | undefined): Fault | undefined {
+    // Only `sentAt` stops a late copy of request 1.
+    if (this.faultPercent > 0 && seq === 1 && this.#random.chance(1, 2)) return "request-copied";
+    return this.#random.chance(this.faultPercent, 100) ? this.#random.pick(FAULTS) : undefined;
   }
 
   #find(url: string) {

@@ -118,10 +118,11 @@ class GatewayRun {
   #connect(host: string): Actor {
     const client = openClient(this.context.simulation.world.env(host), this.proxy.urls, {
       token: TOKEN,
-      fetch: this.proxy.fetchOn(host),
+      fetch: this.proxy.fetchOn(host, () => void actor.hiddenCopies++),
       consistency: host === "weak" ? "weak" : "strong",
     });
-    return new Actor(this.context, host, client);
+    const actor: Actor = new Actor(this.context, host, client);
+    return actor;
   }
 
   #startClient(host: string): Actor {
