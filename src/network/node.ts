@@ -175,7 +175,7 @@ export class Node {
     this.#updates = new LiveOptionUpdates({ ...common, ...parts, options, tickets });
     world.onTickets?.(this.#discovery.changeTickets);
     const linking = { networkId: this.id, endpoint: this.#endpoint, directory: this.#discovery.directory, onBug };
-    this.#relays = new CircuitProvider({ env, logger, transport, ...linking });
+    this.#relays = new CircuitProvider({ ...common, transport, ...linking });
     this.#streams = new StreamRegistry({ env, logger, ...linking });
     this.#services = new ServiceRegistry({ ...common, ...linking });
     this.#groups = new GroupRegistry({

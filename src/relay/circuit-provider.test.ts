@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { never, newIdentity } from "../../test/features/transport/conformance-kit.ts";
 import type { DirectoryChange, PeerDirectory, PeerEntry } from "../discovery/index.ts";
-import { type Env, LIMITS, silentLogger, VirtualWorld } from "../env/index.ts";
+import { type Env, LIMITS, Problems, silentLogger, VirtualWorld } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { type CountingEndpoint, createEndpoint, isProofOfEnd, MemoryNetwork, RelayFull } from "../transport/index.ts";
 import { CLOSE, type Link } from "../wire/index.ts";
@@ -62,7 +62,8 @@ class Bench {
       },
       advertiseRelays: (relays: readonly PeerId[]) => Object.assign(self, { relays }),
     } as unknown as PeerDirectory;
-    const relays = new CircuitProvider({ env, logger, endpoint, transport, directory, onBug });
+    const problems = new Problems(env.clock, logger);
+    const relays = new CircuitProvider({ env, problems, logger, endpoint, transport, directory, onBug });
     const hellos: PeerId[] = [];
     for (const protocol of [CHAT, VOTE])
       endpoint.handle(protocol, {

@@ -1,17 +1,21 @@
-import { Scope } from "../env/index.ts";
+import { type ProblemReporter, Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Address, Circuit, CircuitSource } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import { FRAME_BYTES_MAX, RELAY_PROTOCOL } from "./messages.ts";
 import { RelayClient, type RelayClientOptions } from "./relay-client.ts";
 import { RelayServer, TOO_MANY_LINKS } from "./relay-server.ts";
+import { reportSharedAddress } from "./shared-address.ts";
+
+const ADDRESS_CHECK_MS = 5_000;
 
 export interface CircuitProviderOptions extends Omit<RelayClientOptions, "scope"> {
+  readonly problems: ProblemReporter;
   /** Called with an error that indicates a bug in mosaik. */
   readonly onBug: (cause: unknown) => void;
 }
 
-/** Supplies the endpoint of a node with circuits. It has no timers until it learns of a relay. */
+/** Supplies the endpoint of a node with circuits. Unless it is a relay, it has no timers until it learns of one. */
 export class CircuitProvider implements CircuitSource {
   /** Undefined unless this node is a relay. */
   readonly server: RelayServer | undefined;
@@ -27,6 +31,8 @@ export class CircuitProvider implements CircuitSource {
     this.#directory = directory;
     this.#scope = new Scope(env, options.onBug);
     this.#client = new RelayClient({ ...options, scope: this.#scope });
+    if (server !== undefined)
+      this.#scope.every(ADDRESS_CHECK_MS, () => reportSharedAddress(directory, transport, options.problems));
     endpoint.useCircuits(this);
     endpoint.handle(RELAY_PROTOCOL, {
       frameBytesMax: FRAME_BYTES_MAX,

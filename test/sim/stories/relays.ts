@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { LIMITS } from "../../../src/env/index.ts";
 import { defineLocks, defineService, defineStream, type NetworkOptions } from "../../../src/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
@@ -291,4 +291,18 @@ story("a bootstrap source behind NAT responds through the relay, until the relay
   deepEqual(bob.network.status().problems, []);
   await relay.network.update({ secret: next });
   await sim.meets(() => bob.network.inspect().links.length === 0, { withinMs: 31_000 });
+});
+
+story("relays behind one load balancer report it, until each has its own address", async (sim) => {
+  const advertise = "10.9.9.9:7000";
+  let turn = 0;
+  sim.dns.balance(advertise, () => `10.0.0.${1 + (turn++ % 2)}:7000`);
+  const first = await startRelay(sim, "first", { advertise });
+  const second = await startRelay(sim, "second", { advertise, bootstrap: FIRST });
+  const problems = (): string =>
+    [first, second].flatMap(({ network }) => network.status().problems.map(({ message }) => message)).join();
+  await sim.sleep(6_000);
+  match(problems(), /advertise the same address \(10\.9\.9\.9:7000\).*load balancer/);
+  await second.network.update({ advertise: "10.0.0.2:7000" });
+  await sim.until(() => !problems().includes("same address"), { withinMs: 11_000 });
 });
