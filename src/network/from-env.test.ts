@@ -139,3 +139,28 @@ test("MOSAIK_ADVERTISE sets `advertise`, and an override wins", async () => {
   equal((await optionsFromEnv({}, variables)).options.advertise, "a.example:7000");
   deepEqual((await optionsFromEnv({ advertise: [] }, variables)).options.advertise, []);
 });
+
+test("quotes from an environment file get a warning, and are stripped only where they are invalid", async () => {
+  const variables = { MOSAIK_BOOTSTRAP: '"a:1, b:2"', MOSAIK_RELAY: "'True'", MOSAIK_TAGS: '"eu,gpu"' };
+  const { options, warnings } = await optionsFromEnv({}, variables);
+  deepEqual([options.bootstrap, options.relay, options.tags], ["a:1, b:2", true, ['"eu', 'gpu"']]);
+  match(warnings.join("\n"), /BOOTSTRAP has quotes.*ignored.*\n.*RELAY has quotes.*\n.*TAGS has quotes.*part of it/);
+  equal(new NodeSettings({ MOSAIK_RELAY: "FALSE" }).relay, false);
+  await rejects(optionsFromEnv({}, { MOSAIK_REQUIRE_CLAIMS: '""' }), /must be a JSON object/);
+});
+
+test("`advertise` with a wildcard or port 0 gets a warning", async () => {
+  const warnings: string[] = [];
+  const logger = {
+    ...console,
+    debug: () => {},
+    info: () => {},
+    warn: (_: object, text: string) => void warnings.push(text),
+  };
+  await using network = await Network.create("shop", { advertise: "0.0.0.0:7000, 127.0.0.1:7000", logger });
+  await network.update({ advertise: "127.0.0.1:0, [::]:7000" });
+  deepEqual(
+    warnings.map((text) => /has (.*?),/.exec(text)?.[1]),
+    ["the wildcard 0.0.0.0", "port 0", "the wildcard ::"],
+  );
+});

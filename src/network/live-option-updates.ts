@@ -9,6 +9,7 @@ import {
   checkNetworkUpdate,
   checkSearches,
   type NetworkUpdate,
+  warnOfAdvertise,
 } from "./options.ts";
 import { inSlot } from "./worker-slots.ts";
 
@@ -88,6 +89,7 @@ export class LiveOptionUpdates {
     this.#require = require;
     if (change.secrets !== undefined) endpoint.replaceSecrets(secrets);
     if (change.advertise !== undefined) endpoint.advertise(change.advertise);
+    warnOfAdvertise(change.advertise, this.#init.logger);
     return { evaluated: discovery.update(change) };
   }
 }

@@ -318,8 +318,9 @@ function checkBootstrapItems(given: NetworkOptions["bootstrap"]): CheckedOptions
 /** Warns about options that are valid but seldom intended. */
 export function warnOfOptions(
   { listen }: NetworkOptions,
-  { secrets, require, bootstrap, dataDir, logger }: CheckedOptions,
+  { secrets, require, bootstrap, advertise, dataDir, logger }: CheckedOptions,
 ): void {
+  warnOfAdvertise(advertise, logger);
   const elsewhere = bootstrap.filter((text) => {
     if (typeof text === "function") return true;
     const address = parseAddress(text.slice(text.indexOf("@") + 1));
@@ -332,6 +333,19 @@ export function warnOfOptions(
   }
   if (dataDir !== undefined && /^(~\/|file:)/.test(dataDir)) {
     logger.warn({ dataDir }, "`dataDir` is used as a literal path: `~` and `file:` are not expanded");
+  }
+}
+
+/** Wildcards have a meaning only in `listen`. */
+export function warnOfAdvertise(advertise: readonly string[] | undefined, logger: Logger): void {
+  for (const address of advertise ?? []) {
+    const { host, port } = checkAddress("advertise", address);
+    if (port !== 0 && !/^[0.:]+$/.test(host)) continue;
+    const fix = "use the host and port at which they reach this node, or omit `advertise`";
+    logger.warn(
+      { address },
+      `\`advertise\` has ${port === 0 ? "port 0" : `the wildcard ${host}`}, which other hosts cannot dial: ${fix}`,
+    );
   }
 }
 

@@ -17,10 +17,15 @@ export function isWrongSetting(error: unknown): error is MosaikError<"bad-option
   return MosaikError.is(error, "bad-option") && error.details.option === ENVIRONMENT;
 }
 
+/** `docker run --env-file` and `set` on Windows keep quotes as part of the value. */
+const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
+/** No valid value of these variables has quotes around it. In a name, tag or path they are valid, so there they stay. */
+const NEVER_QUOTED = /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|KUBERNETES_TICKET|\w+_CLAIMS)$/;
+
 /** Reads a switch, which is off if it is missing. @throws `bad-option` */
 export function isOn(given: { readonly name: string; readonly text: string } | undefined): boolean {
-  if (given === undefined || /^(0|false)$/.test(given.text)) return false;
-  if (/^(1|true)$/.test(given.text)) return true;
+  if (given === undefined || /^(0|false)$/i.test(given.text)) return false;
+  if (/^(1|true)$/i.test(given.text)) return true;
   throw wrongSetting(`${given.name} must be 1 or 0`);
 }
 
@@ -99,7 +104,22 @@ export class NodeSettings {
   given(variable: string, option = ""): { readonly name: string; readonly text: string } | undefined {
     const value = this.#options[option] ?? this.#variables[variable];
     if (typeof value !== "string" || value.trim() === "") return undefined;
-    return { name: this.#options[option] === undefined ? variable : `\`--${option}\``, text: value.trim() };
+    if (this.#options[option] !== undefined) return { name: `\`--${option}\``, text: value.trim() };
+    const text = this.#checkQuotes(variable, value.trim());
+    return text === "" ? undefined : { name: variable, text };
+  }
+
+  #checkQuotes(variable: string, text: string): string {
+    // A token is a secret, which has its own rules.
+    if (!/^(["']).*\1$/s.test(text) || variable === "MOSAIK_HTTP_TOKEN") return text;
+    const inner = NEVER_QUOTED.test(variable) ? QUOTED.exec(text)?.[2]?.trim() : undefined;
+    // Empty claims stay an error, because a missing rule would admit more peers.
+    const isStripped = inner !== undefined && (inner !== "" || !variable.endsWith("_CLAIMS"));
+    const effect = isStripped ? "are ignored" : "count as part of it";
+    this.warnings.add(
+      `${variable} has quotes around its value, which ${effect}; remove them from the environment file`,
+    );
+    return isStripped ? inner : text;
   }
 
   /** True if the variable is set, but to nothing. */

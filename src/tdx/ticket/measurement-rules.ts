@@ -46,7 +46,8 @@ function checkRule(option: string, rule: unknown): AllowedRegisters {
   return allowed;
 }
 
-function checkValue(option: string, value: unknown): string {
+function checkValue(option: string, given: unknown): string {
+  const value = typeof given === "string" ? given.replace(/^0x/i, "") : given;
   const isHex = typeof value === "string" && /^[0-9a-f]+$/i.test(value);
   if (isHex && value.length === HEX_DIGITS) return value.toLowerCase();
   const got = isHex

@@ -158,7 +158,7 @@ describe("tdxValidator", () => {
     useVerifier(t);
     const { mrTd, rtMr1, rtMr2 } = MEASUREMENTS;
     const ticket = ticketOf();
-    ok(await validate(ticket, { accept: { mrTd: [OTHER, mrTd.toUpperCase()], rtMr1: "any", rtMr2 } }));
+    ok(await validate(ticket, { accept: { mrTd: [OTHER, mrTd.toUpperCase()], rtMr1: "any", rtMr2: `0x${rtMr2}` } }));
     const others = [
       { mrTd: OTHER, rtMr1: OTHER, rtMr2 },
       { mrTd, rtMr1, rtMr2: OTHER },
