@@ -38,7 +38,7 @@ export async function readDht(
   try {
     const reads = secrets.map(async (secret) => {
       const key = await keyOf(host, network, secret.reveal());
-      return readOnce({ env, network, item, key, resolve, datagrams: host.datagrams }, limit);
+      return readOnce({ env, network, item, key, resolve, datagrams: host.datagrams, owner: settings }, limit);
     });
     const listings = await Promise.all(reads);
     // During a rotation a node has a record under each secret. The youngest comes last, and so it stays.

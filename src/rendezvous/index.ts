@@ -22,5 +22,6 @@ export const loadRealSearch: LoadSearch = async (kind) => {
 };
 
 export function rendezvousOf(searcher: Searcher, load: LoadSearch): OpenRendezvous {
-  return (item, onChange) => new SearchPerSecret(item, searcher, () => load(item.kind), onChange);
+  return (item, onChange, isUnreachable) =>
+    new SearchPerSecret(item, searcher, () => load(item.kind), onChange, isUnreachable);
 }

@@ -1,7 +1,7 @@
 import type { FoundAddress, Rendezvous, RendezvousItem } from "../discovery/index.ts";
 import { isError, queueMicrotask } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
-import type { RendezvousHost, Searcher, StartSearch } from "./types.ts";
+import type { RendezvousHost, Search, Searcher, SearchOptions, StartSearch } from "./types.ts";
 
 /** A node searches under this many of its secrets. A rotation needs two. */
 const SECRETS_MAX = 4;
@@ -13,7 +13,7 @@ export interface SearchCode extends RendezvousHost {
 
 /** The search under one secret. It is undefined until the code is loaded and the key derived. */
 interface Slot {
-  search: Rendezvous | undefined;
+  search: Search | undefined;
   failure: string | undefined;
 }
 
@@ -29,10 +29,18 @@ export class SearchPerSecret implements Rendezvous {
   readonly #load: () => Promise<SearchCode>;
   readonly #onChange: () => void;
   readonly #slots = new Map<string, Slot>();
-  readonly #closing = new Set<Promise<void>>();
+  readonly #closing = new Map<Search, Promise<void>>();
+  readonly #isUnreachable: SearchOptions["isUnreachable"];
   #isClosed = false;
 
-  constructor(item: RendezvousItem, searcher: Searcher, load: () => Promise<SearchCode>, onChange: () => void) {
+  constructor(
+    item: RendezvousItem,
+    searcher: Searcher,
+    load: () => Promise<SearchCode>,
+    onChange: () => void,
+    isUnreachable?: SearchOptions["isUnreachable"],
+  ) {
+    this.#isUnreachable = isUnreachable;
     this.#item = item;
     this.#searcher = searcher;
     this.#load = load;
@@ -75,8 +83,9 @@ export class SearchPerSecret implements Rendezvous {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    for (const search of this.#closing.keys()) if (search.retire !== undefined) void search.close();
     for (const secret of this.#slots.keys()) this.#stopSearch(secret);
-    await Promise.all(this.#closing);
+    await Promise.all(this.#closing.values());
   }
 
   async #startSearch(secret: string): Promise<void> {
@@ -89,7 +98,15 @@ export class SearchPerSecret implements Rendezvous {
       const code = await this.#load();
       const key = await keyOf(code, this.#searcher.network, secret);
       if (this.#slots.get(secret) !== slot) return;
-      slot.search = code.start({ ...this.#searcher, item: this.#item, datagrams: code.datagrams, key, onChange });
+      slot.search = code.start({
+        ...this.#searcher,
+        item: this.#item,
+        datagrams: code.datagrams,
+        key,
+        onChange,
+        owner: this.#searcher,
+        isUnreachable: this.#isUnreachable,
+      });
     } catch (cause) {
       slot.failure = `the search did not start (${isError(cause) ? cause.message : "unknown error"})`;
       onChange();
@@ -97,10 +114,11 @@ export class SearchPerSecret implements Rendezvous {
   }
 
   #stopSearch(secret: string): void {
-    const closing = this.#slots.get(secret)?.search?.close();
+    const search = this.#slots.get(secret)?.search;
     this.#slots.delete(secret);
-    if (closing === undefined) return;
-    this.#closing.add(closing);
-    void closing.then(() => this.#closing.delete(closing));
+    if (search === undefined) return;
+    const closing = this.#isClosed || search.retire === undefined ? search.close() : search.retire();
+    this.#closing.set(search, closing);
+    void closing.then(() => this.#closing.delete(search));
   }
 }

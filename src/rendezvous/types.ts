@@ -27,9 +27,17 @@ export interface Searcher {
   onBug(cause: unknown): void;
 }
 
+/** UDP, and what `interfaces` has left out. */
+export interface HostDatagrams extends Datagrams {
+  /** The names of the LAN interfaces that have only IPv6 addresses. */
+  ipv6Interfaces?(): readonly string[];
+  /** Why the system did not list its interfaces the last time. */
+  listingError?(): string | undefined;
+}
+
 /** The parts of the host that the simulator replaces. */
 export interface RendezvousHost {
-  readonly datagrams: Datagrams;
+  readonly datagrams: HostDatagrams;
   /** Derives 32 bytes slowly, because outsiders see values that depend on them and can guess secrets offline. */
   stretch(secret: string, salt: Uint8Array): Promise<Uint8Array>;
 }
@@ -37,11 +45,19 @@ export interface RendezvousHost {
 /** The options of a search under one secret. */
 export interface SearchOptions extends Omit<Searcher, "secrets"> {
   readonly item: RendezvousItem;
-  readonly datagrams: Datagrams;
+  readonly datagrams: HostDatagrams;
   /** 32 bytes that only the nodes with this network name and secret know. */
   readonly key: Uint8Array;
+  /** Searches with the same owner share one traffic budget. */
+  readonly owner?: object;
   /** See `OpenRendezvous`. */
   onChange(): void;
+  readonly isUnreachable?: ((peer: PeerId) => boolean) | undefined;
 }
 
-export type StartSearch = (options: SearchOptions) => Rendezvous;
+export interface Search extends Rendezvous {
+  /** Like `close`, but without its time limit, for a node that keeps running. `close` cuts it short. */
+  retire?(): Promise<void>;
+}
+
+export type StartSearch = (options: SearchOptions) => Search;

@@ -1,6 +1,8 @@
 import { createSocket, type Socket } from "node:dgram";
-import { networkInterfaces } from "node:os";
-import type { DatagramOptions, DatagramSocket, Datagrams, HostAndPort, HostInterface } from "../transport/index.ts";
+import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
+import { isError } from "../env/index.ts";
+import type { DatagramOptions, DatagramSocket, HostAndPort } from "../transport/index.ts";
+import type { HostDatagrams } from "./types.ts";
 
 /** Packets that may wait for the system. Further ones are dropped. */
 const SENDS_MAX = 256;
@@ -11,28 +13,37 @@ const NO_MAC = "00:00:00:00:00:00";
 /** The usual names of container bridges and VPN adapters. `br0` and `bridge0` are often the LAN itself. */
 const VIRTUAL_NAME =
   /^(docker|podman|br-[\da-f]{12}|bridge1\d\d|virbr|lx[cd]br|cni|flannel|cali|cilium|kube-|veth|vmnet|vbox|u?tun|tap|wg|zt|tailscale)|vpn|vmware|virtualbox/i;
+/** macOS has these without any network, for AirDrop and its own hardware. */
+const APPLE_NAME = /^(awdl|llw|anpi|ap)\d/;
 
 /** The host's UDP sockets. */
-export function udpDatagrams(): Datagrams {
-  let known: readonly HostInterface[] = [];
+export function udpDatagrams(): HostDatagrams {
+  let known: readonly (NetworkInterfaceInfo & { readonly name: string; readonly isVirtual: boolean })[] = [];
+  let error: string | undefined;
   return {
     open,
     interfaces() {
       try {
         known = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
-          addresses
-            .filter(({ family }) => family === "IPv4")
-            .map(({ address, cidr, mac }) => ({
-              address,
-              prefixBits: Number(cidr?.split("/")[1] ?? 32),
-              isVirtual: mac === NO_MAC || VIRTUAL_NAME.test(name),
-            })),
+          addresses.map((one) => ({ ...one, name, isVirtual: one.mac === NO_MAC || VIRTUAL_NAME.test(name) })),
         );
-      } catch {
-        // The process has no free file descriptor, so the last answer stands.
+        error = undefined;
+      } catch (cause) {
+        // The process may only be out of file descriptors, so the last answer stands.
+        error = isError(cause) ? cause.message : "unknown error";
       }
-      return known;
+      return known
+        .filter(({ family }) => family === "IPv4")
+        .map(({ address, cidr, isVirtual }) => ({ address, prefixBits: Number(cidr?.split("/")[1] ?? 32), isVirtual }));
     },
+    ipv6Interfaces() {
+      const names = new Set(
+        known.filter(({ name, isVirtual }) => !isVirtual && !APPLE_NAME.test(name)).map(({ name }) => name),
+      );
+      for (const { name, family } of known) if (family === "IPv4") names.delete(name);
+      return [...names];
+    },
+    listingError: () => error,
   };
 }
 

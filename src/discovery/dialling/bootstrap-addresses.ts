@@ -12,7 +12,15 @@ import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "..
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
 import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-error-texts.ts";
-import { type BootstrapItem, type BootstrapSource, isOurselves, keyOf, newItem, newSource } from "./bootstrap-items.ts";
+import {
+  type BootstrapItem,
+  type BootstrapSource,
+  isOurselves,
+  isUnreachable,
+  keyOf,
+  newItem,
+  newSource,
+} from "./bootstrap-items.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
 import type { OpenRendezvous } from "./rendezvous-types.ts";
 import { isRefusedWith, UNDECIDED_RETRY_MS } from "./retry-after-rejection.ts";
@@ -247,10 +255,11 @@ export class BootstrapAddresses {
     if (scope.isClosed) return;
     bootstrap.lookedUpMs = nowMs();
     if (bootstrap.rendezvous !== undefined) return bootstrap.rendezvous.look();
-    const rendezvous = openRendezvous(item, () => {
+    const onChange = (): void => {
       this.#setAddresses(bootstrap, rendezvous.found);
       this.#reportSearchProblem(bootstrap);
-    });
+    };
+    const rendezvous = openRendezvous(item, onChange, (peer) => isUnreachable(bootstrap, peer));
     bootstrap.rendezvous = rendezvous;
   }
 

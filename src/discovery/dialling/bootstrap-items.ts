@@ -89,6 +89,11 @@ export function isOurselves({ sources, rendezvous }: BootstrapItem): boolean {
   return all.length > 0 && all.every((source) => source.isSelf || (isLocal && isRefusedHere(source)));
 }
 
+/** Whether the peer answers at none of the addresses that a search has found for it. */
+export function isUnreachable({ sources }: BootstrapItem, peer: PeerId): boolean {
+  return [...sources.values()].every(({ id, isSelf, isSilent }) => id !== peer || isSelf || isSilent);
+}
+
 /** Whether nothing answers at this loopback address. */
 function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boolean {
   return isLoopbackAddress(address) && failures > 0 && !hasAnswered;

@@ -1,3 +1,4 @@
+import type { PeerId } from "../../identity/index.ts";
 import type { RendezvousItem } from "../options/index.ts";
 import type { FoundAddress } from "./find-addresses.ts";
 
@@ -17,5 +18,12 @@ export interface Rendezvous {
   close(): Promise<void>;
 }
 
-/** @param onChange - called after `found`, `isSettled` or `problem` has changed, but not during this call or after `close` */
-export type OpenRendezvous = (item: RendezvousItem, onChange: () => void) => Rendezvous;
+/**
+ * @param onChange - called after `found`, `isSettled` or `problem` has changed, but not during this call or after `close`
+ * @param isUnreachable - whether the last dial of each address that was found for this peer has failed
+ */
+export type OpenRendezvous = (
+  item: RendezvousItem,
+  onChange: () => void,
+  isUnreachable?: (peer: PeerId) => boolean,
+) => Rendezvous;

@@ -51,7 +51,28 @@ const MARK_AT = NODE_ID_BYTES - CLIENT_MARK.length;
  * Clients never answer, so they must recognize each other, or a small DHT would look mostly unresponsive.
  */
 export function newClientId(random: Random): Uint8Array {
-  const start = random.bytes(MARK_AT);
+  return withClientMark(random.bytes(MARK_AT));
+}
+
+/** Derives the first 21 bits of a client id from the external address and the id's last byte (BEP 42). The mark leaves that byte unchanged. */
+export function clientIdAt(id: Uint8Array, host: string): Uint8Array {
+  const input = Buffer.from(host.split(".").map(Number));
+  input.writeInt32BE((input.readInt32BE() & 0x030f3fff) | ((id.at(-1) ?? 0) << 29));
+  const start = Buffer.from(id.subarray(0, MARK_AT));
+  start.writeInt32BE((crc32c(input) & ~0x7ff) | (start.readInt32BE() & 0x7ff));
+  return withClientMark(start);
+}
+
+function crc32c(bytes: Uint8Array): number {
+  let crc = ~0;
+  for (const byte of bytes) {
+    crc ^= byte;
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+  }
+  return ~crc;
+}
+
+function withClientMark(start: Uint8Array): Uint8Array {
   return Buffer.concat([start, CLIENT_MARK.map((byte, at) => byte ^ (start[at] ?? 0))]);
 }
 

@@ -19,6 +19,8 @@ const ROUTERS_MAX = 32;
 export interface DhtEntrance {
   /** Where lookups start: the nodes that the routers returned, and the configured routers, which may store items too. */
   readonly contacts: readonly Contact[];
+  /** The configured routers. */
+  readonly routers: readonly Contact[];
   /** The addresses that may be contacted. */
   readonly ranges: ReadonlySet<AddressRange>;
   /** The hosts of the configured routers, and in a private DHT those that they name. */
@@ -78,6 +80,7 @@ export async function enter(
   const [own] = await Promise.all([Promise.all(configured.map(ask)), Promise.race([hasNamed, Promise.all(defaults)])]);
   return {
     contacts: [...own, ...named],
+    routers: own,
     ranges,
     routerHosts,
     isPublic: item.hasPublicRouters,

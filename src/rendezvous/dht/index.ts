@@ -1,9 +1,10 @@
 /**
  * `bootstrap: "dht"`: a read-only client of the Mainline DHT (BEP 5, 43 and 44). See docs/internals/rendezvous.md.
  *
- * `bencode` and `messages` are the wire format, and `queries` adds timeouts and a rate limit. `routers` enters the DHT, and `lookup` finds the nodes
- * around a target. `records` encrypts what a node publishes, and `slots` decides which records count and where to write. `client` reads and writes
- * all slots, and `search` decides when.
+ * `bencode` and `messages` are the wire format, `queries` adds timeouts, and `traffic-budget` rate limits. `bootstrap-routers` enters the DHT, and
+ * `lookup` finds the nodes around a target.
+ * `records` encrypts what a node publishes, and `slots` decides which records count and where to write. `client` reads and writes
+ * all slots, and `search` decides when. `record-watch` restores a record that a private DHT has lost.
  */
 import type { SearchOptions } from "../types.ts";
 import { DhtSearch } from "./search.ts";

@@ -7,7 +7,8 @@ import type { Queries, QueryOutcome } from "./queries.ts";
 /** An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has in flight. */
 const CLOSEST = 8;
 const QUERIES_MAX = 128;
-const DURATION_MAX_MS = 30_000;
+/** In a small DHT all lookups ask the same nodes, so they wait for the traffic budget. */
+const DURATION_MAX_MS = { public: 30_000, private: 180_000 };
 /** Dead contacts are common in the public DHT, so a lookup fails only if two thirds of the closest nodes are unresponsive. */
 const UNRESPONSIVE_MAX = 2 * CLOSEST;
 /** Nodes that timed out or store no items are skipped for this long. */
@@ -106,8 +107,8 @@ class Lookup {
   }
 
   async run(start: readonly Contact[]): Promise<LookupResult> {
-    const { clock, signal } = this.#context;
-    const endUs = clock.monotonicUs() + DURATION_MAX_MS * 1_000;
+    const { clock, signal, entrance } = this.#context;
+    const endUs = clock.monotonicUs() + DURATION_MAX_MS[entrance.isPublic ? "public" : "private"] * 1_000;
     const inFlight = new Map<Candidate, Promise<readonly [Candidate, QueryOutcome]>>();
     let queriesLeft = QUERIES_MAX;
     for (const contact of start) this.#addCandidate(contact);
@@ -144,7 +145,7 @@ class Lookup {
     const options = this.#recent.has(addressOf(contact)) ? {} : { fallback };
     const outcome = await queries.ask(contact, { method: "get", target: this.#target }, options);
     if (outcome !== "error" || signal.aborted) return [candidate, outcome];
-    const reply = await queries.ask(contact, fallback, { isRepeat: true });
+    const reply = await queries.ask(contact, fallback);
     return [candidate, typeof reply === "string" ? outcome : { ...reply, token: undefined }];
   }
 

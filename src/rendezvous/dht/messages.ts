@@ -7,6 +7,7 @@ import { type Bencoded, bdecode, bencode } from "./bencode.ts";
 export const VALUE_BYTES_MAX = 996;
 /** A reply with the largest value has about 1,500 bytes. */
 const PACKET_BYTES_MAX = 2_048;
+const ERROR_BYTES_MAX = 100;
 const TOKEN_BYTES_MAX = 64;
 /** Nodes return 8 contacts, and routers 16. Further ones are ignored. */
 const CONTACTS_MAX = 16;
@@ -39,6 +40,10 @@ export interface Reply {
 export interface Response {
   readonly transaction: Uint8Array;
   readonly reply: Reply | "error";
+  /** The code and text of an error, safe to print. */
+  readonly error?: string;
+  /** This node's address as the sender sees it (BEP 42). */
+  readonly seenHost: string | undefined;
 }
 
 /** The DHT key under which the items of a public key are stored. */
@@ -66,7 +71,10 @@ export function decodeResponse(packet: Uint8Array): Response {
   const message = bdecode(packet);
   const transaction = bytesIn(message, "t");
   const kind = String.fromCharCode(...(bytesIn(message, "y", 1) ?? []));
-  if (transaction !== undefined && kind === "e") return { transaction, reply: "error" };
+  const seen = bytesIn(message, "ip");
+  const seenHost = seen?.length === 6 ? seen.subarray(0, 4).join(".") : undefined;
+  if (transaction !== undefined && kind === "e")
+    return { transaction, seenHost, reply: "error", error: errorTextOf(fieldOf(message, "e")) };
   const fields = fieldOf(message, "r");
   const id = bytesIn(fields, "id");
   if (transaction === undefined || kind !== "r" || id?.length !== NODE_ID_BYTES)
@@ -76,7 +84,13 @@ export function decodeResponse(packet: Uint8Array): Response {
   const hasItem = typeof sequence === "number" && sequence >= 0 && sequence < Number.MAX_SAFE_INTEGER;
   const item = hasItem && value !== undefined ? { sequence, value } : undefined;
   const token = bytesIn(fields, "token", TOKEN_BYTES_MAX);
-  return { transaction, reply: { id, contacts: contactsOf(bytesIn(fields, "nodes")), token, item } };
+  return { transaction, seenHost, reply: { id, contacts: contactsOf(bytesIn(fields, "nodes")), token, item } };
+}
+
+function errorTextOf(error: Bencoded | undefined): string {
+  const [code, text] = Array.isArray(error) ? error : [];
+  const start = text instanceof Uint8Array ? String.fromCharCode(...text.subarray(0, ERROR_BYTES_MAX)) : "";
+  return `${typeof code === "number" ? `${code} ` : ""}${JSON.stringify(start.replace(/[^ -~]/g, "?"))}`;
 }
 
 function fieldOf(fields: Bencoded | undefined, key: string): Bencoded | undefined {

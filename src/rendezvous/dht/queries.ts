@@ -1,52 +1,57 @@
 import type { Env, Timer } from "../../env/index.ts";
 import type { DatagramSocket, Datagrams, HostAndPort } from "../../transport/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { addressOf, newClientId } from "./addresses-and-ids.ts";
-import { type DhtQuery, decodeResponse, encodeQuery, type Reply } from "./messages.ts";
+import { addressOf, clientIdAt, newClientId } from "./addresses-and-ids.ts";
+import { type DhtQuery, decodeResponse, encodeQuery, type Reply, type Response } from "./messages.ts";
+import { type BudgetRequest, type Priority, TrafficBudget } from "./traffic-budget.ts";
 
 /** A query is sent again after this time, and fails after twice this time. */
 const RESEND_MS = 1_000;
-/** At most 100 queries per second, after a burst that covers one read of all slots. */
-const SPACING_MS = 10;
-const BURST = 64;
-/** libtorrent blocks an address that sends it 50 packets in 10 s. This share leaves room for four nodes behind one NAT. */
-const PER_DESTINATION = { queries: 10, windowMs: 10_000 };
 const TRANSACTION_BYTES = 4;
 
 export type QueryOutcome = Reply | "error" | "timeout";
 
 export interface AskOptions {
-  /** Counts toward the destination's rate limit, but never waits. */
-  readonly isUrgent?: boolean;
-  /** It replaces a query that has already passed the rate limits. */
-  readonly isRepeat?: boolean;
+  readonly priority?: Priority;
+  /** Called when the query has passed the rate limits. */
+  readonly onSend?: () => void;
   /** Sent before the query is repeated. Its reply is the outcome if the query itself gets none. */
   readonly fallback?: DhtQuery;
 }
 
-interface Pending {
+interface Pending extends BudgetRequest {
   readonly to: HostAndPort;
-  readonly packet: Uint8Array;
+  readonly query: DhtQuery;
   readonly transaction: Uint8Array;
   readonly resolve: (outcome: QueryOutcome) => void;
-  timer: Timer | undefined;
+  timer?: Timer;
+  packets: number;
+  replyBytes: number;
   fallback?: { readonly transaction: Uint8Array; reply?: Reply };
 }
 
 /** Sends queries, and matches responses to them. It never answers a packet. Its callers bound the number of queries in flight. */
 export class Queries {
-  readonly id: Uint8Array;
+  id: Uint8Array;
+  /** The last error that a DHT node or the system returned for a read and for a write, until the caller resets it. */
+  readonly errors: Record<"read" | "write", string | undefined> = { read: undefined, write: undefined };
   readonly #env: Env;
   readonly #datagrams: Datagrams;
   readonly #onBug: (cause: unknown) => void;
   readonly #pending = new Set<Pending>();
-  /** The last send times for each destination, in ascending order. The least recently used destination comes first. */
-  readonly #sendTimes = new Map<string, readonly number[]>();
+  readonly #budget: TrafficBudget;
   #socket: DatagramSocket | undefined;
-  #nextSendMs = Number.NEGATIVE_INFINITY;
+  /** This node's external address, according to the last response that had one. */
+  #seenHost: string | undefined;
   #isClosed = false;
 
-  constructor(env: Env, datagrams: Datagrams, onBug: (cause: unknown) => void) {
+  constructor(
+    env: Env,
+    datagrams: Datagrams,
+    onBug: (cause: unknown) => void,
+    budget: TrafficBudget = new TrafficBudget(env),
+  ) {
+    this.#budget = budget;
     this.id = newClientId(env.random);
     this.#env = env;
     this.#datagrams = datagrams;
@@ -60,33 +65,11 @@ export class Queries {
   }
 
   /** Never rejects. */
-  ask(to: HostAndPort, query: DhtQuery, options: AskOptions = {}): Promise<QueryOutcome> {
-    const { isUrgent = false, isRepeat = false, fallback } = options;
-    if (this.#isClosed) return Promise.resolve("timeout");
-    return new Promise((resolve) => {
-      const transaction = this.#env.random.bytes(TRANSACTION_BYTES);
-      const packet = encodeQuery(query, this.id, transaction);
-      const pending: Pending = { to, packet, transaction, resolve, timer: undefined };
-      const send = (triesLeft: number): void => {
-        if (triesLeft === 0) return this.#finishQuery(pending, pending.fallback?.reply ?? "timeout");
-        pending.timer = this.#env.after(RESEND_MS, () => send(triesLeft - 1));
-        if (triesLeft === 1 && fallback !== undefined) {
-          pending.fallback = { transaction: this.#env.random.bytes(TRANSACTION_BYTES) };
-          this.#socket?.send(encodeQuery(fallback, this.id, pending.fallback.transaction), to);
-        }
-        this.#socket?.send(packet, to);
-      };
-      const sendAfter = (waitMs: number, next: () => void): void => {
-        if (waitMs > 0) pending.timer = this.#env.after(waitMs, next);
-        else next();
-      };
-      this.#pending.add(pending);
-      if (isRepeat) send(2);
-      else
-        sendAfter(this.#reserveDestinationSlot(to, isUrgent), () =>
-          sendAfter(isUrgent ? 0 : this.#reserveSendSlot(), () => send(2)),
-        );
-    });
+  async ask(to: HostAndPort, query: DhtQuery, options: AskOptions = {}): Promise<QueryOutcome> {
+    const { id } = this;
+    const outcome = await this.#askOnce(to, query, options);
+    // A node that enforces BEP 42 rejects the first id, and reports the address from which to derive a valid one.
+    return outcome === "error" && Buffer.compare(id, this.id) !== 0 ? this.#askOnce(to, query, options) : outcome;
   }
 
   /** Ends all queries in flight with a timeout. */
@@ -100,28 +83,58 @@ export class Queries {
     await this.#socket?.close();
   }
 
-  /** Returns how long the next query to this destination must wait. */
-  #reserveDestinationSlot(to: HostAndPort, isUrgent: boolean): number {
-    const { queries, windowMs } = PER_DESTINATION;
-    const nowMs = this.#env.clock.monotonicMs();
-    for (const [address, times] of this.#sendTimes) {
-      if (Math.max(...times) + windowMs > nowMs) break;
-      this.#sendTimes.delete(address);
-    }
-    const address = addressOf(to);
-    const times = this.#sendTimes.get(address) ?? [];
-    const oldestMs = isUrgent ? undefined : times.at(-queries);
-    const atMs = oldestMs === undefined ? nowMs : Math.max(nowMs, oldestMs + windowMs);
-    this.#sendTimes.delete(address);
-    this.#sendTimes.set(address, [...times, atMs].sort((a, b) => a - b).slice(-queries));
-    return atMs - nowMs;
+  #askOnce(
+    to: HostAndPort,
+    query: DhtQuery,
+    { priority = "normal", fallback, onSend }: AskOptions,
+  ): Promise<QueryOutcome> {
+    if (this.#isClosed) return Promise.resolve("timeout");
+    return new Promise((resolve) => {
+      const attempt = (triesLeft: number): void => {
+        if (triesLeft === 0) return this.#finishQuery(pending, pending.fallback?.reply ?? "timeout");
+        pending.timer = this.#env.after(RESEND_MS, () => attempt(triesLeft - 1));
+        if (triesLeft === 1 && fallback !== undefined) {
+          pending.fallback = { transaction: this.#env.random.bytes(TRANSACTION_BYTES) };
+          this.#sendPacket(pending, fallback, pending.fallback.transaction);
+        }
+        this.#sendPacket(pending);
+      };
+      const send = (): void => {
+        onSend?.();
+        const waitMs = priority === "normal" ? this.#budget.reserveSendSlot() : 0;
+        if (waitMs > 0) pending.timer = this.#env.after(waitMs, () => attempt(2));
+        else attempt(2);
+      };
+      const giveUp = (): void => this.#finishQuery(pending, "timeout");
+      const transaction = this.#env.random.bytes(TRANSACTION_BYTES);
+      const pending: Pending = { to, query, transaction, priority, send, giveUp, resolve, packets: 0, replyBytes: 0 };
+      this.#pending.add(pending);
+      this.#budget.request(addressOf(to), pending);
+    });
   }
 
-  /** Returns how long the next query to any destination must wait. */
-  #reserveSendSlot(): number {
-    const nowMs = this.#env.clock.monotonicMs();
-    this.#nextSendMs = Math.max(this.#nextSendMs, nowMs - BURST * SPACING_MS) + SPACING_MS;
-    return this.#nextSendMs - nowMs;
+  #sendPacket(pending: Pending, query = pending.query, transaction = pending.transaction): void {
+    pending.packets++;
+    this.#socket?.send(encodeQuery(query, this.id, transaction), pending.to, ({ message }) =>
+      this.#recordError(query, `this host cannot send UDP over IPv4 (${message})`),
+    );
+  }
+
+  #recordError({ method }: DhtQuery, text: string): void {
+    this.errors[method === "put" ? "write" : "read"] = text;
+  }
+
+  #onResponse(pending: Pending, { reply, error, seenHost }: Response, bytes: number): void {
+    const { id } = this;
+    if (seenHost !== undefined) {
+      // One node that reports a different address does not change the id, unless it insists.
+      if (reply === "error" || seenHost === (this.#seenHost ?? seenHost)) this.id = clientIdAt(id, seenHost);
+      this.#seenHost = seenHost;
+    }
+    if (reply === "error" && Buffer.compare(id, this.id) === 0)
+      this.#recordError(pending.query, `${addressOf(pending.to)} replies with the error ${error}`);
+    pending.replyBytes = bytes;
+    this.#finishQuery(pending, reply);
   }
 
   /** Packets from addresses without a query in flight are dropped before they are decoded. */
@@ -129,15 +142,18 @@ export class Queries {
     const asked = [...this.#pending].filter(({ to }) => to.host === from.host && to.port === from.port);
     if (asked.length === 0) return;
     try {
-      const { transaction, reply } = decodeResponse(packet);
+      const response = decodeResponse(packet);
+      const { transaction, reply } = response;
       for (const pending of asked) {
         const { fallback } = pending;
-        if (Buffer.compare(pending.transaction, transaction) === 0) return this.#finishQuery(pending, reply);
+        if (Buffer.compare(pending.transaction, transaction) === 0)
+          return this.#onResponse(pending, response, packet.length);
         if (fallback === undefined || fallback.reply !== undefined || reply === "error") continue;
         if (Buffer.compare(fallback.transaction, transaction) !== 0) continue;
         fallback.reply = { ...reply, token: undefined, item: undefined };
         // The node is reachable now, so a last try tells lost packets from an ignored query.
-        this.#socket?.send(pending.packet, pending.to);
+        this.#sendPacket(pending);
+        pending.replyBytes = packet.length;
       }
     } catch (cause) {
       if (!(cause instanceof DecodeError)) this.#onBug(cause);
@@ -147,6 +163,9 @@ export class Queries {
   #finishQuery(pending: Pending, outcome: QueryOutcome): void {
     pending.timer?.cancel();
     this.#pending.delete(pending);
+    // A node that ignores `get` is not libtorrent, and has replied only once.
+    const packets = outcome === pending.fallback?.reply ? 1 : pending.packets;
+    this.#budget.finish(addressOf(pending.to), pending, { packets, replyBytes: pending.replyBytes });
     pending.resolve(outcome);
   }
 }

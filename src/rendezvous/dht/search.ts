@@ -1,8 +1,10 @@
-import type { FoundAddress, Rendezvous } from "../../discovery/index.ts";
+import type { FoundAddress } from "../../discovery/index.ts";
 import { backoffMs, Scope, type Timer } from "../../env/index.ts";
-import type { Announcement, SearchOptions } from "../types.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Announcement, Search, SearchOptions } from "../types.ts";
 import { DhtClient, READ_BACK_MS, type Read, type SlotRead, type SlotWrite } from "./client.ts";
 import type { Holder } from "./lookup.ts";
+import { RESTORE_MS, RecordWatch } from "./record-watch.ts";
 import { type DhtRecord, fittingAddresses } from "./records.ts";
 import { isSameItem, type SlotEntry, SlotTable } from "./slots.ts";
 
@@ -15,6 +17,10 @@ const REPAIR_MS = RENEW_MS + 60_000;
  */
 const READ_MS = { min: 5_000, max: 60_000, quietShare: 12 };
 const RETRY_MS = { firstMs: 2_000, maxMs: 60_000 };
+/** A private DHT that is down may return empty at a new address, and must have the record again within `RESTORE_MS`. */
+const OUTAGE_RETRY_MS = { firstMs: 2_000, maxMs: 5_000 };
+/** A displaced node waits this long before it displaces another, because nodes that cannot reach each other would never stop. */
+const DISPLACE_PAUSE_MS = 60_000;
 const LOST_WRITES_MAX = 3;
 const FOUND_PEERS_MAX = 16;
 
@@ -39,18 +45,25 @@ export interface ListedRecord extends Pick<DhtRecord, "peer" | "addresses"> {
  * A node settles only if a complete read that started after its write shows its own record and no other. Of two nodes, the one that wrote later
  * therefore sees the other, unless it has overwritten the other's record. Only a late write can do that unnoticed, so its writer waits.
  */
-export class DhtSearch implements Rendezvous {
+export class DhtSearch implements Search {
   found: readonly FoundAddress[] = [];
   problem: string | undefined;
   readonly #options: SearchOptions;
   readonly #scope: Scope;
   readonly #slots: SlotTable;
   readonly #client: DhtClient;
+  readonly #watch: RecordWatch;
   #claim: Claim | undefined;
   /** The last read was complete. If this node announces itself, that read also showed its record and no other. */
   #isConfirmed = false;
   /** After a write that may have been late, only a read that starts at this time or later confirms. */
   #doubtEndsMs = Number.NEGATIVE_INFINITY;
+  /** A private DHT may have just restarted, so only a read that starts at this time or later confirms. */
+  #restoredMs = Number.NEGATIVE_INFINITY;
+  /** When a read last showed this node's record. */
+  #heldMs = Number.NEGATIVE_INFINITY;
+  /** The watch has noticed a change since the last round started. */
+  #isReadOutdated = false;
   #hasRead = false;
   #failedReads = 0;
   /** Writes in a row that the DHT did not keep, although no other node took the slot. */
@@ -69,6 +82,7 @@ export class DhtSearch implements Rendezvous {
     this.#scope = new Scope(options.env, options.onBug);
     this.#slots = new SlotTable(options.env);
     this.#client = new DhtClient(options, this.#slots);
+    this.#watch = new RecordWatch(this.#scope, this.#client, (isLost) => this.#onHolderChange(isLost));
     this.#changedMs = this.#nowMs();
     this.#scheduleRound(this.#nowMs());
   }
@@ -103,14 +117,36 @@ export class DhtSearch implements Rendezvous {
     return this.#closing;
   }
 
+  async retire(): Promise<void> {
+    await Promise.all([this.#scope.close(), this.#withdrawRecord("urgent")]);
+    this.#claim = undefined;
+    await this.close();
+  }
+
   async #close(): Promise<void> {
     const ended = this.#scope.close();
-    if (this.#claim !== undefined) {
-      const { entry, holders } = this.#claim;
-      const record = this.#recordOf({ id: entry.record.peer, addresses: [], isRelay: false });
-      await this.#client.withdraw(entry, holders, { ...record, isWithdrawn: true });
-    }
+    await this.#withdrawRecord("immediate");
     await Promise.all([this.#client.close(), ended]);
+  }
+
+  async #withdrawRecord(priority: "urgent" | "immediate"): Promise<void> {
+    if (this.#claim === undefined) return this.#client.close();
+    const { entry, holders } = this.#claim;
+    const record = this.#recordOf({ id: entry.record.peer, addresses: [], isRelay: false });
+    await this.#client.withdraw(entry, holders, { ...record, isWithdrawn: true }, priority);
+  }
+
+  #onHolderChange(isLost: boolean): void {
+    if (isLost) this.#waitForRestores();
+    this.#isReadOutdated = true;
+    this.#scheduleRoundEarlier(0);
+    this.#reportFoundNodes();
+  }
+
+  /** This node's record shows how long the DHT has kept its data, so the wait starts again whenever the record was missing. */
+  #waitForRestores(): void {
+    this.#isConfirmed = false;
+    this.#restoredMs = this.#nowMs() + RESTORE_MS;
   }
 
   #scheduleRound(atMs: number): void {
@@ -129,58 +165,85 @@ export class DhtSearch implements Rendezvous {
 
   async #runRound(signal: AbortSignal): Promise<void> {
     this.#readMs = this.#nowMs();
+    this.#isReadOutdated = false;
     const read = await this.#client.read(signal, () => this.#reportFoundNodes());
     signal.throwIfAborted();
     const self = this.#options.announcement();
     const held = this.#updateOwnSlotClaim(read);
-    const isTrusted = read.problem === undefined && this.#readMs >= this.#doubtEndsMs;
+    const isTrusted = read.problem === undefined && this.#readMs >= Math.max(this.#doubtEndsMs, this.#restoredMs);
     this.#isConfirmed = isTrusted && (self === undefined || (held !== undefined && this.#isAlone()));
     this.#hasRead ||= read.problem === undefined;
     this.#failedReads = read.problem === undefined ? 0 : this.#failedReads + 1;
-    const sent = self === undefined ? undefined : this.#writeOwnRecord(self, read, held);
     this.problem = this.#problemOf(read);
+    const sent = self === undefined ? undefined : this.#writeOwnRecord(self, read, held);
     this.#reportFoundNodes();
     if ((await sent)?.mayBeLate) this.#doubtEndsMs = this.#nowMs() + REPAIR_MS;
+    if (sent !== undefined && held === undefined && this.#client.isPrivate) this.#waitForRestores();
+    this.#scheduleNextRound(read, sent !== undefined);
+  }
 
+  #scheduleNextRound(read: Read, hasWritten: boolean): void {
+    const isOutage = this.#client.isPrivate && read.slots.every(({ holders }) => holders.length === 0);
     const failures = Math.max(this.#failedReads, this.#lostWrites);
-    const retryMs = failures === 0 ? 0 : backoffMs(failures, RETRY_MS, this.#options.env.random);
-    const waitMs = Math.max(retryMs, sent === undefined ? 0 : READ_BACK_MS);
+    const retryMs =
+      failures === 0 ? 0 : backoffMs(failures, isOutage ? OUTAGE_RETRY_MS : RETRY_MS, this.#options.env.random);
+    // An earlier read would use up the budget of the one that can confirm.
+    const isWaiting = failures === 0 && this.#readMs < this.#restoredMs && this.#isAlone();
+    const confirmMs = isWaiting ? Math.max(1, this.#restoredMs - this.#nowMs()) : 0;
+    const waitMs = Math.max(retryMs, hasWritten ? READ_BACK_MS : confirmMs);
     const ageMs = this.#claim === undefined ? 0 : this.#slots.ageMs(this.#claim.entry);
     this.#earliestMs = Math.max(this.#nowMs() + waitMs, waitMs > 0 ? 0 : this.#readMs + READ_MS.min);
-    this.#scheduleRound(waitMs > 0 ? this.#earliestMs : this.#nowMs() + Math.max(READ_MS.min, RENEW_MS - ageMs));
+    this.#scheduleRound(
+      waitMs > 0 || this.#isReadOutdated ? this.#earliestMs : this.#nowMs() + Math.max(READ_MS.min, RENEW_MS - ageMs),
+    );
   }
 
   /** Returns the read of this node's slot, if the node still holds it. */
   #updateOwnSlotClaim(read: Read): SlotRead | undefined {
     const claim = this.#claim;
-    const own = read.slots.find(({ slot, isComplete }) => isComplete && slot === claim?.entry.slot);
+    const own = read.slots.find(({ slot, holders }) => holders.length > 0 && slot === claim?.entry.slot);
     if (claim === undefined || own === undefined) return undefined;
     const { entry } = claim;
     const isTaken = [...own.entries].some((other) => other.sequence >= entry.sequence && !isSameItem(other, entry));
-    const isStored = own.holders.filter(({ item }) => isSameItem(entry, item)).length >= own.quorum;
+    const copies = own.holders.filter(({ item }) => isSameItem(entry, item));
+    // An incomplete read confirms nothing, so there it only matters whether writing again would help.
+    const isStored = own.isComplete ? copies.length >= own.quorum : 2 * copies.length > own.holders.length;
     if (claim.isNew) this.#lostWrites = isStored || isTaken ? 0 : this.#lostWrites + 1;
     claim.isNew = false;
     claim.holders = own.holders;
     // A replay can bring back a newer record from a previous process with this id, which would hide the current one from readers.
     const isNewest = isSameItem(entry, this.#slots.newest().get(entry.record.peer));
-    return isStored && isNewest && !isTaken ? own : undefined;
+    if (!isStored || !isNewest || isTaken) return undefined;
+    this.#heldMs = this.#nowMs();
+    if (this.#client.isPrivate) this.#watch.watch(entry, copies);
+    else this.#watch.stop();
+    return own;
   }
 
   /** Renews the record or takes a slot. @returns undefined if nothing was written */
   #writeOwnRecord(self: Announcement, read: Read, held: SlotRead | undefined): SlotWrite["sent"] | undefined {
     const previous = this.#claim?.entry;
     if (held !== undefined && previous !== undefined && !this.#isOwnRecordOutdated(previous, self)) return undefined;
-    const usable = read.slots.filter(({ isComplete }) => isComplete).map(({ slot }) => slot);
+    const complete = read.slots.filter(({ isComplete }) => isComplete);
+    // Publishing needs no majority, because one copy lets other nodes find this one.
+    const usable = (complete.length > 0 ? complete : read.slots)
+      .filter(({ holders }) => holders.length > 0)
+      .map(({ slot }) => slot);
+    const mayDisplace = this.#nowMs() - this.#heldMs >= DISPLACE_PAUSE_MS;
+    const isUnreachable = (peer: PeerId): boolean => mayDisplace && this.#options.isUnreachable?.(peer) === true;
     // The holders of a slot may drop writes, so another slot is tried first.
     const untried = usable.filter((slot) => this.#lostWrites === 0 || slot !== previous?.slot);
-    const slot = held?.slot ?? this.#slots.choose(self, untried) ?? this.#slots.choose(self, usable);
+    const slot =
+      held?.slot ?? this.#slots.choose(self, untried, isUnreachable) ?? this.#slots.choose(self, usable, isUnreachable);
     const place = read.slots.find((one) => one.slot === slot);
     if (place === undefined) {
       if (read.problem === undefined) [this.#claim, this.#lostWrites] = [undefined, 0];
       return undefined;
     }
+    if (held === undefined) this.#slots.keepDisplaced(place.slot, self.id);
     const { entry, sent } = this.#client.write(place, this.#recordOf(self));
     this.#claim = { entry, holders: place.holders, isNew: true };
+    this.#watch.onWrite(entry);
     return sent;
   }
 
@@ -199,7 +262,8 @@ export class DhtSearch implements Rendezvous {
   #problemOf(read: Read): string | undefined {
     if (this.#failedReads > (this.#hasRead ? 1 : 0)) return read.problem;
     if (this.#lostWrites < LOST_WRITES_MAX) return undefined;
-    return "the DHT answers, but does not store this node's record: use a DHT whose nodes support BEP 44";
+    const { writeError } = this.#client;
+    return `the DHT answers, but does not store this node's record${writeError === undefined ? "" : ` (${writeError})`}: use a DHT whose nodes support BEP 44`;
   }
 
   #otherNodes(): readonly SlotEntry[] {

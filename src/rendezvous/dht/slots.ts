@@ -28,6 +28,8 @@ export class SlotTable {
   readonly #env: Env;
   /** By slot, with the highest sequence number first. */
   readonly #entries: (readonly SlotEntry[])[] = Array.from({ length: LIMITS.dhtSlots }, () => []);
+  /** The records that this node has overwritten. Their nodes may be alive, so they count until they expire. */
+  #displaced: readonly SlotEntry[] = [];
 
   constructor(env: Env) {
     this.#env = env;
@@ -51,6 +53,14 @@ export class SlotTable {
     this.#entries[slot] = entries.filter((entry) => returned.has(entry) || entry.sequence >= highest);
   }
 
+  /** Must be called before the node `id` writes to a slot. */
+  keepDisplaced(slot: number, id: PeerId): void {
+    const added = this.#occupants(id).filter((entry) => entry.slot === slot);
+    this.#displaced = [...new Set([...this.#displaced, ...added])]
+      .filter((entry) => this.isFresh(entry))
+      .slice(-LIMITS.dhtSlots);
+  }
+
   /** Two nodes that take a slot together choose the same number, so most DHT nodes keep the first write. */
   nextSequence(slot: number): number {
     return (this.#entries[slot]?.[0]?.sequence ?? 0) + 1;
@@ -58,7 +68,7 @@ export class SlotTable {
 
   /** The newest entry of each peer, which may be a withdrawal. */
   newest(): ReadonlyMap<PeerId, SlotEntry> {
-    const entries = this.#entries.flat().sort((a, b) => a.record.version - b.record.version);
+    const entries = [...this.#displaced, ...this.#entries.flat()].sort((a, b) => a.record.version - b.record.version);
     return new Map(entries.map((entry) => [entry.record.peer, entry]));
   }
 
@@ -81,18 +91,32 @@ export class SlotTable {
   }
 
   /**
-   * Chooses where to write: the slot of this node's previous record, else a random free one. If there is none, a relay displaces a node that is
-   * not a relay, so that unreachable nodes cannot fill all slots.
+   * Chooses where to write: the slot of this node's previous record, else a random free one. If there is none, it displaces a node that does not
+   * answer, and a relay last. A relay displaces any node that is not a relay, so that nodes behind NAT cannot fill all slots.
    */
-  choose({ id, isRelay }: Pick<Announcement, "id" | "isRelay">, candidates: readonly number[]): number | undefined {
-    const others = this.announced().filter((entry) => entry.record.peer !== id && this.isFresh(entry));
+  choose(
+    { id, isRelay }: Pick<Announcement, "id" | "isRelay">,
+    candidates: readonly number[],
+    isUnreachable: (peer: PeerId) => boolean,
+  ): number | undefined {
+    const others = this.#occupants(id);
     const without = (entries: readonly SlotEntry[]): readonly number[] =>
       candidates.filter((slot) => !entries.some((entry) => entry.slot === slot));
     const free = without(others);
     const previous = this.newest().get(id)?.slot;
     if (previous !== undefined && free.includes(previous)) return previous;
-    const choices = free.length === 0 && isRelay ? without(others.filter(({ record }) => record.isRelay)) : free;
-    return choices.length === 0 ? undefined : choices[this.#env.random.below(choices.length)];
+    const relays = others.filter(({ record }) => record.isRelay);
+    const answering = others.filter(({ record }) => !isUnreachable(record.peer));
+    const preferences = [free, without([...answering, ...relays]), without(answering), isRelay ? without(relays) : []];
+    const choices = preferences.find((slots) => slots.length > 0);
+    return choices?.[this.#env.random.below(choices.length)];
+  }
+
+  /** The fresh records of other nodes that are still in their slots. */
+  #occupants(id: PeerId): readonly SlotEntry[] {
+    return this.announced().filter(
+      (entry) => entry.record.peer !== id && this.isFresh(entry) && this.find(entry.slot, entry) !== undefined,
+    );
   }
 
   #knownForMs({ seenMs }: SlotEntry): number {

@@ -17,6 +17,14 @@ const START = { rounds: 3, gapMs: 1_000 };
 export const MANY_NODES = 8;
 /** A later query waits this long after any node's last one, for each known node. So all nodes together send about one response per second. */
 const QUERY_GAP_MS = { perNode: 1_000, max: 100_000 };
+/**
+ * The gap between two queries doubles (RFC 6762, section 5.2). It stops well below the hour that the RFC suggests, because only a query ends a
+ * partition, and records last two minutes.
+ */
+const BACKOFF_MAX_MS = 64_000;
+/** For this long after its start, a node that hears others does not back off, because it may be waiting for them to stop. */
+const EAGER_MS = 60_000;
+const FOLLOW_UPS_MAX = 8;
 
 interface InterfaceSearchInit extends Pick<SearchOptions, "env" | "logger" | "datagrams" | "onBug" | "onChange"> {
   readonly via: HostInterface;
@@ -35,6 +43,7 @@ interface Round {
   /** The system has looped the query back, so the socket sends and receives. */
   hasReturned: boolean;
   isAnswered: boolean;
+  followUps: number;
   error: string | undefined;
 }
 
@@ -43,11 +52,15 @@ export class InterfaceSearch {
   readonly #init: InterfaceSearchInit;
   readonly #scope: Scope;
   readonly #responder: Responder | undefined;
+  readonly #eagerUntilMs: number;
   #socket: DatagramSocket | undefined;
   /** When this or another node last asked for all nodes. Responses are multicast, so one query serves all. */
   #askedMs = Number.NEGATIVE_INFINITY;
   /** When another node was last heard. */
   #heardMs = Number.NEGATIVE_INFINITY;
+  /** When this node last asked, and the least time until it asks again. */
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #backoffMs = 0;
   #round: Round | undefined;
   /** Rounds are running or planned. */
   #isAsking = false;
@@ -62,9 +75,14 @@ export class InterfaceSearch {
   constructor(init: InterfaceSearchInit) {
     const { env, onBug, own, service } = init;
     this.#init = init;
+    this.#eagerUntilMs = env.clock.monotonicMs() + EAGER_MS;
     this.#scope = new Scope(env, onBug);
     const send = (bytes: Uint8Array, to: HostAndPort): void => this.#socket?.send(bytes, to);
     this.#responder = own && new Responder({ env, scope: this.#scope, records: service.recordsOf(own), send });
+  }
+
+  get via(): HostInterface {
+    return this.#init.via;
   }
 
   get isSettled(): boolean {
@@ -100,6 +118,7 @@ export class InterfaceSearch {
         this.#socket = await datagrams.open({ multicast: { group: GROUP, via: via.address }, onPacket });
         this.#announcementsLeft = START.rounds;
         this.#lostRounds = 0;
+        this.#backoffMs = 0;
         this.#scheduleQuery(spreadMs(env));
       } catch (cause) {
         const reason = isError(cause) ? cause.message : "unknown error";
@@ -113,6 +132,8 @@ export class InterfaceSearch {
   look(): void {
     const { env, foundCount } = this.#init;
     if (this.#isAsking || this.failure !== undefined) return;
+    const isEager = !this.isSettled && env.clock.monotonicMs() < this.#eagerUntilMs;
+    if (!isEager && env.clock.monotonicMs() - this.#sentMs < this.#backoffMs) return;
     const gapMs = Math.min(QUERY_GAP_MS.max, (1 + foundCount()) * QUERY_GAP_MS.perNode);
     // Somebody else's query replaces ours only while nodes respond, because only our own rounds can settle the search.
     if (env.clock.monotonicMs() - Math.min(this.#askedMs, this.#heardMs) >= gapMs) this.#sendQuery();
@@ -131,10 +152,13 @@ export class InterfaceSearch {
 
   /** Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to respond. */
   #sendQuery(): void {
-    const round: Round = { hasReturned: false, isAnswered: false, error: undefined };
+    const round: Round = { hasReturned: false, isAnswered: false, followUps: 0, error: undefined };
     this.#round = round;
     this.#isAsking = true;
     this.#askedMs = this.#init.env.clock.monotonicMs();
+    this.#backoffMs =
+      this.#backoffMs === 0 ? START.gapMs : Math.min(BACKOFF_MAX_MS, 2 * (this.#askedMs - this.#sentMs));
+    this.#sentMs = this.#askedMs;
     if (this.#announcementsLeft > 0) {
       this.#announcementsLeft -= 1;
       this.#responder?.announce(0);
@@ -142,7 +166,9 @@ export class InterfaceSearch {
     this.#socket?.send(encodeQuery(this.#init.service.question), GROUP, ({ message }) => {
       round.error = message;
     });
-    this.#scope.after(START.gapMs, () => this.#endRound(round));
+    // After two quiet rounds no responder is held back by its rate limit.
+    const waitMs = this.#quietRounds === START.rounds - 1 ? START.gapMs / 2 : START.gapMs;
+    this.#scope.after(waitMs, () => this.#endRound(round));
   }
 
   /** Asks until the search is settled. While nodes respond, the next `look` is soon enough. */
@@ -154,8 +180,12 @@ export class InterfaceSearch {
     this.failure = undefined;
     this.#lostRounds = 0;
     if (!isAnswered) this.#quietRounds += 1;
-    const isStarting = this.#announcementsLeft > 0 && foundCount() < MANY_NODES;
-    if (!this.isSettled && (!isAnswered || isStarting)) this.#sendQuery();
+    // The nodes that responded have stopped, so a new series of queries checks that they are gone.
+    if (this.#quietRounds === 1) this.#backoffMs = START.gapMs;
+    if (foundCount() >= MANY_NODES) this.#announcementsLeft = 0;
+    const isStarting = this.#announcementsLeft > 0;
+    if (!this.isSettled && (!isAnswered || isStarting))
+      this.#scheduleQuery(this.#backoffMs > START.gapMs ? START.gapMs : 0);
     if (hadFailed || this.isSettled !== wasSettled) onChange();
   }
 
@@ -194,9 +224,15 @@ export class InterfaceSearch {
     if (packet.isResponse) {
       this.#responder?.onResponse(packet);
       for (const instance of service.instancesIn(packet.records)) {
-        const isPlausible = isNear ? isInSubnet(instance.host, via) : instance.host === from.host;
+        // A reflector repeats announcements from other subnets.
+        const isPlausible = isNear
+          ? isLoopback(instance.host) === isLoopback(via.address)
+          : instance.host === from.host;
         if (isPlausible && instance.id !== own?.id) this.#onInstanceSeen(instance);
       }
+      for (const question of isNear ? service.followUpsTo(packet.records) : [])
+        if (this.#round !== undefined && this.#round.followUps++ < FOLLOW_UPS_MAX)
+          this.#socket?.send(encodeQuery(question), GROUP);
     } else if (isNear && packet.records.length === 0) {
       // A query with known answers does not replace ours, because those nodes do not respond to it.
       const isOurs = packet.questions.some(
@@ -219,6 +255,7 @@ export class InterfaceSearch {
     if (this.#round !== undefined) this.#round.isAnswered = true;
     onInstance(instance);
     if (!wasSettled) return;
+    this.#backoffMs = 0;
     if (!this.#isAsking && this.failure === undefined) this.#scheduleQuery(START.gapMs);
     onChange();
   }

@@ -70,6 +70,19 @@ export class ServiceRecords {
     });
   }
 
+  /**
+   * Questions for the nodes that a response names without their records. A reflector answers our question from its cache, and forwards it with known
+   * answers, so those nodes do not respond. No cache has their IPv6 address, and they respond to that question with all their records.
+   */
+  followUpsTo(records: readonly Answer[]): readonly Question[] {
+    if (this.instancesIn(records).length > 0) return [];
+    return records.flatMap((record): Question[] => {
+      if (record.type !== "PTR" || record.ttl === 0 || !isSameName(record.name, this.question.name)) return [];
+      const label = /^[\da-f]{12}-[\da-f]{12}(?=\.)/.exec(record.data)?.[0];
+      return label === undefined ? [] : [{ type: "AAAA", name: `${label}.local` }];
+    });
+  }
+
   /** Covers the address, so that a replay can only repeat what the node itself announced. */
   #macOf({ id, host, port }: Instance): string {
     return this.#hmacOf(`instance ${id}@${host}:${port}`).slice(0, 32);

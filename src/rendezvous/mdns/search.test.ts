@@ -94,17 +94,17 @@ function lanTest(title: string, body: (lan: Lan) => Promise<void>): void {
 
 const addressesOf = ({ found }: ReturnType<Lan["start"]>): string[] => found.map(({ address }) => address).sort();
 
-lanTest("a node asks three times, settles after 3 s, and says goodbye when it closes", async (lan) => {
+lanTest("a node asks three times, settles after 3.5 s, and says goodbye when it closes", async (lan) => {
   const { heard } = await lan.socket("10.0.0.99");
   const ada = lan.start("ada", on("10.0.0.1"));
-  await lan.sleep(2_999);
+  await lan.sleep(3_499);
   equal(ada.isSettled, false);
   await lan.sleep(500);
   deepEqual([ada.isSettled, ada.found, ada.problem], [true, [], undefined]);
   const queries = heard.filter(({ type }) => type === "query");
   deepEqual(
     queries.map(({ atMs }) => Math.floor(atMs / 1_000)),
-    [0, 1, 2],
+    [0, 1, 3],
   );
   heard.length = 0;
   await ada.close();
@@ -125,7 +125,7 @@ lanTest("a node is announced only on the interfaces on which it listens, and a r
   const { heard } = await lan.socket("10.0.2.99");
   await lan.sleep(300);
   deepEqual(addressesOf(reader), ["10.0.0.1:7000", "10.0.0.3:7002", "10.0.1.1:7000", "10.0.1.2:7001"]);
-  await lan.sleep(3_000);
+  await lan.sleep(4_000);
   equal(reader.isSettled, true);
   await reader.close();
   await lan.sleep(10);
@@ -157,7 +157,7 @@ lanTest("a search without a socket reports why, never settles, and recovers", as
   deepEqual([ada.isSettled, bob.isSettled], [false, false]);
   datagrams.open = working.open;
   ada.refresh();
-  await lan.sleep(3_200);
+  await lan.sleep(4_200);
   deepEqual([ada.isSettled, ada.problem], [true, undefined]);
 });
 
@@ -265,7 +265,7 @@ lanTest("a socket that has stopped working is replaced", async (lan) => {
   let isReplugged = false;
   const datagrams = lan.faulty(on("10.0.0.1"), (socket) => (isReplugged && socket === 0 ? "lost" : undefined));
   const ada = lan.start("ada", on("10.0.0.1"), { datagrams });
-  await lan.sleep(5_000);
+  await lan.sleep(8_000);
   isReplugged = true;
   const bob = lan.start("bob", on("10.0.0.2"));
   ada.look();
@@ -301,7 +301,7 @@ lanTest("a LAN interface that cannot send keeps the search unsettled, and a VPN 
     for (const search of [ada, bob]) search?.refresh();
   }
   fault = undefined;
-  await lan.sleep(3_200);
+  await lan.sleep(4_200);
   deepEqual([ada?.isSettled, ada?.problem], [true, undefined]);
 });
 
@@ -329,6 +329,53 @@ lanTest("a node outside all subnets is listed if it announces its own address, a
   await lan.sleep(200);
   deepEqual([addressesOf(ada), ada.isSettled], [["10.9.0.2:7000"], false]);
   ok(near.heard.some(({ type }) => type === "response"));
-  await lan.sleep(4_000);
+  await lan.sleep(5_000);
   equal(ada.isSettled, true);
 });
+
+lanTest("the gap between the queries of a lone node doubles up to 64 s", async (lan) => {
+  const { heard } = await lan.socket("10.0.0.99");
+  const ada = lan.start("ada", on("10.0.0.1"));
+  for (let count = 0; count < 50; count++) {
+    await lan.sleep(5_000);
+    ada.look();
+  }
+  deepEqual(
+    heard.filter(({ type }) => type === "query").map(({ atMs }) => Math.floor(atMs / 1_000)),
+    [0, 1, 3, 10, 25, 55, 115, 180, 245],
+  );
+});
+
+lanTest("a node behind a reflector is listed, and is asked if the reflector only names it", async (lan) => {
+  const ada = lan.start("ada", on("10.0.0.1"));
+  lan.start("bob", on("10.0.1.2"));
+  await lan.sleep(5_000);
+  const [near, far] = [await lan.socket("10.0.0.99"), await lan.socket("10.0.1.99")];
+  const cached = recordsOf("bob", "10.0.1.2");
+  near.send(encodeResponse({ answers: cached.filter(({ type }) => type === "PTR") }));
+  await lan.sleep(10);
+  far.send(dnsPacket.encode({ questions: near.heard[0]?.questions ?? [] }));
+  await lan.sleep(200);
+  near.send(encodeResponse({ answers: far.heard[0]?.answers ?? [] }));
+  await lan.sleep(10);
+  deepEqual([addressesOf(ada), ada.isSettled], [["10.0.1.2:7000"], false]);
+});
+
+for (const [cause, hosts, more, expected] of [
+  ["a link-local LAN", ["127.0.0.1", "169.254.3.4"], {}, /link-local.*`169\.254\.3\.4:0`/],
+  ["an IPv6 LAN", ["127.0.0.1"], { ipv6Interfaces: () => ["eth0"] }, /eth0 has only IPv6/],
+  ["hidden interfaces", [], { listingError: () => "error 97" }, /\(error 97\).*AF_NETLINK/],
+] as const) {
+  lanTest(`a search reports ${cause}, until the host has a usable address`, async (lan) => {
+    const interfaces = on(...hosts);
+    const datagrams = { ...lan.faulty(interfaces, () => undefined), ...more };
+    const announcement = listening("ada", () => ["127.0.0.1:7000", "10.0.0.1:7000"]);
+    const ada = lan.start("ada", interfaces, { datagrams, announcement });
+    await lan.sleep(5_000);
+    match(ada.problem ?? "", expected);
+    interfaces.push(...on("10.0.0.1"));
+    ada.refresh();
+    await lan.sleep(10);
+    equal(ada.problem, undefined);
+  });
+}

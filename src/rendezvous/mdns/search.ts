@@ -1,7 +1,14 @@
 import { isIP } from "node:net";
 import type { FoundAddress, Rendezvous } from "../../discovery/index.ts";
 import { LIMITS, orAborted, Scope, type Timer, tryWithin } from "../../env/index.ts";
-import { type Address, formatAddress, type HostInterface, isInSubnet, parseAddress } from "../../transport/index.ts";
+import {
+  type Address,
+  formatAddress,
+  type HostInterface,
+  isInSubnet,
+  isLoopback,
+  parseAddress,
+} from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
 import { InterfaceSearch, MANY_NODES } from "./interface-search.ts";
 import { type Instance, ServiceRecords, TTL_SECONDS } from "./records.ts";
@@ -59,7 +66,7 @@ export class MdnsSearch implements Rendezvous {
     for (const [key, { heardMs }] of this.#heard) if (heardMs <= expiredMs) this.#heard.delete(key);
     const hasChanged = this.#refreshInterfaces();
     if (this.#searches.size === 0) this.#resolveListenHost();
-    const isStuck = this.#searches.size === 0 || this.problem !== undefined;
+    const isStuck = this.#searches.size === 0 || (this.problem ?? this.#whyNoLan()) !== undefined;
     if (hasChanged || this.#heard.size < count || isStuck) this.#scope.after(0, () => this.#publishResults());
   }
 
@@ -166,15 +173,34 @@ export class MdnsSearch implements Rendezvous {
     this.#reporting = undefined;
     const all = [...this.#searches.values()];
     const needed = all.every(({ isIgnored }) => isIgnored) ? all : all.filter(({ isIgnored }) => !isIgnored);
-    const failure = needed.find((search) => search.failure !== undefined)?.failure;
     this.found = [...this.#heard.values()].map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
     this.isSettled = needed.length > 0 && needed.every(({ isSettled }) => isSettled);
+    const failure = needed.find((search) => search.failure !== undefined)?.failure ?? this.#whyNoLan();
     if (all.length > 0) this.problem = failure && `${failure}, or put addresses in \`bootstrap\``;
     else if (!this.#isResolving || this.problem !== undefined) this.problem = this.#whyNoInterface();
     this.#options.onChange();
   }
 
+  /** The search works on this host, but not on its LAN. A host without any network has no problem. */
+  #whyNoLan(): string | undefined {
+    const { announcement, datagrams } = this.#options;
+    // A reader stops at the first problem, and must find the nodes on this host first.
+    if (announcement() === undefined && (!this.isSettled || this.found.length > 0)) return undefined;
+    const isLan = ({ address, isVirtual }: HostInterface): boolean => isVirtual !== true && !isLoopback(address);
+    const used = [...this.#searches.values()].map(({ via }) => via);
+    // Without loopback, `listen` has chosen one interface.
+    if (used.some(isLan) || !used.some(({ address }) => isLoopback(address))) return undefined;
+    const linkLocal = this.#interfaces.find((one) => isLan(one) && one.address.startsWith("169.254."))?.address;
+    if (linkLocal !== undefined)
+      return `its only IPv4 address on the LAN is link-local: check DHCP, set \`listen\` to \`${linkLocal}:0\``;
+    const [name] = datagrams.ipv6Interfaces?.() ?? [];
+    return name && `the interface ${name} has only IPv6 addresses, and mdns needs IPv4: add an IPv4 address`;
+  }
+
   #whyNoInterface(): string {
+    const error = this.#options.datagrams.listingError?.();
+    if (error !== undefined)
+      return `it cannot list the network interfaces (${error}): under systemd, add AF_NETLINK to RestrictAddressFamilies, or put addresses in \`bootstrap\``;
     const listening = this.#options.announcement()?.localAddresses ?? [];
     return listening.length === 0
       ? "this host has no IPv4 interface: connect it to a network, or put addresses in `bootstrap`"

@@ -10,8 +10,10 @@ import { type Behavior, type DhtNode, SimulatedDht } from "../../sim/stories/sim
 import { SEEDS } from "../../support/seeds.ts";
 
 const MINUTE = 60_000;
-/** In a small DHT, the second read waits for the rate limit of each DHT node. */
-const SETTLE_MS = 12_000;
+/** A private DHT is trusted once it has kept the record for 22 s. */
+const SETTLE_MS = 24_000;
+/** Replies that list several contacts use up the traffic budget sooner, so each read takes longer. */
+const SLOW_SETTLE_MS = 55_000;
 const idOf = (name: string): PeerId => hash(name) as PeerId;
 
 interface Started extends Partial<SearchOptions> {
@@ -122,18 +124,22 @@ function scenario(
   }
 }
 
-scenario("a lone node settles after its second read, and a later one finds it and does not settle", 40, async (all) => {
-  const ada = all.start("ada");
-  await all.sleep(5_000);
-  equal(ada.isSettled, false);
-  await all.sleep(SETTLE_MS - 5_000);
-  equal(ada.isSettled, true);
-  const bob = all.start("bob");
-  await all.look(10_000, ada, bob);
-  deepEqual(bob.found, [{ id: idOf("ada"), address: "10.0.0.1:7000" }]);
-  deepEqual(ada.found, [{ id: idOf("bob"), address: "10.0.0.2:7000" }]);
-  deepEqual([ada.isSettled, bob.isSettled], [false, false]);
-});
+scenario(
+  "a lone node settles once its record has lasted, and a later one finds it and does not settle",
+  40,
+  async (all) => {
+    const ada = all.start("ada");
+    await all.sleep(22_000);
+    equal(ada.isSettled, false);
+    await all.sleep(SLOW_SETTLE_MS - 22_000);
+    equal(ada.isSettled, true);
+    const bob = all.start("bob");
+    await all.look(30_000, ada, bob);
+    deepEqual(bob.found, [{ id: idOf("ada"), address: "10.0.0.1:7000" }]);
+    deepEqual(ada.found, [{ id: idOf("bob"), address: "10.0.0.2:7000" }]);
+    deepEqual([ada.isSettled, bob.isSettled], [false, false]);
+  },
+);
 
 for (const [place, host] of [
   ["the router's", 1],
@@ -174,7 +180,7 @@ scenario("two nodes that take the same slot do not both settle, and end in diffe
 scenario("a node whose write arrives late and erases a settled node's record does not settle", 1, async (all) => {
   all.dht.setAll("careless");
   let puts = 0;
-  const delayMs = (packet: string): number => (packet.includes("3:put") && ++puts <= 2 ? 14_000 : 0);
+  const delayMs = (packet: string): number => (packet.includes("3:put") && ++puts <= 2 ? SETTLE_MS + 2_000 : 0);
   const bob = all.start("bob", { takesFirstSlot: true, delayMs, onChange: () => equal(bob.isSettled, false) });
   await all.sleep(1_000);
   // Bob's reads fail until his write has arrived, so he never sees Ada's record.
@@ -218,7 +224,7 @@ for (const behavior of ["routing", "rejecting"] as const) {
     for (const [index, node] of nodes.slice(0, -1).entries())
       Object.assign(node, { behavior, known: nodes.slice(index + 1, index + 2) });
     const ada = all.start("ada");
-    await all.sleep(20_000);
+    await all.sleep(SLOW_SETTLE_MS + 20_000);
     deepEqual([ada.isSettled, ada.problem, nodes.at(-1)?.items.size], [true, undefined, 1]);
   });
 }
@@ -241,8 +247,8 @@ scenario("dead public routers cause no delay once one has answered", 12, async (
     return [address.startsWith("router.") ? "203.0.113.1:6881" : "198.51.100.1:6881"];
   };
   all.start("ada", { bootstrap: "dht", resolve });
-  await all.sleep(1_500);
-  equal(all.dht.targetCount, 1);
+  await all.sleep(500);
+  ok(all.dht.queries.some(({ method }) => method === "get"));
 });
 
 scenario("a search without an announcement writes nothing, and one with another key finds nothing", 2, async (all) => {
@@ -278,7 +284,7 @@ scenario("close ends within 700 ms in the middle of a read, and leaves no timer"
 scenario("a record follows the node's addresses, and is renewed without any look", 1, async (all) => {
   const addresses = ["10.0.0.1:7000"];
   const ada = all.start("ada", { addresses });
-  await all.sleep(20_000);
+  await all.sleep(SETTLE_MS + 20_000);
   addresses[0] = "10.9.9.9:7000";
   ada.refresh();
   await all.sleep(1_000);
@@ -338,10 +344,10 @@ scenario("a node that was suspended until its record expired is not settled", 1,
   equal(ada.isSettled, true);
 });
 
-scenario("when all slots are taken, only a relay displaces a node", 1, async (all) => {
+scenario("when all slots are taken, only a relay displaces a node that answers", 1, async (all) => {
   for (let count = 0; count < 9; count++) {
     all.start(`node ${count}`);
-    await all.sleep(1_000);
+    await all.sleep(12_000);
   }
   const before = await all.read();
   deepEqual([before.length, before.includes("10.0.0.9:7000")], [8, false]);
@@ -359,7 +365,7 @@ scenario(
     await all.look(30_000, ada);
     match(ada.problem ?? "", /^too few DHT nodes answer/);
     all.dht.setAll("honest");
-    await all.look(30_000, ada);
+    await all.look(20_000 + SLOW_SETTLE_MS, ada);
     deepEqual([ada.isSettled, ada.problem], [true, undefined]);
   },
   (index) => (index % 5 === 0 ? "honest" : "silent"),
@@ -372,15 +378,15 @@ scenario(
     all.isLost = (from, to) => from.startsWith("10.") && (from === "10.0.0.1") !== (to === "198.51.100.1");
     const bootstrap = "dht:198.51.100.1:6881 dht:198.51.100.2:6881";
     const [ada, bob] = [all.start("ada", { bootstrap }), all.start("bob", { bootstrap })];
-    await all.look(30_000, ada, bob);
+    await all.look(SLOW_SETTLE_MS, ada, bob);
     deepEqual([ada.isSettled, bob.isSettled], [false, true]);
   },
 );
 
 scenario("one node that invents contacts does not make a small DHT look silent", 4, async (all) => {
   Object.assign(all.dht.nodes[1] ?? {}, { behavior: "forging" });
-  const ada = all.start("ada");
-  await all.sleep(20_000);
+  const ada = all.start("ada", { onChange: () => equal(ada.problem, undefined) });
+  await all.sleep(SLOW_SETTLE_MS + 20_000);
   equal(ada.isSettled, true);
 });
 
@@ -406,14 +412,18 @@ scenario("a socket that cannot be opened is a problem, and is tried again", 1, a
   deepEqual([ada.isSettled, ada.problem], [true, undefined]);
 });
 
-scenario("a node that stays alone sends about two queries per second, and asks the router once", 16, async (all) => {
-  const ada = all.start("ada");
-  await all.sleep(12 * MINUTE);
-  const before = all.sent.length;
-  await all.look(3 * MINUTE, ada);
-  ok(all.sent.length - before <= 2 * 180, `${all.sent.length - before} queries`);
-  equal(all.dht.queries.filter(({ method }) => method === "find_node").length, 1);
-});
+scenario(
+  "a node that stays alone sends the public DHT two queries per second, and asks the router once",
+  16,
+  async (all) => {
+    const ada = all.start("ada", { bootstrap: "dht", resolve: async () => ["198.51.100.1:6881"] });
+    await all.sleep(12 * MINUTE);
+    const before = all.sent.length;
+    await all.look(3 * MINUTE, ada);
+    ok(all.sent.length - before <= 2 * 180, `${all.sent.length - before} queries`);
+    equal(all.dht.queries.filter(({ method }) => method === "find_node").length, 1);
+  },
+);
 
 scenario("only a plain `dht` uses the public routers, and only at public addresses", 12, async (all) => {
   const names: string[] = [];
@@ -427,7 +437,7 @@ scenario("only a plain `dht` uses the public routers, and only at public address
   await ada.close();
   deepEqual(names.splice(0), ["own.example:6881"]);
   const bob = all.start("bob", { bootstrap: "dht", resolve });
-  await all.sleep(SETTLE_MS);
+  await all.sleep(SLOW_SETTLE_MS);
   equal(names.length, 4);
   ok(bob.isSettled);
   ok(all.sent.every((address) => address.startsWith("198.51.100.")));
@@ -438,4 +448,57 @@ scenario("a few answers are never a majority of the public DHT", 3, async (all) 
   await all.sleep(10_000);
   equal(ada.isSettled, false);
   match(ada.problem ?? "", /too few DHT nodes answer/);
+});
+
+scenario("an error reply is quoted, without its control characters", 1, async (all) => {
+  all.dht.setAll("rejecting");
+  const ada = all.start("ada");
+  await all.look(30_000, ada);
+  match(ada.problem ?? "", /^198\.51\.100\.1:6881 replies with the error 204 "Method\?Unknown!"/);
+});
+
+scenario("a node that has displaced an unreachable one still waits for it", 1, async (all) => {
+  const others: DhtSearch[] = [];
+  for (let count = 0; count < 8; count++) {
+    others.push(all.start(`node ${count}`));
+    await all.sleep(12_000);
+  }
+  all.world.node("node 0").crash();
+  const ada = all.start("ada", { isUnreachable: (peer) => peer === idOf("node 0") });
+  await all.look(30_000, ada);
+  await Promise.all(others.slice(1).map((other) => other.close()));
+  deepEqual(await all.read(), ["10.0.0.9:7000"]);
+  await all.look(2 * MINUTE, ada);
+  deepEqual([ada.isSettled, addressesOf(ada)], [false, ["10.0.0.1:7000"]]);
+  await all.look(8 * MINUTE, ada);
+  ok(ada.isSettled);
+});
+
+scenario("a record is restored in time, even if a new node has taken its slot in the empty DHT", 1, async (all) => {
+  all.start("ada", { takesFirstSlot: true });
+  await all.sleep(MINUTE + 1_000);
+  all.dht.nodes[0]?.items.clear();
+  const bob = all.start("bob", { takesFirstSlot: true, onChange: () => equal(bob.isSettled, false) });
+  await all.sleep(MINUTE);
+  deepEqual(await all.read(), ["10.0.0.1:7000", "10.0.0.2:7000"]);
+});
+
+scenario("a record is restored in time on a router that restarts at a new address", 2, async (all) => {
+  for (const node of all.dht.nodes) node.known = [];
+  let router = "198.51.100.1:6881";
+  const options = { bootstrap: "dht:router.example:6881", resolve: async () => [router] };
+  const ada = all.start("ada", options);
+  await all.sleep(MINUTE + 1_000);
+  Object.assign(all.dht.nodes[0] ?? {}, { behavior: "silent" });
+  router = "198.51.100.2:6881";
+  const bob = all.start("bob", { ...options, onChange: () => equal(bob.isSettled, false) });
+  await all.sleep(MINUTE);
+  deepEqual([addressesOf(bob), ada.problem], [["10.0.0.1:7000"], undefined]);
+});
+
+scenario("a search that retires withdraws its record, even if it is closed meanwhile", 1, async (all) => {
+  const [ada, bob] = [all.start("ada"), all.start("bob")];
+  await all.sleep(6_000);
+  await Promise.all([ada.retire(), bob.retire(), bob.close()]);
+  deepEqual(await all.read(), []);
 });

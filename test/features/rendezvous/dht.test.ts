@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom, VirtualWorld } from "../../../src/env/index.ts";
 import { type PeerId, UniqueId, verifySignature } from "../../../src/identity/index.ts";
-import { newClientId } from "../../../src/rendezvous/dht/addresses-and-ids.ts";
+import { clientIdAt, isClientId, newClientId } from "../../../src/rendezvous/dht/addresses-and-ids.ts";
 import { bdecode, bencode, type Encodable } from "../../../src/rendezvous/dht/bencode.ts";
 import { enter, usableContacts } from "../../../src/rendezvous/dht/bootstrap-routers.ts";
 import { problemOf } from "../../../src/rendezvous/dht/client.ts";
@@ -211,7 +211,7 @@ test("a lookup that is led to ever closer nodes stops after 128 queries, and is 
       };
       const { isComplete } = await new Neighborhood(new Uint8Array(20)).lookUp({
         ...{ queries, clock: world.env("ada").clock, signal: new AbortController().signal, onItem: () => {} },
-        entrance: { ...entrance, routerCount: 1, answerCount: 1 },
+        entrance: { ...entrance, routers: [], routerCount: 1, answerCount: 1 },
       });
       deepEqual([isComplete, sent.length], [false, 128]);
     },
@@ -224,6 +224,7 @@ test("a read is incomplete if most of the closest nodes are silent, even if each
     const slots = counts.map((missing, slot) => ({ slot, holders, missing, quorum: 5, isComplete: true }));
     const entrance = {
       contacts: [],
+      routers: [],
       ranges: new Set([]),
       routerHosts: new Set([]),
       isPublic,
@@ -239,4 +240,18 @@ test("a read is incomplete if most of the closest nodes are silent, even if each
   };
   deepEqual([isComplete(false, 1, 15), isComplete(false, 2, 15)], [true, false]);
   deepEqual([isComplete(true, 9, 15), isComplete(true, 10, 15)], [true, false]);
+});
+
+test("client ids match the test vectors of BEP 42, and keep the mark that 0.3.0 looks for", () => {
+  for (const [host, last, prefix] of [
+    ["124.31.75.21", 1, 0x5fbfbf],
+    ["21.75.31.124", 86, 0x5a3ce9],
+    ["65.23.51.170", 22, 0xa5d432],
+  ] as const) {
+    const random = Object.assign(new SeededRandom(1), {
+      bytes: (length: number) => new Uint8Array(length).fill(last ^ 0x6b),
+    });
+    const id = Buffer.from(clientIdAt(newClientId(random), host));
+    deepEqual([id.readUIntBE(0, 3) >> 3, id[19], isClientId(id)], [prefix >> 3, last, true]);
+  }
 });

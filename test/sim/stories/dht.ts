@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { LIMITS } from "../../../src/env/index.ts";
 import type { Group } from "../../../src/groups/index.ts";
 import type { SimNode } from "../../../src/sim/index.ts";
@@ -45,7 +45,7 @@ story("a lone founder waits for a node that it sees in the DHT but cannot reach"
   const { bootstrap } = sim.dht(1);
   const ada = await sim.node("ada", { bootstrap, secret });
   const first = join(ada);
-  await sim.until(() => first.state === "online", { withinMs: 20_000 });
+  await sim.until(() => first.state === "online", { withinMs: 25_000 });
   await first.execute({ add: 1 });
   const bob = await sim.node("bob", { bootstrap, secret });
   sim.cut(ada, bob);
@@ -79,8 +79,7 @@ story("nodes behind NAT that hold all slots of the DHT meet through a relay that
     await sim.simulation.addNode(`home ${count}`, options, { nat: `nat ${count}`, privateAddress: "192.168.1.2:7000" });
     await sim.sleep(200);
   }
-  await sim.sleep(10_000);
-  equal(dht.targetCount, LIMITS.dhtSlots);
+  await sim.until(() => dht.targetCount === LIMITS.dhtSlots, { withinMs: 60_000 });
   await sim.node("relay", { ...options, relay: true });
   const knowsAll = ({ network }: Pick<SimNode, "network">): boolean =>
     network.discovery.peers().length === LIMITS.dhtSlots;
@@ -89,4 +88,68 @@ story("nodes behind NAT that hold all slots of the DHT meet through a relay that
     sim.simulation.node(name).network.groups.join("counter", { machine: Counter, expect: 2 }),
   );
   await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 30_000 });
+});
+
+story("a lone founder joins the running group after the router of a private DHT restarts empty", async (sim) => {
+  const dht = sim.dht(1);
+  const options = { bootstrap: dht.bootstrap, secret };
+  const first = join(await sim.node("ada", options));
+  await sim.until(() => first.state === "online", { withinMs: 25_000 });
+  await first.execute({ add: 1 });
+  await sim.node("bob", options);
+  await sim.sleep(70_000);
+  for (const [index, downMs] of [0, 0, 45_000].entries()) {
+    dht.setAll("silent");
+    await sim.sleep(downMs);
+    dht.setAll("honest");
+    for (const { items } of dht.nodes) items.clear();
+    const node = await sim.node(`new ${index}`, options);
+    const group = join(node);
+    await sim.until(() => group.state === "online", { withinMs: 40_000 });
+    equal((await group.execute({ add: 1 })).result, index + 2);
+    await node.network.close();
+    await sim.sleep(20_000);
+  }
+});
+
+story("nodes meet although crashed relays hold all slots of the DHT", async (sim) => {
+  const dht = sim.dht(1);
+  const options = { bootstrap: dht.bootstrap, secret };
+  for (let count = 1; count <= LIMITS.dhtSlots; count++) {
+    const node = await sim.node(`old ${count}`, { ...options, relay: true });
+    await sim.until(() => dht.targetCount === count, { withinMs: 15_000 });
+    node.crash();
+  }
+  const nodes = await Promise.all(["ada", "bob"].map((name) => sim.node(name, options)));
+  await sim.meets(() => nodes.every(({ network }) => network.discovery.peers().length === 1), { withinMs: 45_000 });
+});
+
+story("with one of two DHT routers down, a lone founder names it and waits, and nodes still meet", async (sim) => {
+  const options = { bootstrap: `${sim.dht(1).bootstrap} dht:198.51.100.9:6881`, secret };
+  const ada = await sim.node("ada", options);
+  const group = join(ada);
+  await sim.sleep(45_000);
+  equal(group.state, "joining");
+  match(problemOf(ada), /check the router at 198\.51\.100\.9:6881/);
+  await sim.node("bob", options);
+  await sim.meets(() => ada.network.discovery.peers().length === 1, { withinMs: 10_000 });
+});
+
+story("four nodes stay below libtorrent's limits for one address while they rotate their secret", async (sim) => {
+  const dht = sim.dht(4);
+  const next = "the next secret of the simulated network";
+  const nodes = await Promise.all(
+    ["ada", "bob", "cyd", "dan"].map((name) => sim.node(name, { bootstrap: dht.bootstrap, secret })),
+  );
+  for (const secrets of [[secret], [secret, next], [next]]) {
+    await Promise.all(nodes.map(({ network }) => network.update({ secret: secrets })));
+    await sim.sleep(60_000);
+  }
+  ok(nodes.every((node) => node.network.discovery.peers().length === 3 && problemOf(node) === ""));
+  ok(dht.targetCount > 4);
+  for (const { to, atMs } of dht.queries) {
+    const window = dht.queries.filter((one) => one.to === to && one.atMs >= atMs && one.atMs < atMs + 10_000);
+    const bytes = window.reduce((sum, { replyBytes }) => sum + replyBytes, 0);
+    ok(window.length < 50 && bytes < 8_192, `${window.length} packets and ${bytes} bytes from ${atMs} ms`);
+  }
 });

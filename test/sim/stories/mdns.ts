@@ -179,7 +179,8 @@ story("mdns: nodes that started in a partition meet when it heals", async (sim) 
   await sim.sleep(30_000);
   equal(others(ada), 0);
   sim.heal();
-  await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 10_000 });
+  // The gap between queries has grown to about the length of the partition.
+  await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 40_000 });
 });
 
 story("mdns: a founder that is blocked at its start, and then loses packets, still finds the group", async (sim) => {

@@ -63,7 +63,7 @@ export class SimulatedDht {
   readonly nodes: readonly DhtNode[];
   readonly bootstrap = `dht:198.51.100.1:${PORT}`;
   /** Every query that arrived, even at a silent node. */
-  readonly queries: { readonly method: string; readonly from: string; readonly to: string }[] = [];
+  readonly queries: Readonly<{ method: string; to: string; atMs: number; replyBytes: number }>[] = [];
   readonly #env: Env;
 
   constructor(
@@ -89,7 +89,10 @@ export class SimulatedDht {
       });
       const socket = wire.of({ env, interfaces: () => [{ address: node.host, prefixBits: 24 }] }, node.port).open({
         onPacket: (packet, from) => {
-          const answer = this.#answer(node, bdecode(packet) as Fields, from.host);
+          const message = bdecode(packet) as Fields;
+          const method = Buffer.from(message.get("q") as Uint8Array).toString();
+          const answer = this.#answer(node, method, message, from.host);
+          this.queries.push({ method, to: node.host, atMs: env.clock.monotonicMs(), replyBytes: answer?.length ?? 0 });
           if (answer !== undefined) void socket.then((open) => open.send(answer, from));
         },
       });
@@ -105,15 +108,14 @@ export class SimulatedDht {
     return new Set(this.nodes.flatMap(({ items }) => [...items.keys()])).size;
   }
 
-  #answer(node: DhtNode, message: Fields, from: string): Uint8Array | undefined {
-    const method = Buffer.from(message.get("q") as Uint8Array).toString();
+  #answer(node: DhtNode, method: string, message: Fields, from: string): Uint8Array | undefined {
     if (message.get("ro") !== 1) throw new Error("a query is not marked as read-only");
-    this.queries.push({ method, from, to: node.host });
     if (node.behavior === "silent") return undefined;
     if (node.behavior === "garbling") return this.#env.random.bytes(this.#env.random.below(100));
     const t = message.get("t") as Uint8Array;
     if (method !== "find_node" && node.behavior === "routing") return undefined;
-    if (method !== "find_node" && node.behavior === "rejecting") return bencode({ t, y: "e" });
+    if (method !== "find_node" && node.behavior === "rejecting")
+      return Buffer.concat([Buffer.from("d1:eli204e15:Method\nUnknown!e"), bencode({ t, y: "e" }).subarray(1)]);
     const fields = message.get("a") as Fields;
     const token = Buffer.from(`${node.host} ${from}`);
     const reply = method === "put" ? this.#put(node, fields, token) : this.#get(node, fields);
@@ -140,7 +142,9 @@ export class SimulatedDht {
       .sort((a, b) => (a.distance < b.distance ? -1 : 1))
       .slice(0, BUCKET_SIZE);
     const item = node.items.get(hex(target));
-    return { nodes: compactContacts(closest.map(({ contact }) => contact)), seq: item?.sequence, v: item?.value };
+    // Readers skip the key and the signature, but their size counts.
+    const stored = item && { seq: item.sequence, v: item.value, k: new Uint8Array(32), sig: new Uint8Array(64) };
+    return { nodes: compactContacts(closest.map(({ contact }) => contact)), ...stored };
   }
 
   /** Like libtorrent, it acknowledges a write with the stored sequence number, and keeps the old value. */
