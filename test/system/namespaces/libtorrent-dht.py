@@ -14,6 +14,7 @@ sessions = [
         "enable_lsd": False,
         "enable_upnp": False,
         "enable_natpmp": False,
+        "dht_enforce_node_id": "--enforce-ids" in sys.argv,
         # All sessions share one private address.
         "dht_restrict_routing_ips": False,
         "dht_restrict_search_ips": False,
@@ -39,5 +40,7 @@ for session, own in zip(sessions, ports):
             if port != own:
                 session.add_dht_node((address, port))
         time.sleep(0.05)
+while not all(session.is_dht_running() for session in sessions):
+    time.sleep(0.05)
 print("ready", flush=True)
 sys.stdin.read()

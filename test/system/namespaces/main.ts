@@ -11,12 +11,28 @@ import { findNamespaces } from "../tools/programs.ts";
 import { chatMeetsThroughDht, chatMergesAfterPartition, chatSurvivesDepartures } from "./chat-scenarios.ts";
 import { Namespaces } from "./namespaces.ts";
 import { groupSurvivesBeaconRestart, groupTakesDirectPath, releasedMembersWork } from "./relay-scenarios.ts";
+import {
+  deadRecordsAreDisplaced,
+  fourNodesAreNotBanned,
+  groupSurvivesRouterRestart,
+  nodesMeetThroughReflector,
+  nodesMeetWithRouterDown,
+  releasedNodeMeetsThroughDht,
+  unusableLanIsReported,
+} from "./rendezvous-scenarios.ts";
 import { callsOutlastBlocksButNotHosts } from "./service-scenarios.ts";
 
 const SCENARIOS = Object.entries({
   "chat-departures": chatSurvivesDepartures,
   "chat-partition": chatMergesAfterPartition,
   "chat-dht": chatMeetsThroughDht,
+  "dht-restart": groupSurvivesRouterRestart,
+  "dht-dead-records": deadRecordsAreDisplaced,
+  "dht-router-down": nodesMeetWithRouterDown,
+  "dht-rotation": fourNodesAreNotBanned,
+  "dht-released": releasedNodeMeetsThroughDht,
+  "mdns-reflector": nodesMeetThroughReflector,
+  "mdns-no-ipv4": unusableLanIsReported,
   "relay-restart": groupSurvivesBeaconRestart,
   "relay-direct": groupTakesDirectPath,
   released: releasedMembersWork,

@@ -33,6 +33,9 @@ let lease: Mosaik.Lease | undefined;
 
 const ORDERS = {
   peerId: async () => network.peerId,
+  peerCount: async () => network.discovery.peers().length,
+  online: async () => void (await group.when.online()),
+  setSecrets: async (secret: readonly string[]) => network.update({ secret }),
   status: async () => network.status(),
   links: async () => network.inspect().links as readonly { peer: string; protocol: string; relay?: string }[],
   lead: () => group.transferLeadership(network.peerId),

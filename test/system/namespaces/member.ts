@@ -8,7 +8,7 @@ import { eventually } from "./eventually.ts";
 import type { MemberSettings, Orders } from "./member-process.ts";
 import type { Host, Namespaces } from "./namespaces.ts";
 
-const SECRET = "the secret of the namespaces";
+export const SECRET = "the secret of the namespaces";
 const CLI_ENV = { MOSAIK_NETWORK: "reach", MOSAIK_SECRET: SECRET };
 
 export class Member {
@@ -71,6 +71,12 @@ export async function statusFrom(
   );
   const nodes: readonly { name: string; hasAnswered: boolean }[] = JSON.parse(stdout).nodes;
   return { exitCode, names: nodes.filter(({ hasAnswered }) => hasAnswered).map(({ name }) => name) };
+}
+
+/** Runs `mosaik dht`, and returns the ids in the records. */
+export async function recordsFrom(host: Host, at: string): Promise<readonly string[]> {
+  const { stdout } = await endOf(host.spawnProgram("src/cli/index.ts", ["dht", "--at", at, "--json"], CLI_ENV));
+  return JSON.parse(stdout).records.map(({ peer }: { peer: string }) => peer);
 }
 
 /** A public server, and two hosts behind different NATs. */

@@ -132,6 +132,13 @@ export function findLibtorrent(): Program {
   return findPythonWith("libtorrent");
 }
 
+/** It is unpacked and not installed, because installing it would start a service on this host. Run it only in test/system/namespaces. */
+export function findAvahi(): Program {
+  findNamespaces();
+  const libraries = ["libavahi-core7", "libavahi-common3", "libdaemon0"];
+  return debianProgram(["avahi-daemon", ...libraries], ["sbin", "avahi-daemon"], /avahi-daemon (\S+)/);
+}
+
 function findPythonWith(module: string): Program {
   findNamespaces();
   // Debian installs modules only for its own Python, which may not be the first on the path.
