@@ -58,7 +58,7 @@ export const PARTS = [
   part("torture", 4, "torture", ["--minutes", "3"]),
   part("torture-jobs", 3, "torture", ["--jobs", "100000"]),
   fullTests("tdx-boot", 3),
-  part("namespaces", 5, "test:namespaces", []),
+  part("namespaces", 11, "test:namespaces", []),
   ...RELEASES.map((version) => part(`upgrade-${version}`, 4, "upgrade", [version])),
 ];
 
