@@ -7,6 +7,7 @@ import { PROJECTS } from "./projects.ts";
 import { README } from "./readme.ts";
 import { RELEASED } from "./released.ts";
 import { RUNTIMES } from "./runtimes.ts";
+import { STORE_RECIPES } from "./store-recipes.ts";
 import type { Trial } from "./trial.ts";
 
 /** Long ones come first, so that both places have work until the end. */
@@ -14,6 +15,7 @@ export const TRIALS: readonly Trial[] = [
   ...PM2,
   ...NODES,
   FRAMEWORKS,
+  ...STORE_RECIPES,
   KEYV,
   ...MANAGERS,
   ...PROJECTS,
