@@ -52,6 +52,7 @@ export const PARTS = [
   part("package-projects", 3, "test:package", ["TypeScript", "Jest", "Vitest"]),
   part("package-runtimes", 2, "test:package", ["runtime"]),
   part("frameworks", 4, "test:package", ["frameworks"]),
+  part("recipes", 3, "test:package", ["recipes"]),
   part("pm2", 13, "test:package", ["pm2"]),
   part("keyv", 2, "test:package", ["Keyv"]),
   part("fuzz", 3, "fuzz", []),
