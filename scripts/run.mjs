@@ -37,8 +37,11 @@ export function runTypeScript(file, args) {
 export async function runCompiled(file, args) {
   ensureDependencies();
   const source = join(ROOT, file);
-  // If this fails, esbuild has printed the errors.
-  const compiled = await compile([source]).catch(() => process.exit(3));
+  const compiled = await compile([source]).catch((error) => {
+    // esbuild has printed errors in the source, but not its own failure to start.
+    if (!error.errors?.length) console.error(`cannot compile ${file}: ${error.message}`);
+    process.exit(3);
+  });
   const env = { MOSAIK_COMPILED: compiled.folder };
   runNode(["--enable-source-maps", compiled.pathOf(source), ...args], { typeScript: false, env });
 }

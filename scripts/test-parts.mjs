@@ -16,6 +16,7 @@ const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", 
 /** The part that runs a `*.full.test.ts` file. */
 function partOf(path) {
   if (path.endsWith("/mixed.full.test.ts")) return "mixed-model";
+  if (path.startsWith("test/system/wine/")) return "wine";
   if (!/^(src|test\/features)\/tdx\//.test(path)) return "models";
   if (/\/boot[^/]*$/.test(path)) return "tdx-boot";
   return /\/samples\.ts"|MOSAIK_TDX_SAMPLES/.test(readFileSync(join(ROOT, path), "utf8")) ? "tdx-samples" : "tdx";
@@ -60,6 +61,7 @@ export const PARTS = [
   part("torture-jobs", 3, "torture", ["--jobs", "100000"]),
   fullTests("tdx-boot", 3),
   part("namespaces", 11, "test:namespaces", []),
+  fullTests("wine", 3),
   ...RELEASES.map((version) => part(`upgrade-${version}`, 4, "upgrade", [version])),
 ];
 

@@ -109,6 +109,11 @@ export function findQemu(): Program {
   return findOrInstall("qemu-system-x86_64", "qemu-system-x86");
 }
 
+export function findWine(): Program {
+  findNamespaces();
+  return findOrInstall("wine", "wine");
+}
+
 /** A TPM in software. With one, a guest without TDX still logs what it boots. */
 export function findSwtpm(): Program {
   return findOrInstall("swtpm", "swtpm");
