@@ -4,7 +4,7 @@
 //   node --import tsx examples/event-stream.ts archive      # prints every order as a JSON line
 //   node --import tsx examples/event-stream.ts watch        # prints only large orders, slowly
 //
-// Use the same MOSAIK_SECRET for all three. Start the first with MOSAIK_LISTEN=127.0.0.1:7000, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7000.
+// Use the same MOSAIK_SECRET for all three. Start the first with MOSAIK_LISTEN=127.0.0.1:7100, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7100.
 import { defineStream, Network } from "mosaik";
 import { z } from "zod";
 

@@ -43,3 +43,25 @@ jobs:
           apt-get update -q
           apt-get install -q -y --no-install-recommends chromium iproute2 openssl prometheus strace
       - run: .ci/run ${{ matrix.part }}
+
+  other-systems:
+    name: ${{ matrix.os }}, Node ${{ matrix.node }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, windows-2025]
+        # 22.14 has libuv 1.49, whose `stat` and `fstat` disagree on Windows.
+        node: ["20", "22.14"]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm install
+      - run: npm run demo
+      - run: npm test

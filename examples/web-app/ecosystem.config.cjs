@@ -23,7 +23,7 @@ module.exports = {
         ...(dataDir && { MOSAIK_DATA_DIR: dataDir }),
         MOSAIK_WORKERS: workers,
         MOSAIK_EXPECT: workers,
-        MOSAIK_LISTEN: process.env.MOSAIK_LISTEN ?? "127.0.0.1:7000",
+        MOSAIK_LISTEN: process.env.MOSAIK_LISTEN ?? "127.0.0.1:7100",
       },
     },
   ],

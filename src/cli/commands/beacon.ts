@@ -19,7 +19,7 @@ a private address, as in most clouds, pass the public one as --advertise.
 With --data-dir, it keeps its peer id across restarts, and prints its addresses
 as ID@HOST:PORT. Nodes that use this form accept no other peer at that address.
 It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
-  example: "mosaik beacon --listen 127.0.0.1:7000",
+  example: "mosaik beacon --listen 127.0.0.1:7100",
   usesNetwork: true,
   options: {
     ...LISTEN_OPTIONS,

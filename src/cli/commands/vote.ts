@@ -17,7 +17,7 @@ Joins groups of collections as a voter that never leads, so that writes continue
 when one of two replicas fails. It needs none of your code, but it holds a full
 copy of the data. Run it on a third host, and give it a data directory if the
 service has one. It runs until you stop it.`,
-  example: "mosaik vote shop --listen 127.0.0.1:7000",
+  example: "mosaik vote shop --listen 127.0.0.1:7100",
   usesNetwork: true,
   options: MEMBER_OPTIONS,
   async run(call) {

@@ -82,7 +82,7 @@ describe("the example of", () => {
   for (const { name, example } of COMMANDS) {
     it(`${name}: ${example}`, async () => {
       // Another program may have the port of the text.
-      const line = example.replace(/:(7000|8080)\b/, ":0").replace(/dht:\S+/, router.bootstrap);
+      const line = example.replace(/:(7100|8080)\b/, ":0").replace(/dht:\S+/, router.bootstrap);
       // Without a router of this test, the command would contact the public ones.
       ok(name !== "dht" || line.includes(router.bootstrap));
       const shell = spawn("bash", ["-c", line.replace(/^mosaik/, "exec mosaik")], {
