@@ -20,6 +20,22 @@ export function tierOf(path) {
   return found === null ? undefined : (found[1] ?? "quick");
 }
 
+/** Quick tests of features that Windows lacks, and what they need. */
+const NEEDS_UNIX = {
+  "src/operate/admin-server.test.ts": "Unix sockets",
+  "src/storage/file/data-directory.test.ts": "Unix sockets, and moving a folder that is in use",
+  "src/storage/file/disk-threads.test.ts": "mkfifo",
+  "src/storage/file/other-systems.test.ts": "Unix sockets",
+  "src/storage/file/short-socket-path.test.ts": "Unix sockets",
+  "test/features/cli/completion.test.ts": "bash",
+};
+const NEEDS_LINUX = { "test/features/tdx/image.test.ts": "Linux" };
+
+/** The test files that cannot run on a platform, and what each of them needs. */
+export function unsupportedFiles(platform) {
+  return { ...(platform === "win32" && NEEDS_UNIX), ...(platform !== "linux" && NEEDS_LINUX) };
+}
+
 /** All files of a tier, sorted. */
 export function filesOfTier(tier) {
   return ["src", "test"].flatMap((folder) => filesIn(join(ROOT, folder))).filter((file) => tierOf(file) === tier);

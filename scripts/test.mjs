@@ -12,7 +12,7 @@ import { join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { compile, runNode } from "./run.mjs";
-import { filesAt, filesOfTier, tierOf } from "./test-files.mjs";
+import { filesAt, filesOfTier, tierOf, unsupportedFiles } from "./test-files.mjs";
 import { SLOW_FILES, UNTIMED_BATCHES } from "./test-schedule.mjs";
 
 const TIER_FLAGS = ["--lint", "--long", "--full"];
@@ -84,10 +84,17 @@ function wantedFiles() {
   const found =
     paths.length > 0
       ? paths.flatMap((path) => filesAt(resolve(path)))
-      : (tiers.length > 0 ? tiers : ["quick"]).flatMap(filesOfTier);
+      : (tiers.length > 0 ? tiers : ["quick"]).flatMap(filesOfTier).filter(runsHere);
   const wanted = [...new Set(found)].filter((file) => !given.includes(isUntimed(file) ? "--timed" : "--untimed"));
   if (wanted.length === 0) exitWithUsage("no *.test.ts file found");
   return [...SLOW.filter((file) => wanted.includes(file)), ...wanted.filter((file) => !SLOW.includes(file)).sort()];
+}
+
+function runsHere(file) {
+  const name = relative(ROOT, file).replaceAll("\\", "/");
+  const need = unsupportedFiles(process.platform)[name];
+  if (need !== undefined) console.error(`${name}: left out, because it needs ${need}`);
+  return need === undefined;
 }
 
 function isUntimed(file) {

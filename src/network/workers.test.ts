@@ -71,7 +71,7 @@ test("a worker warns if pm2's settings can lose an in-memory group", async () =>
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, message: string) => lines.push(message) };
   const options = { listen: await listenOn(3), workers: 1, logger };
-  const safe = { wait_ready: "true", listen_timeout: "60000", kill_timeout: "15000" };
+  const safe = { wait_ready: "true", listen_timeout: "60000", kill_timeout: "15000", shutdown_with_message: "true" };
   await (await underPm2(0, options, safe)).close();
   await (await underPm2(0, { ...options, dataDir: join(folder, "warn") })).close();
   equal(lines.join(), "");

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { test } from "node:test";
 // @ts-expect-error: a plain script has no types
-import { filesOfTier, tierOf } from "../../../scripts/test-files.mjs";
+import { filesOfTier, tierOf, unsupportedFiles } from "../../../scripts/test-files.mjs";
 // @ts-expect-error: a plain script has no types
 import { minutesOf, PARTS, selectParts } from "../../../scripts/test-parts.mjs";
 // @ts-expect-error: a plain script has no types
@@ -87,6 +87,11 @@ function stepsOf(name: string): readonly string[] {
 test("the parts in the CI workflow add up to the whole of `.ci/run`", () => {
   const names = /part: \[(.*)\]/.exec(read(".github/workflows/ci.yml"))?.[1]?.split(", ") ?? [];
   deepEqual(new Set(names.flatMap((name) => stepsOf(`part_${name}`))), new Set(stepsOf("everything")));
+});
+
+test("no test is left out on Linux, and those that are left out elsewhere exist", () => {
+  deepEqual(unsupportedFiles("linux"), {});
+  for (const name of Object.keys(unsupportedFiles("win32"))) ok(existsSync(join(ROOT, name)), name);
 });
 
 test("the schedule names only tests that exist, and each of them once", () => {

@@ -1,4 +1,4 @@
-// Runs in the Windows build of Node, next to the installed package. The scenarios share three servers, so their order matters.
+// Runs in the Windows build of Node, next to the installed package. The scenarios share three servers, so the first failure ends the run.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -6,7 +6,6 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { connect } from "node:net";
 import { resolve } from "node:path";
-import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hash } from "../../../src/identity/index.ts";
 import type { Step } from "../../lint/docs/programs.ts";
@@ -25,10 +24,14 @@ const env = {
   MOSAIK_HTTP_TOKEN: TOKEN,
 };
 const children = new Children();
-after(() => children.killAll());
 
 const node = (...args: string[]): ChildProcess =>
   children.add(spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] }));
+
+async function scenario(name: string, run: () => Promise<void>): Promise<void> {
+  await run();
+  console.log(`ok ${name}`);
+}
 
 async function outputOf(...args: string[]): Promise<string> {
   const { exitCode, stdout, stderr } = await endOf(node(...args));
@@ -86,7 +89,7 @@ ${code}`;
   return outputOf("--input-type=module", "-e", program);
 }
 
-test("the README's programs print what it shows", async () => {
+await scenario("the README's programs print what it shows", async () => {
   const steps: readonly Step[] = JSON.parse(readFileSync("../readme.json", "utf8"));
   ok(steps.some((step) => "command" in step));
   for (const step of steps) {
@@ -99,7 +102,7 @@ test("the README's programs print what it shows", async () => {
   }
 });
 
-test("three nodes on disk keep every write when one is killed, and when all are", async () => {
+await scenario("three nodes on disk keep every write when one is killed, and when all are", async () => {
   const write = (from: number) =>
     asClient(
       `for (let n = ${from}; n < ${from + 20}; n++) await stock.set("k" + n, String(n).padEnd(50000), { timeoutMs: 60000 });`,
@@ -120,7 +123,7 @@ test("three nodes on disk keep every write when one is killed, and when all are"
 });
 
 // Wine 8 lets two processes create the same pipe, so it cannot show that a second node is rejected.
-test("a node holds the pipe that locks its directory", async () => {
+await scenario("a node holds the pipe that locks its directory", async () => {
   const socket = connect(
     `\\\\.\\pipe\\mosaik-${hash("mosaik data directory", resolve("data/server 1").toLowerCase())}`,
   );
@@ -128,13 +131,13 @@ test("a node holds the pipe that locks its directory", async () => {
   socket.destroy();
 });
 
-test("a directory on a missing drive is rejected", async () => {
+await scenario("a directory on a missing drive is rejected", async () => {
   const program = `const options = { dataDir: process.argv[1] };
 require("mosaik").Network.create("shop", options).then((network) => network.close(), ({ code }) => console.log(code));`;
   equal(await outputOf("-e", program, "Q:\\data"), "storage-failed");
 });
 
-test("secret, status, set, get and delete", async () => {
+await scenario("secret, status, set, get and delete", async () => {
   match(await outputOf(CLI, "secret"), /^\S{32,}$/);
   await until("the network is healthy", async () => (await endOf(node(CLI, "status", ...PATIENT))).exitCode === 0);
   await outputOf(CLI, "set", "shop/stock", "thé", '{"left": 3}', ...PATIENT);
@@ -143,13 +146,13 @@ test("secret, status, set, get and delete", async () => {
   equal((await endOf(node(CLI, "get", "shop/stock", "thé", ...PATIENT))).exitCode, 1);
 });
 
-test("doctor measures the disk, and backup reports that it is not supported", async () => {
+await scenario("doctor measures the disk, and backup reports that it is not supported", async () => {
   match((await endOf(node(CLI, "doctor", "--data-dir", "data", ...PATIENT))).stdout, /ms median.*GiB free/s);
   const { stderr } = await endOf(node(CLI, "backup", "shop", "shop.backup", "--data-dir", "data\\server 1"));
   match(stderr, /not supported on Windows/);
 });
 
-test("lock and leader run a command, and a batch file gets one line of advice", async () => {
+await scenario("lock and leader run a command, and a batch file gets one line of advice", async () => {
   const print = (name: string) => [...PATIENT, "--", process.execPath, "-p", `process.env.${name}`];
   match(await outputOf(CLI, "lock", "shop", "a", ...print("MOSAIK_TOKEN")), /^\d+$/);
   match(await outputOf(CLI, "leader", "reports", "--expect", "1", ...print("MOSAIK_TERM")), /^\d+$/);
@@ -159,7 +162,7 @@ test("lock and leader run a command, and a batch file gets one line of advice", 
   match(stderr, /^mosaik: cannot run the command: EINVAL\. Batch files.*\n$/);
 });
 
-test("the command under a lock ends when mosaik is killed", async () => {
+await scenario("the command under a lock ends when mosaik is killed", async () => {
   const program = 'http.createServer((_, reply) => reply.end()).listen(8200, "127.0.0.1", () => console.log("up"))';
   const holder = node(CLI, "lock", "shop", "b", ...PATIENT, "--", process.execPath, "-e", program);
   await once(linesOf(holder), "line");
@@ -168,3 +171,6 @@ test("the command under a lock ends when mosaik is killed", async () => {
   await kill(holder);
   await until("the command has ended", isGone);
 });
+
+await children.killAll();
+console.log("all scenarios passed");

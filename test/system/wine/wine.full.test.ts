@@ -22,7 +22,7 @@ const UNSHARE = ["--map-root-user", "--net", "--pid", "--mount-proc", "--kill-ch
 const SCRIPT = `exec </dev/null >output 2>&1
 ip link set lo up
 wine winecfg -v win10
-wine package/bin/node.exe --test-reporter=tap ../scenarios.mjs`;
+wine package/bin/node.exe ../scenarios.mjs`;
 
 const folder = mkdtempSync(join(tmpdir(), "mosaik-wine-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -50,7 +50,7 @@ for (const version of VERSIONS) {
     equal(stderr, "");
     const output = readFileSync(join(cwd, "output"), "utf8");
     equal(exitCode, 0, output);
-    match(output, /^# pass [1-9]/m);
+    match(output, /^all scenarios passed/m);
     for (const line of output.match(/^ok .*/gm) ?? []) t.diagnostic(line);
   });
 }
