@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, sep } from "node:path";
 import { test } from "node:test";
+import { closingStores } from "../../../test/support/other-systems.ts";
 import { realEnv } from "../../env/index.ts";
 import { STORAGE_CONFORMANCE } from "../conformance.ts";
 import { fileStorageFactory } from "./data-directory.ts";
@@ -60,7 +61,9 @@ async function withFolder(play: (folder: string) => Promise<void>): Promise<void
 
 for (const { name, run } of STORAGE_CONFORMANCE) {
   test(`files of Windows: ${name}`, () =>
-    withFolder((folder) => run(fileStorageFactory(realEnv(), realFileSystem(poolRunner(windowsFiles())), folder))));
+    withFolder((folder) =>
+      closingStores(fileStorageFactory(realEnv(), realFileSystem(poolRunner(windowsFiles())), folder), run),
+    ));
 }
 
 test("a folder that cannot be synced is well, and one that fails to be is not", () =>
