@@ -402,7 +402,7 @@ function asTyped<T>(address: T): T | string {
   return typeof address === "string" ? address.trim().toLowerCase() : address;
 }
 
-function checkAddress(option: string, address: unknown): { readonly host: string } {
+function checkAddress(option: string, address: unknown): { readonly host: string; readonly port: number } {
   if (typeof address !== "string") {
     const example = typeof address === "number" ? `, as in \`0.0.0.0:${address}\`` : "";
     throw badOption(option, `must be \`host:port\`${example}, got ${kindOf(address)}`);
