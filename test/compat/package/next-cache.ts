@@ -34,6 +34,9 @@ export async function checkNextCache(project: string): Promise<void> {
     for (const { child } of three.slice(1)) await Promise.all([once(child, "exit"), child.kill("SIGKILL")]);
     notEqual(await stamp(three[0], "page/0"), cached, "a page renders without a quorum");
   }).finally(() => upstream.close());
+  await withThree(project, NEXT_START, [NEXT, "dev", "--hostname", "127.0.0.1"], async ([, , development]) => {
+    await stamp(development, "page/0");
+  });
 }
 
 async function stamp({ url }: RecipeProcess, path: string, headers = {}): Promise<string> {
