@@ -57,6 +57,7 @@ interface TdxPolicy {
   readonly accept: readonly AllowedRegisters[];
   readonly statuses: readonly TcbStatus[];
   readonly maxAgeMs: number;
+  readonly maxLifetimeMs: number | undefined;
   readonly notBeforeMs: number;
 }
 
@@ -78,15 +79,18 @@ export function tdxValidator(
       status: OneOrMore<TcbStatus>;
       /** Limits how long a ticket is accepted after its issue, by the guest's clock. Keep the guests' `expiresInMs` at or below it. */
       maxAgeMs: number;
+      /** Rejects tickets that were issued with a longer `expiresInMs`. */
+      maxLifetimeMs: number;
       /** Rejects tickets that were issued earlier, by the guest's clock. */
       notBefore: Date;
     }>,
 ): TicketValidator {
-  checkFields(rule, "rule", ["accept", "collateral", "root", "status", "maxAgeMs", "notBefore"]);
+  checkFields(rule, "rule", ["accept", "collateral", "root", "status", "maxAgeMs", "maxLifetimeMs", "notBefore"]);
   const policy: TdxPolicy = {
     accept: checkAccept(rule.accept),
     statuses: checkStatuses(rule.status),
     maxAgeMs: rule.maxAgeMs === undefined ? Number.POSITIVE_INFINITY : checkDuration("maxAgeMs", rule.maxAgeMs, 1),
+    maxLifetimeMs: rule.maxLifetimeMs === undefined ? undefined : checkDuration("maxLifetimeMs", rule.maxLifetimeMs, 1),
     notBeforeMs: checkNotBefore(rule.notBefore),
   };
   const verifier = new QuoteVerifier({ collateral: rule.collateral, root: rule.root });
@@ -139,6 +143,10 @@ function checkTimes({ issuedMs, untilMs }: TdxTicketTimes, policy: TdxPolicy, no
     throw new TicketObjection(`${issued}, more than an hour in the future; correct its host's clock, and restart it`);
   if (issuedMs < policy.notBeforeMs) throw new TicketObjection(`${issued}, before \`notBefore\``);
   if (nowMs >= untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection(`its TDX ticket expired at ${utcText(untilMs)}`);
+  if (policy.maxLifetimeMs !== undefined && untilMs - issuedMs > policy.maxLifetimeMs)
+    throw new TicketObjection(
+      "its TDX ticket is valid for longer than `maxLifetimeMs`; lower `expiresInMs` in the guest's `tdxTicket`",
+    );
   const endMs = Math.min(untilMs, issuedMs + policy.maxAgeMs) + CLOCK_TOLERANCE_MS;
   if (nowMs >= endMs)
     throw new TicketObjection(

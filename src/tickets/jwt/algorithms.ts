@@ -11,6 +11,7 @@ const SIGNATURES = {
   PS384: { hash: "sha384", options: { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 48 } },
   PS512: { hash: "sha512", options: { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 64 } },
   ES256: { hash: "sha256", options: { dsaEncoding: "ieee-p1363" } },
+  ES256K: { hash: "sha256", options: { dsaEncoding: "ieee-p1363" } },
   ES384: { hash: "sha384", options: { dsaEncoding: "ieee-p1363" } },
   ES512: { hash: "sha512", options: { dsaEncoding: "ieee-p1363" } },
   // Two names of one algorithm. Issuers use both.
@@ -30,7 +31,7 @@ export type SignatureKey = { readonly id: string | undefined } & (
   | { readonly algorithms: readonly [PairAlgorithm, ...PairAlgorithm[]]; readonly key: KeyObject }
 );
 
-export const KEYS_SUPPORTED = "RSA of 2048 to 8192 bits, P-256, P-384, P-521 or Ed25519";
+export const KEYS_SUPPORTED = "RSA of 2048 to 8192 bits, P-256, P-384, P-521, secp256k1 or Ed25519";
 
 export function isHmac(name: string): name is HmacAlgorithm {
   return Object.hasOwn(HMAC_BYTES, name);
@@ -45,6 +46,7 @@ export function algorithmsOf(key: KeyObject): readonly PairAlgorithm[] {
   const curve = key.asymmetricKeyDetails?.namedCurve;
   if (key.asymmetricKeyType === "ed25519") return ["EdDSA", "Ed25519"];
   if (curve === "prime256v1") return ["ES256"];
+  if (curve === "secp256k1") return ["ES256K"];
   if (curve === "secp384r1") return ["ES384"];
   if (curve === "secp521r1") return ["ES512"];
   return isSoundRsaKey(key) ? ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"] : [];

@@ -17,6 +17,7 @@ export interface ClaimRule {
   readonly audiences: readonly string[] | undefined;
   readonly claims: JsonObject;
   readonly maxAgeMs: number | undefined;
+  readonly maxLifetimeMs: number | undefined;
   readonly clockToleranceMs: number;
 }
 
@@ -74,12 +75,18 @@ export function checkClaimsOption(value: unknown = {}): JsonObject {
   return copyJson("claims", value, 0) as JsonObject;
 }
 
-function checkTimes(claims: JsonObject, { maxAgeMs, clockToleranceMs }: ClaimRule, nowMs: number): number {
+function checkTimes(
+  claims: JsonObject,
+  { maxAgeMs, maxLifetimeMs, clockToleranceMs }: ClaimRule,
+  nowMs: number,
+): number {
   const [expiresMs, notBeforeMs = 0, issuedMs] = (["exp", "nbf", "iat"] as const).map((name) => timeOf(claims, name));
   const early = "its token is not valid yet; check that the clocks are in sync";
   if (expiresMs === undefined) throw new TicketObjection("its token has no `exp`, so it would never expire");
   if (nowMs >= expiresMs + clockToleranceMs) throw new TicketObjection("its token has expired");
   if (nowMs < notBeforeMs - clockToleranceMs) throw new TicketObjection(early);
+  if (maxLifetimeMs !== undefined && expiresMs - nowMs > maxLifetimeMs + clockToleranceMs)
+    throw new TicketObjection("its token is valid for longer than `maxLifetimeMs`; issue tokens that expire sooner");
   if (maxAgeMs === undefined) return expiresMs + clockToleranceMs;
   if (issuedMs === undefined) throw new TicketObjection("its token has no `iat`, which `maxAgeMs` needs");
   if (nowMs < issuedMs - clockToleranceMs) throw new TicketObjection(early);

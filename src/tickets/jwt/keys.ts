@@ -9,8 +9,8 @@ import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./a
 import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
 
 /**
- * A key as PEM, JWK, JWKS or `KeyObject` (RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519), or a shared secret of at least 32 bytes.
- * With a shared secret, every node that validates tokens can also issue them. The key determines which algorithms a token may use.
+ * A key as PEM, JWK, JWKS or `KeyObject` (RSA of at least 2048 bits, P-256, P-384, P-521, secp256k1 or Ed25519), or a shared secret of at least
+ * 32 bytes. With a shared secret, every node that validates tokens can also issue them. The key determines which algorithms a token may use.
  */
 export type JwtKey = string | object | Uint8Array;
 

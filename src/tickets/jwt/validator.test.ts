@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
-import { createHmac, generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
+import { createHmac, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
@@ -62,6 +62,28 @@ describe("known answers", () => {
         deepEqual(signWith(checkSigningKey(given), decoded.signed), decoded.signature);
     });
   }
+});
+
+it("accepts ES256K only from a secp256k1 key, and no other algorithm from such a key", () => {
+  const pair = generateKeyPairSync("ec", { namedCurve: "secp256k1" });
+  const signed = (alg: string, key: KeyObject): Ticket => {
+    const text = textOf(forged(VALID, { alg })).replace(/\.[^.]+$/, "");
+    return raw(
+      `${text}.${sign("sha256", Buffer.from(text), { key, dsaEncoding: "ieee-p1363" }).toString("base64url")}`,
+    );
+  };
+  for (const keys of [pem(pair.publicKey), jwk(pair.publicKey, { alg: "ES256K" })]) {
+    endOf(signed("ES256K", pair.privateKey), { keys });
+    refuses(signed("ES256", pair.privateKey), /^its token/, { keys });
+  }
+  refuses(signed("ES256K", P256.privateKey), /^its token/, { keys: P256.publicKey });
+  deepEqual(checkSigningKey(pair.privateKey).algorithms, ["ES256K"]);
+});
+
+it("`maxLifetimeMs` limits the time that a token has left, and allows for clock skew", () => {
+  endOf(forged({ ...VALID, iat: 0, exp: VALID.exp + 20 }), { maxLifetimeMs: HOUR });
+  refuses(forged(VALID), /longer than `maxLifetimeMs`/, { maxLifetimeMs: HOUR / 2 });
+  throws(() => jwtValidator({ keys: SECRET, maxLifetimeMs: 0 }), { code: "bad-option" });
 });
 
 describe("jose", () => {
@@ -192,7 +214,7 @@ describe("a token is refused", () => {
   it("with `alg: none`, with or without a signature", () => {
     const none = forged(VALID, { alg: "none" });
     for (const ticket of [none, raw(textOf(none).replace(/[^.]+$/, ""))]) refuses(ticket, /is not signed$/);
-    for (const alg of ["None", "ES256K", "toString"]) refuses(forged(VALID, { alg }), /unsupported algorithm/);
+    for (const alg of ["None", "ES384K", "toString"]) refuses(forged(VALID, { alg }), /unsupported algorithm/);
   });
 
   it("with an HMAC whose secret is the public key", async () => {

@@ -34,6 +34,8 @@ export function jwtValidator(
       claims: Readonly<Record<string, unknown>>;
       /** A token expires this long after its `iat`, even if its `exp` is later. */
       maxAgeMs: number;
+      /** Rejects a token whose `exp` is more than this far in the future. */
+      maxLifetimeMs: number;
       /** The allowed clock skew between the issuer and this node. Default: 30 s. */
       clockToleranceMs: number;
     }> &
@@ -91,12 +93,16 @@ function withOneIssuer(rule: unknown, get: GetJson | undefined): TicketValidator
 }
 
 function checkClaimRule(rule: unknown): ClaimRule {
-  checkFields(rule, "rule", ["issuer", "keys", "subject", "audience", "claims", "maxAgeMs", "clockToleranceMs"], {
+  const known = ["issuer", "keys", "subject", "audience", "claims", "maxAgeMs", "maxLifetimeMs", "clockToleranceMs"];
+  checkFields(rule, "rule", known, {
     algorithm: "the key determines the algorithm",
     algorithms: "the key determines the algorithm",
     issuers: SEVERAL_ISSUERS,
   });
-  const { issuer, subject, audience, claims, maxAgeMs, clockToleranceMs } = rule as Record<string, unknown>;
+  const { issuer, subject, audience, claims, maxAgeMs, maxLifetimeMs, clockToleranceMs } = rule as Record<
+    string,
+    unknown
+  >;
   if (Array.isArray(issuer)) throw badOption("issuer", `must be a string, got a list; ${SEVERAL_ISSUERS}`);
   return {
     issuer: checkOptionalText("issuer", issuer),
@@ -104,6 +110,7 @@ function checkClaimRule(rule: unknown): ClaimRule {
     audiences: checkOptionalTexts("audience", audience),
     claims: checkClaimsOption(claims),
     maxAgeMs: maxAgeMs === undefined ? undefined : checkDuration("maxAgeMs", maxAgeMs, 1),
+    maxLifetimeMs: maxLifetimeMs === undefined ? undefined : checkDuration("maxLifetimeMs", maxLifetimeMs, 1),
     clockToleranceMs: checkDuration("clockToleranceMs", clockToleranceMs ?? CLOCK_TOLERANCE_MS, 0),
   };
 }

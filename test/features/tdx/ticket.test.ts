@@ -142,6 +142,7 @@ describe("tdxValidator", () => {
       [changed({ issuedMs: content.issuedMs + 1 }), /its times were changed/],
       [ticketOf(-2 * HOUR_MS), /in the future/],
       [ticketOf(HOUR_MS + 30_000), /expired at/],
+      [ticketOf(0), /longer than `maxLifetimeMs`/, { maxLifetimeMs: 60_000 }],
       [ticketOf(600_000), /more than `maxAgeMs` ago/, { maxAgeMs: 60_000 }],
       [ticket, /before `notBefore`/, { notBefore: new Date(ticket.issuedMs + 1) }],
       ...Object.keys(MEASUREMENTS).map(
