@@ -50,7 +50,7 @@ export const SUCCESSOR_SCENARIOS: readonly StorageScenario[] = [
       deepEqual(await store.termAt(2), 1);
       await store.append([{ index: 3, term: 1, kind: 1, data: Uint8Array.of(1) }]);
       await successor.replace("tried out");
-      await rejects(store.append([]));
+      await rejects(store.append([]), "the previous store must reject writes after `replace`");
       const opened = await factory.open(GROUP);
       equal(opened.storeId, successor.storage.storeId);
       equal(opened.incarnation, OWNER.incarnation);

@@ -1,4 +1,4 @@
-import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
+import { AssertionError, deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
 import { hash } from "../identity/index.ts";
 import type { Entry, MemberId } from "../raft/index.ts";
 import { SUCCESSOR_SCENARIOS } from "./conformance-replacement.ts";
@@ -195,10 +195,13 @@ const WHOLE: readonly StorageScenario[] = [
     name: "a write that leaves a gap or sets a second incarnation is rejected",
     run: async (factory) => {
       const store = await withEntries(factory, 2);
-      await rejects(store.append(entries(4, 4)));
+      await rejects(store.append(entries(4, 4)), "`append` accepted index 4 after index 2");
       await store.write({ incarnation: INCARNATION });
       await store.write({ incarnation: INCARNATION });
-      await rejects(store.write({ incarnation: hash("another") as IncarnationId }));
+      await rejects(
+        store.write({ incarnation: hash("another") as IncarnationId }),
+        "`write` accepted a second incarnation",
+      );
     },
   },
   {
@@ -257,7 +260,7 @@ const SNAPSHOTS: readonly StorageScenario[] = [
       equal(store.snapshot, undefined);
       await writer.discard();
       await writer.discard();
-      await rejects(writer.save());
+      await rejects(writer.save(), "`save` must reject after `discard`");
       equal(store.snapshot, undefined);
     },
   },
@@ -291,8 +294,8 @@ const LIVES: readonly StorageScenario[] = [
       const store = await withEntries(factory, 1);
       await store.close();
       await store.close();
-      await rejects(store.append(entries(2, 2)));
-      await rejects(store.get(1));
+      await rejects(store.append(entries(2, 2)), "`append` must reject after `close`");
+      await rejects(store.get(1), "`get` must reject after `close`");
     },
   },
   {
@@ -304,7 +307,7 @@ const LIVES: readonly StorageScenario[] = [
         isDone = true;
       });
       await store.close();
-      equal(isDone, true);
+      equal(isDone, true, "`close` resolved before an earlier `append`");
     },
   },
   {
@@ -339,7 +342,10 @@ const LIVES: readonly StorageScenario[] = [
       for (let count = 1; count <= 3; count++) {
         const store = await factory.open(GROUP);
         const openingId = store.openingIds.at(-1) ?? "";
-        ok(openingId.length >= 16 && !seen.includes(openingId));
+        ok(
+          openingId.length >= 16 && !seen.includes(openingId),
+          "the last of `openingIds` must be new, and have at least 16 characters",
+        );
         seen.push(openingId);
         deepEqual(store.openingIds, factory.isDurable ? seen : [openingId]);
         equal(store.openingCount, factory.isDurable ? count : 1);
@@ -383,4 +389,15 @@ export const STORAGE_CONFORMANCE: readonly StorageScenario[] = [
   ...SNAPSHOTS,
   ...LIVES,
   ...SUCCESSOR_SCENARIOS,
-];
+].map(withRuleInErrors);
+
+/** Adds the rule to a failed assertion. The store's own errors pass through unchanged. */
+function withRuleInErrors({ name, run }: StorageScenario): StorageScenario {
+  const explain = (cause: unknown): never => {
+    if (!(cause instanceof AssertionError)) throw cause;
+    const message = `the store breaks the rule "${name}": ${cause.message}`;
+    const { actual, expected } = cause;
+    throw Object.assign(new AssertionError({ message, actual, expected }), { cause });
+  };
+  return { name, run: (factory) => run(factory).catch(explain) };
+}
