@@ -82,9 +82,10 @@ export interface Discovery {
    */
   advertise(change: Advertisement): void;
   /**
-   * Looks for peers at more addresses, as `host:port` or `<peer-id>@host:port`. Resolves when each has answered once.
+   * Looks for peers at more addresses, as `host:port` or `<peer-id>@host:port`. Resolves once the peer at each address is known, so
+   * that `get` returns it.
    *
-   * @throws `dial-failed`, with the first address that did not answer
+   * @throws `dial-failed`, with the first address that did not answer, or whose catalog entry did not arrive
    * @throws `bad-option`, `closed`
    */
   dial(addresses: OneOrMore<string>, options?: Wait): Promise<void>;
@@ -182,17 +183,20 @@ export class PublicDiscovery implements Discovery {
   async #dialAll(targets: readonly BootstrapAddress[], options: Wait, signal: AbortSignal): Promise<void> {
     await Promise.all(
       targets.map(({ text, address }) =>
-        this.#driver.dial(address, signal).then(
-          (link) => this.#driver.adopt(link),
-          (cause: unknown) => {
+        this.#driver
+          .dial(address, signal)
+          .then((link) => {
+            this.#driver.adopt(link);
+            return this.#driver.whenKnown(link.remoteId, signal);
+          })
+          .catch((cause: unknown) => {
             if (options.signal?.aborted === true) throw options.signal.reason;
             this.#requireOpen();
             if (cause instanceof DialError && cause.failure === "self") return;
             throw mosaikError("dial-failed", `${text} is unreachable: ${describeFailure(cause)}`, {
               details: { address: text },
             });
-          },
-        ),
+          }),
       ),
     );
   }

@@ -308,6 +308,7 @@ story("dial reaches a peer that no bootstrap named, and says who does not answer
   const ada = await bench.open(1);
   const bob = await bench.open(2);
   await bob.discovery.dial(`${ada.id}@n1:1`);
+  assert.equal(bob.discovery.get(ada.id)?.id, ada.id);
   await found([ada, bob], 1);
   await assert.rejects(bob.discovery.dial(["n1:1", "n9:1"]), { code: "dial-failed", details: { address: "n9:1" } });
   await assert.rejects(bob.discovery.dial("nonsense"), { code: "bad-option" });
@@ -318,6 +319,13 @@ story("dial reaches a peer that no bootstrap named, and says who does not answer
   controller.abort(new Error("enough"));
   await assert.rejects(dialling, /enough/);
   await bob.discovery.dial("n2:1");
+});
+
+story("dial waits for the peer's entry, and fails if that is rejected", async (bench) => {
+  const ada = await bench.open(1);
+  bench.world.node("n2").jumpWallClock(600_000);
+  await bench.open(2);
+  await assert.rejects(ada.discovery.dial("n2:1"), { code: "dial-failed", message: /no valid catalog entry/ });
 });
 
 story("a wait that is aborted rejects with the signal's reason", async (bench) => {

@@ -1,4 +1,5 @@
 import {
+  ConditionWaits,
   type Env,
   jitterMs,
   LIMITS,
@@ -101,6 +102,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   readonly #reachability: Reachability;
   readonly #dialBacks: DialBackServer;
   readonly #clocks: ClockDrift;
+  readonly #arrivals = new ConditionWaits("discovery");
   #isClosed = false;
   /** When the last neighbour was lost. Undefined while there is one, and before the first one. */
   #aloneSinceMs: number | undefined;
@@ -235,6 +237,15 @@ export class DiscoveryDriver implements LinkTableOwner {
     });
     await this.admission.enter(link, isEvaluating(link), signal);
     return link;
+  }
+
+  /** Waits for the entry of a peer that has just connected. @throws DialError if it does not arrive, or is rejected */
+  async whenKnown(id: PeerId, signal: AbortSignal): Promise<void> {
+    const entry = await tryWithin(this.#init.env, { timeoutMs: LIMITS.handshakeTimeoutMs, signal }, (limited) =>
+      this.#arrivals.until(() => this.admission.get(id), limited),
+    );
+    if (entry === undefined)
+      throw new DialError("unreachable", "it answered, but sent no valid catalog entry; check both nodes' problems");
   }
 
   /** Takes a link in the tick in which it came up, or passed the entrance. */
@@ -423,11 +434,13 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (type === "joined") {
       this.counters.peersJoined += 1;
       this.dialer.onJoined();
+      this.bootstrap.onJoined(entry.addresses);
     } else if (type === "left") {
       this.counters.peersLeft += 1;
       this.dialer.onLeft(entry.id);
     } else this.dialer.onNews(entry.id);
     this.#init.onChange(change);
+    this.#arrivals.notify();
   }
 
   #onUnreachable(id: PeerId): void {

@@ -183,6 +183,21 @@ export class BootstrapAddresses {
     }
   }
 
+  /**
+   * Ends the problem of an address at which a new peer appears to listen, because the next dial may be many seconds away. The address does not count
+   * as answered, so the problem returns if that dial fails.
+   */
+  onJoined(addresses: readonly string[]): void {
+    const isListening = ({ address }: BootstrapSource): boolean => {
+      const port = address.slice(address.lastIndexOf(":"));
+      return isLoopbackAddress(address) ? addresses.some((one) => one.endsWith(port)) : addresses.includes(address);
+    };
+    for (const bootstrap of this.#all) {
+      if (bootstrap.problem === undefined || bootstrap.rendezvous !== undefined) continue;
+      if ([...bootstrap.sources.values()].some(isListening)) this.#clearProblem(bootstrap);
+    }
+  }
+
   inspect(): readonly object[] {
     return this.#all.map((bootstrap) => {
       const sources = [...bootstrap.sources.values()];
