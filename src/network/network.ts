@@ -3,6 +3,7 @@ import type { Discovery } from "../discovery/index.ts";
 import {
   type Conditions,
   type Handle,
+  hostName,
   type Problem,
   realEnv,
   stderrLogger,
@@ -138,13 +139,18 @@ async function fromEnv(name: string, overrides: NetworkOptions): Promise<Network
 }
 
 async function create(name: string, options: NetworkOptions, warnings: readonly string[] = []): Promise<Network> {
-  const checked = checkNetworkOptions(name, options, stderrLogger());
+  const logSource: { node?: string } = {};
+  const checked = checkNetworkOptions(name, options, stderrLogger(logSource));
   for (const warning of warnings) checked.logger.warn({}, warning);
   warnOfOptions(options, checked);
   // Nearly all of the library is behind this import, so an application that creates no network starts faster. The
   // environment is imported above: it keeps Node's timers, which a test suite may have mocked since.
   const { openNode } = await import("./open-node.ts");
-  return asNetwork(await openNode(realEnv(), name, checked));
+  const node = await openNode(realEnv(), name, checked);
+  // Nodes on one host have the same default name, and often share a terminal.
+  const { self } = node.discovery;
+  logSource.node = `${checked.nodeName ?? hostName()}${self.addresses[0]?.match(/:\d+$/)?.[0] ?? ""}`;
+  return asNetwork(node);
 }
 
 /** Makes a forgotten `await` fail with an explanation, because the promise has none of the network's fields. */

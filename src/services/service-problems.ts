@@ -1,3 +1,4 @@
+import { describePeer } from "../discovery/index.ts";
 import type { ServiceContext } from "./context.ts";
 
 /** A rolling restart may leave a service without a server for this long. */
@@ -43,7 +44,7 @@ export class ServiceProblems {
     if (!this.isFailing) return problems.end("service-failing", name);
     const message = doCallsFail
       ? `most calls to service \`${name}\` fail or time out: check the logs and the load of its servers`
-      : `the handler of service \`${name}\` fails most calls on \`${directory.self.name}\`: that node's log has the errors`;
+      : `the handler of service \`${name}\` fails most calls on ${describePeer(directory.selfId, directory.self)}: that node's log has the errors`;
     problems.begin("service-failing", name, message);
   }
 

@@ -7,19 +7,21 @@ const nothing = (): void => {};
 /**
  * Writes each event as one line of JSON to stderr. `MOSAIK_LOG` sets the lowest level (`debug`, `info`, `warn`,
  * `error`, `silent`); the default is `warn`. Never throws.
+ *
+ * @param source - fields for every line. They are read each time, because a node learns its port only once it listens
  */
-export function stderrLogger(): Logger {
+export function stderrLogger(source: object = {}): Logger {
   const wanted = process.env["MOSAIK_LOG"] ?? "warn";
   const from = wanted === "silent" ? LEVELS.length : LEVELS.indexOf(wanted as (typeof LEVELS)[number]);
   const write = (level: (typeof LEVELS)[number]) => (fields: object, message: string) => {
     if (LEVELS.indexOf(level) < (from === -1 ? LEVELS.indexOf("warn") : from)) return;
-    writeLine(lineOf(level, fields, message));
+    writeLine(lineOf(level, source, fields, message));
   };
   return { debug: write("debug"), info: write("info"), warn: write("warn"), error: write("error") };
 }
 
-function lineOf(level: string, fields: object, message: string): string {
-  const head = { time: new Date().toISOString(), level, message };
+function lineOf(level: string, source: object, fields: object, message: string): string {
+  const head = { time: new Date().toISOString(), level, ...source, message };
   const texts = Object.entries(loggableFields(fields)).map(([key, value]) => [key, errorText(value)] as const);
   return JSON.stringify({ ...head, ...Object.fromEntries(texts), ...head });
 }

@@ -223,3 +223,14 @@ scenario(
   },
   SEEDS,
 );
+
+scenario("a node that has just become ready reports none of the problems of its startup", async (nodes) => {
+  const reports = [];
+  for (const name of ["ada", "bob", "cyd"]) {
+    const network = await nodes.start(name, { bootstrap: ["10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000"] });
+    network.groups.join("shop", { expect: 3 });
+    reports.push(network.when.ready().then(() => network.status().problems));
+    await nodes.sleep(7_300);
+  }
+  deepEqual(await Promise.all(reports), [[], [], []]);
+});
