@@ -1,7 +1,7 @@
 import { describePeer } from "../discovery/index.ts";
 import { type ErrorDetails, LIMITS, type MosaikError, mosaikError } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { DecodeError, plainIssue } from "../wire/index.ts";
+import { asyncSchemaHint, DecodeError, plainIssue } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";
@@ -59,7 +59,7 @@ export function errorOf(
   if (!Array.isArray(value)) throw new DecodeError("the value of an error must be an array");
   if (message.type === MESSAGE.invalid) {
     if (!value.every((issue) => typeof issue?.message === "string")) throw new DecodeError("invalid schema issues");
-    const text = `${what} does not match that server's request schema`;
+    const text = `${what} does not match that server's request schema${asyncSchemaHint(value)}`;
     const outcome = isRepeat ? "unknown" : "not-applied";
     return mosaikError("schema-rejected", text, {
       outcome,

@@ -2,7 +2,7 @@ import type { AdmissionRule } from "../discovery/index.ts";
 import { atEndOfTurn, LIMITS, mosaikError, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { CapturedContext } from "../tracing/index.ts";
-import { tryValidate } from "../wire/index.ts";
+import { asyncSchemaHint, tryValidate } from "../wire/index.ts";
 import { errorOf, isTimeout, noReply, noServer, tooFewServers } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
@@ -257,7 +257,7 @@ export class Dispatcher {
     if (service.reply === undefined) return this.#endCall(call, true, value);
     const reply = this.#asyncContext.run(tryValidate, service.reply, value);
     if (reply.ok) return this.#endCall(call, true, reply.value);
-    const message = `the reply from service \`${service.name}\` does not match this node's schema`;
+    const message = `the reply from service \`${service.name}\` does not match this node's schema${asyncSchemaHint(reply.issues)}`;
     const init = { outcome: "applied", details: { issues: reply.issues }, hidden: { rejected: [value] } } as const;
     this.#endCall(call, false, mosaikError("schema-rejected", message, init));
   }

@@ -1,5 +1,12 @@
 import { LIMITS, MosaikError, mosaikError, type Rejection } from "../env/index.ts";
-import { cutText, encodeMessagePack, encodeMessagePackPooled, type PlainIssue, tryValidate } from "../wire/index.ts";
+import {
+  asyncSchemaHint,
+  cutText,
+  encodeMessagePack,
+  encodeMessagePackPooled,
+  type PlainIssue,
+  tryValidate,
+} from "../wire/index.ts";
 import type { ServiceRuntime } from "./define.ts";
 
 /** How much of a schema's complaint goes back to the caller. */
@@ -20,7 +27,7 @@ export function encodeValue(
   const checked = part === "rejection" ? undefined : tryValidate(service[part], value);
   if (checked?.ok === false) {
     const path = checked.issues[0]?.path.join(".");
-    const where = path ? ` at ${JSON.stringify(shorten(path))}` : "";
+    const where = path ? ` at ${JSON.stringify(shorten(path))}` : asyncSchemaHint(checked.issues);
     throw mosaikError("schema-rejected", `${describe(service, part)} does not match its schema${where}`, {
       outcome: "not-applied",
       details: { issues: checked.issues },

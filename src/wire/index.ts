@@ -89,6 +89,7 @@ export { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "./hash-flood-guard.ts";
 export { exact, extensible, kindsOf, type MessageCodec, type TaggedMessage, taggedDecoder } from "./message-table.ts";
 export type { ValueForm } from "./messagepack-tokens.ts";
 export {
+  asyncSchemaHint,
   type PlainIssue,
   parseWithSchema,
   plainIssue,

@@ -19,13 +19,21 @@ export interface PlainIssue {
   readonly path: readonly (string | number)[];
 }
 
+/** zod also returns a promise if a synchronous transform throws. */
+const ASYNC_SCHEMA =
+  "must be synchronous, but returned a promise: remove its async refinements and transforms, and make sure that none throws";
+
+/** Explains issues from `tryValidate` that are caused by an async schema. Other issues may quote the value, so they stay out of messages. */
+export function asyncSchemaHint(issues: readonly Pick<PlainIssue, "message">[]): string {
+  return issues[0]?.message.includes(ASYNC_SCHEMA) === true ? `; the schema ${ASYNC_SCHEMA}` : "";
+}
+
 /** Validates a value. Only synchronous schemas work, because replicas and hot paths cannot wait. */
 export function validate<Out>(schema: Schema<Out>, value: unknown): Validated<Out> {
   const result = schema["~standard"].validate(value);
   if (result instanceof Promise || typeof (result as { then?: unknown }).then === "function") {
     Promise.resolve(result).catch(() => {}); // an unhandled rejection would crash the process
-    // zod also returns a promise if a synchronous transform throws.
-    throw badOption("schema", "must be synchronous, and must not throw");
+    throw badOption("schema", ASYNC_SCHEMA);
   }
   const settled = result as Exclude<typeof result, Promise<unknown>>;
   if (settled.issues === undefined) return { ok: true, value: settled.value };
