@@ -6,8 +6,8 @@
  * queues. The files in this folder are the group's public API, and what the kinds share.
  */
 export * from "./api/index.ts";
+export { collectionGroup } from "./collection-group.ts";
 export { CollectionsRegistry } from "./collections.ts";
-export { openCollection } from "./definition.ts";
 export type { SessionNumbers } from "./gateway-monitoring.ts";
 export type { RemoteStats } from "./member/collections-member.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
@@ -15,5 +15,4 @@ export { type ClockReading, type LeaseEnv, LeaseHeartbeat, readClocks } from "./
 export { jobEditorOf } from "./queue/job-editor.ts";
 export type { QueueStats } from "./queue/queue-stats.ts";
 export { collectionsMachine } from "./state/index.ts";
-export { transact } from "./transaction.ts";
 export { type CacheItem, type CacheWriter, cacheWriterOf } from "./views/cache-writer.ts";

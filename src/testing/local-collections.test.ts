@@ -1,6 +1,6 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { defineMap } from "../collections/index.ts";
+import { type CollectionGroup, defineMap } from "../collections/index.ts";
 import { localCollections } from "./index.ts";
 import { START_MS } from "./local-machine.ts";
 
@@ -32,4 +32,38 @@ test("an entry of local collections ends at its `expiresAt`", async () => {
   await shop.advance(1);
   equal(tokens.has("a"), false);
   await shop.close();
+});
+
+test("local collections have the type and the waits of a real group", async () => {
+  const group: CollectionGroup = localCollections();
+  await group.when.online();
+  const reached = group.when.reaches(1).then(() => group.position);
+  await group.sync();
+  await group.collection(defineMap<string, number>("stock")).set("tea", 3);
+  equal(await reached, 1);
+  deepEqual([group.state, group.isLeader, await group.when.leaderElected()], ["online", true, group.members[0]?.id]);
+  await rejects(group.when.reaches(undefined as never), { code: "bad-option" });
+  await rejects(group.sync({ signal: AbortSignal.abort(new Error("enough")) }), /enough/);
+  await rejects(group.transferLeadership(), /needs a network/);
+  const offline = group.when.offline();
+  await group.leave();
+  deepEqual([await group.closed, group.state], [undefined, "closed"]);
+  for (const call of [offline, group.sync(), group.when.online()]) await rejects(call, { code: "closed" });
+});
+
+test("`whileLeader` runs until local collections close", async () => {
+  const group = localCollections();
+  const signals: AbortSignal[] = [];
+  const leading = group.whileLeader(({ signal }) => void signals.push(signal));
+  await rejects(
+    group.whileLeader(() => Promise.reject(new Error("boom"))),
+    /boom/,
+  );
+  equal(signals[0]?.aborted, false);
+  await group[Symbol.asyncDispose]();
+  await leading;
+  deepEqual(
+    signals.map(({ aborted }) => aborted),
+    [true],
+  );
 });

@@ -1,35 +1,19 @@
-import {
-  type CollectionDefinition,
-  type CollectionGroup,
-  CollectionsMember,
-  collectionsMachine,
-  openCollection,
-  type ReadsOf,
-  transact,
-} from "../collections/index.ts";
-import {
-  ConditionWaits,
-  clockOf,
-  type Env,
-  EventQueue,
-  mosaikError,
-  realEnv,
-  SeededRandom,
-  type TimedEvent,
-  type Wait,
-} from "../env/index.ts";
-import { type Positioned, runtimeOf } from "../groups/index.ts";
-import { type PeerId, UniqueId } from "../identity/index.ts";
+import { type CollectionGroup, CollectionsMember, collectionGroup, collectionsMachine } from "../collections/index.ts";
+import { clockOf, type Env, EventQueue, realEnv, SeededRandom, type TimedEvent, type Wait } from "../env/index.ts";
+import { runtimeOf } from "../groups/index.ts";
+import { LocalGroup } from "./local-group.ts";
 import { checkMs, START_MS } from "./local-machine.ts";
 import { LocalLog, MachineCopy } from "./machine-copy.ts";
 
-/** In-process collections without a network. They behave like those of a group. */
-export interface LocalCollections extends Pick<CollectionGroup, "collection" | "transaction" | "position"> {
-  readonly when: Pick<CollectionGroup["when"], "matches">;
+/**
+ * A group of collections without a network. Its only member is always online and the leader. `export`, `recover`, `removeVoter` and
+ * `transferLeadership` fail, because they need a network.
+ */
+export interface LocalCollections extends CollectionGroup {
   /** Advances the group's time, which expires entries, renews leases, and ends the delays of jobs. */
   advance(ms: number): Promise<void>;
   /** Cancels all subscriptions and pending waits, and aborts running jobs. To let those finish, close their worker first. */
-  close(): Promise<void>;
+  close(options?: Wait): Promise<void>;
 }
 
 /**
@@ -42,23 +26,23 @@ export interface LocalCollections extends Pick<CollectionGroup, "collection" | "
  * ```
  */
 export function localCollections(): LocalCollections {
-  return new Local();
+  const local = new Local();
+  return Object.assign(local.handle, { advance: (ms: number) => local.advance(ms) });
 }
 
-class Local implements LocalCollections {
+class Local {
   readonly #log = new LocalLog(collectionsMachine(), 1, START_MS);
   readonly #copy = new MachineCopy(collectionsMachine());
-  readonly #conditions = new ConditionWaits("the group");
   readonly #timers = new EventQueue<TimedEvent & { run: () => void }>();
   #sequence = 0;
   readonly #member: CollectionsMember;
-  readonly #access: ReturnType<CollectionsMember["access"]>;
-  readonly when: LocalCollections["when"];
+  readonly handle: CollectionGroup;
 
   constructor() {
     const local = this;
+    const group = new LocalGroup(this.#log, this.#copy);
     const member = {
-      conditions: this.#conditions,
+      conditions: group.conditions,
       incarnation: undefined,
       isOnline: true,
       failure: undefined,
@@ -67,40 +51,15 @@ class Local implements LocalCollections {
         return local.#log.timeMs;
       },
     };
-    const group = {
-      state: "online",
-      isLeader: true,
-      get position(): number {
-        return local.position;
-      },
-      execute: (command: unknown, options?: Wait) => this.#applyCommand(command, options?.signal),
-      outcomeOf: async () => undefined,
-      close: async () => this.#conditions.close(),
-    };
     this.#member = new CollectionsMember({
       env: this.#makeManualTimeEnv(),
       member,
       group: group as never,
       version: runtimeOf(collectionsMachine()).version,
-      selfId: UniqueId.from("this process") as PeerId,
+      selfId: group.leader,
     });
-    this.#access = this.#member.access(10_000);
-    const matches = (condition: () => boolean, wait: Wait = {}): Promise<void> =>
-      this.#member.until(() => condition() || undefined, wait).then(() => undefined);
-    this.when = { matches };
+    this.handle = collectionGroup(group as never, this.#member, 10_000, () => this.#close());
   }
-
-  get position(): number {
-    return this.#log.position;
-  }
-
-  collection<C>(definition: CollectionDefinition<C>): C;
-  collection<C>(definition: CollectionDefinition<C>, options: { readonly readOnly: true }): ReadsOf<C>;
-  collection<C>(definition: CollectionDefinition<C>, options?: { readonly readOnly: true }): C | ReadsOf<C> {
-    return openCollection(definition, this.#access, options);
-  }
-
-  transaction: LocalCollections["transaction"] = (run, options = {}) => transact(this.#access, run, options);
 
   async advance(ms: number): Promise<void> {
     const endMs = this.#log.timeMs + checkMs("ms", ms);
@@ -116,21 +75,10 @@ class Local implements LocalCollections {
     this.#log.timeMs = endMs;
   }
 
-  close(): Promise<void> {
+  #close(): Promise<void> {
     // The five seconds that a group gives running jobs would never pass here.
     this.#member.queues.close();
     return this.#member.close();
-  }
-
-  async #applyCommand(command: unknown, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
-    signal?.throwIfAborted();
-    const outcome = this.#copy.apply(this.#log.append(command));
-    const { position } = this;
-    this.#conditions.notify();
-    if (outcome.type === "applied") return { position, result: outcome.result };
-    if (outcome.type === "failed") throw outcome.cause;
-    const { reason, data } = outcome.rejection;
-    throw mosaikError("command-rejected", reason, { outcome: "not-applied", details: { reason }, hidden: { data } });
   }
 
   /** Time that only `advance` moves. */

@@ -1,0 +1,155 @@
+import { allowUnhandled, badOption, ConditionWaits, mosaikError, type Wait, withAnySignal } from "../env/index.ts";
+import {
+  checkGroupUpdate,
+  checkPeer,
+  checkPosition,
+  type Group,
+  type GroupWhen,
+  type Positioned,
+} from "../groups/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
+import type { LocalLog, MachineCopy } from "./machine-copy.ts";
+
+/** The group behind `localCollections`. Its only member is online and leads until it closes. */
+export class LocalGroup implements Omit<Group, "execute" | "executeMany" | "feed" | "feedMany" | "query" | "watch"> {
+  readonly name = "local";
+  readonly id: UniqueId = UniqueId.from("local");
+  readonly leader = UniqueId.from("this process") as PeerId;
+  readonly term = 1;
+  readonly voters = 1;
+  readonly votersConnected = 1;
+  readonly conditions: ConditionWaits = new ConditionWaits("the group");
+  readonly #closing = new AbortController();
+  readonly #log: LocalLog;
+  readonly #copy: MachineCopy;
+  readonly closed: Promise<undefined> = this.conditions.until<never>(() => undefined).catch(() => undefined);
+
+  readonly when: GroupWhen = {
+    online: (wait) => this.#until(() => true, wait),
+    isLeader: (wait) => this.#until(() => true, wait),
+    leaderElected: (wait) =>
+      allowUnhandled(
+        this.conditions.until(() => (this.isLeader ? this.leader : undefined), wait?.signal),
+        wait?.signal,
+      ),
+    leaderIs: (peer, wait) =>
+      this.#until(() => {
+        checkPeer("leaderIs", peer);
+        return peer === this.leader;
+      }, wait),
+    reaches: (position, wait) =>
+      this.#until(() => {
+        checkPosition("reaches", position);
+        return this.position >= position;
+      }, wait),
+    offline: (wait) => this.#never(wait),
+    noQuorum: (wait) => this.#never(wait),
+    isFollower: (wait) => this.#never(wait),
+    leaderChanged: (wait) => this.#never(wait),
+    rival: (wait) => this.#never(wait),
+  };
+
+  constructor(log: LocalLog, copy: MachineCopy) {
+    this.#log = log;
+    this.#copy = copy;
+  }
+
+  get state(): Group["state"] {
+    return this.#closing.signal.aborted ? "closed" : "online";
+  }
+  get isLeader(): boolean {
+    return this.state === "online";
+  }
+  get position(): number {
+    return this.#log.position;
+  }
+  get logEnd(): Group["logEnd"] {
+    return { index: this.position, term: this.term };
+  }
+  get members(): Group["members"] {
+    return [{ id: this.leader, role: "voter", isConnected: true, position: this.position }];
+  }
+
+  async execute(command: unknown, wait?: Wait): Promise<Positioned<unknown>> {
+    wait?.signal?.throwIfAborted();
+    const outcome = this.#copy.apply(this.#log.append(command));
+    const { position } = this;
+    this.conditions.notify();
+    if (outcome.type === "applied") return { position, result: outcome.result };
+    if (outcome.type === "failed") throw outcome.cause;
+    const { reason, data } = outcome.rejection;
+    throw mosaikError("command-rejected", reason, { outcome: "not-applied", details: { reason }, hidden: { data } });
+  }
+
+  async query(query: unknown, wait?: Wait): Promise<Positioned<unknown>> {
+    wait?.signal?.throwIfAborted();
+    this.#closing.signal.throwIfAborted();
+    return { position: this.position, result: this.#copy.query(query) };
+  }
+
+  /** No call here has an unknown outcome, so a receipt can only belong to a different group. */
+  async outcomeOf(): Promise<undefined> {}
+
+  whileLeader(work: Parameters<Group["whileLeader"]>[0], wait?: Wait): Promise<void> {
+    const leading = withAnySignal([wait?.signal, this.#closing.signal], async (signal) => {
+      try {
+        await this.when.isLeader({ signal });
+        await work({ term: this.term, signal });
+        await this.#never({ signal });
+      } catch (error) {
+        if (!signal.aborted) throw error;
+        wait?.signal?.throwIfAborted();
+      }
+    });
+    return allowUnhandled(leading, wait?.signal);
+  }
+
+  /** Secrets and rules are only validated, because there are no peers to apply them to. */
+  async update(change: Parameters<Group["update"]>[0]): Promise<void> {
+    checkGroupUpdate(change);
+  }
+  async transferLeadership(): Promise<void> {
+    throw needsNetwork("transferLeadership");
+  }
+  async removeVoter(): Promise<void> {
+    throw needsNetwork("removeVoter");
+  }
+  async recover(): Promise<void> {
+    throw needsNetwork("recover");
+  }
+  export(): never {
+    throw needsNetwork("export");
+  }
+  /** There is no vote to give up, and the handle closes afterwards. */
+  async leave(): Promise<void> {}
+
+  async close(): Promise<void> {
+    this.#closing.abort(mosaikError("closed", "the group is closed"));
+    this.conditions.close();
+  }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  toJSON(): object {
+    return { name: this.name, state: this.state, position: this.position };
+  }
+
+  #until(isMet: () => boolean, wait?: Wait): Promise<void> {
+    const met = this.conditions
+      .until(() => (this.isLeader && isMet()) || undefined, wait?.signal)
+      .then(() => undefined);
+    return allowUnhandled(met, wait?.signal);
+  }
+
+  #never(wait?: Wait): Promise<never> {
+    return this.#until(() => false, wait) as Promise<never>;
+  }
+}
+
+function needsNetwork(method: string): Error {
+  return badOption(
+    "group",
+    `comes from \`localCollections\`, but \`${method}\` needs a network: test it with \`simulate\``,
+  );
+}
