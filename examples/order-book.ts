@@ -18,7 +18,16 @@ type Fill = Readonly<{ bid: string; ask: string; price: number; quantity: number
 
 /** The matching logic. The state machine below is a thin wrapper around it. */
 class Book {
-  readonly #open: Order[] = [];
+  readonly #open: Order[];
+
+  constructor(open: Iterable<Order> = []) {
+    this.#open = [...open];
+  }
+
+  /** The open orders, oldest first. */
+  get orders(): readonly Order[] {
+    return this.#open;
+  }
 
   place(taker: Order): Fill[] {
     if (this.#open.some(({ id }) => id === taker.id)) throw new Rejection("duplicate-order", { id: taker.id });
@@ -62,6 +71,9 @@ const OrderBook = defineMachine("order-book", {
     cancel: (book, id: string) => book.cancel(id),
   },
   queries: { top: (book) => ({ bid: book.best("bid"), ask: book.best("ask") }) },
+  // A class is not plain data. Without these two, the log would grow forever and the group could not be backed up.
+  snapshot: (book) => book.orders,
+  restore: (orders) => new Book(orders),
 });
 
 // Streams deliver at most once, so a crash, a failover or a lost connection can drop an order or a fill. Only the book is replicated. A client that
