@@ -14,6 +14,7 @@ export type ProblemCode =
   | "rival"
   | "replicas-differ"
   | "command-in-doubt"
+  | "batch-failing"
   | "storage-full"
   | "storage-stuck"
   | "group-full"

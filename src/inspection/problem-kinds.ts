@@ -130,6 +130,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
       `the clock agrees with that of ${nameOf(key)}, or that node is gone`,
     ],
   },
+  "batch-failing": {
+    severity: "advisory",
+    shared: "always",
+    timeline: () => ["`applyBatch` kept failing", "`applyBatch` no longer fails"],
+  },
   "handler-stuck": {
     severity: "problem",
     shared: "never",

@@ -14,6 +14,7 @@ import { Applier } from "../replica/applier.ts";
 import { FailedCommands } from "../replica/failed-commands.ts";
 import { type AppliedBatch, type FailedCommand, Replica, type ReplicaEvents } from "../replica/replica.ts";
 import type { ReplicaState } from "../replica/snapshot-format.ts";
+import { BatchFailures } from "./batch-failures.ts";
 import { CommandsInDoubt } from "./commands-in-doubt.ts";
 import { FailureAgreement } from "./failure-agreement.ts";
 import { FailureLogger } from "./failure-logger.ts";
@@ -192,6 +193,7 @@ export class ReplicaRunner {
   /** Results wait behind failed commands that the log does not record yet. */
   #makeReplicaEvents(heldResults: HeldResults): ReplicaEvents {
     const { proposer, replicaEvents: events } = this.#o.context;
+    const batchFailures = new BatchFailures(this.#o.context);
     return {
       ...events,
       onBatch: (batch) => {
@@ -205,6 +207,7 @@ export class ReplicaRunner {
         this.comparison.onRepeats(repeats);
         heldResults.deliver(() => proposer.onRepeats(repeats));
       },
+      onBatchFailed: (cause) => batchFailures.record(cause),
       onBatchesUnshared: () => this.#o.context.logger.warn({ group: this.#o.context.name }, BATCHES_UNSHARED),
       isAwaited: (session, number) => proposer.isAwaited(session, number),
       onCommand: (command) => heldResults.deliver(() => events.onCommand?.(command)),

@@ -129,8 +129,8 @@ scenario("an `applyBatch` that goes wrong for some batch sizes fails no command"
   );
   equal((await rowsOf(group)).map(({ command }) => command).join(), "first,a,b,c,d,e");
   deepEqual(
-    nodes.log.filter(({ level }) => level === "warn"),
-    [],
+    nodes.log.filter(({ level }) => level === "warn").map(({ message }) => message),
+    ["`applyBatch` failed, so this member rebuilds its state and applies the commands separately"],
   );
 });
 
