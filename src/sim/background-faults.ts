@@ -95,6 +95,7 @@ async function pause(simulation: Simulation, node: SimulatedNode): Promise<void>
 
 async function failDisk(simulation: Simulation, node: SimulatedNode): Promise<void> {
   const { life } = node.machine;
+  simulation.timeline?.mark(node.name, "its disk starts to fail");
   node.disk.failAfter(simulation.random.below(5));
   await simulation.sleep(simulation.random.between(100, 2_000));
   if (node.machine.life === life) await crash(simulation, node);

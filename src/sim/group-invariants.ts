@@ -67,6 +67,8 @@ interface LogFacts {
  * commands.
  */
 export class GroupInvariants implements GroupMonitor {
+  /** Set while a timeline is recorded. No invariant depends on it. */
+  onMember: GroupMonitor["onMember"];
   readonly #options: GroupInvariantsOptions;
   readonly #observers = new Map<IncarnationId, RaftInvariants>();
   readonly #logs = new Map<MemberId, LogFacts>();

@@ -32,8 +32,10 @@ const USUAL_DELAY: DelayRange = { fromUs: 100, toUs: 1_500 };
 export class NetworkFaults implements NetworkConditions {
   readonly #random: SeededRandom;
   readonly #counter: FaultCounter;
-  readonly #disturbances = new Set<NetworkFault>();
+  readonly #disturbances = new Map<NetworkFault, () => void>();
   readonly #usual: DelayRange;
+  /** Called when a fault starts. The function that it returns is called when the fault ends. */
+  onBegin: (fault: NetworkFault) => () => void = () => () => {};
   /** Called when a fault that held data back has ended. */
   onCleared: () => void = () => {};
   /** Called for each piece that a reader takes. */
@@ -46,17 +48,18 @@ export class NetworkFaults implements NetworkConditions {
   }
 
   begin(disturbance: NetworkFault): void {
-    this.#disturbances.add(disturbance);
+    if (!this.#disturbances.has(disturbance)) this.#disturbances.set(disturbance, this.onBegin(disturbance));
   }
 
   /** Ends a fault. Idempotent. */
   end(disturbance: NetworkFault): void {
+    this.#disturbances.get(disturbance)?.();
     if (this.#disturbances.delete(disturbance) && disturbance.isBlocking === true) this.onCleared();
   }
 
   /** Ends all faults. */
   clear(): void {
-    for (const disturbance of [...this.#disturbances]) this.end(disturbance);
+    for (const disturbance of [...this.#disturbances.keys()]) this.end(disturbance);
   }
 
   delayUs(from: Address, to: Address): number {
@@ -109,7 +112,7 @@ export class NetworkFaults implements NetworkConditions {
 
   /** True while any fault holds bytes back. */
   get isBlocking(): boolean {
-    return [...this.#disturbances].some(({ isBlocking }) => isBlocking === true);
+    return [...this.#disturbances.keys()].some(({ isBlocking }) => isBlocking === true);
   }
 
   /** True if a fault holds back bytes between these addresses now. This check does not count as an effect of the fault. */
@@ -126,6 +129,6 @@ export class NetworkFaults implements NetworkConditions {
   }
 
   *#faultsBetween(from: Address, to: Address): Iterable<NetworkFault> {
-    for (const disturbance of this.#disturbances) if (disturbance.concerns(from, to)) yield disturbance;
+    for (const disturbance of this.#disturbances.keys()) if (disturbance.concerns(from, to)) yield disturbance;
   }
 }

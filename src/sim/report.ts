@@ -1,6 +1,7 @@
 import { SimulationError } from "../env/index.ts";
 import { type RunInvariantName, RunViolation } from "./group-invariants.ts";
 import { InvariantViolation } from "./raft-invariants.ts";
+import type { TimelineItem } from "./timeline.ts";
 
 export type Verdict = "ok" | "violation" | "stalled" | "leak";
 
@@ -19,6 +20,8 @@ export interface RunReport {
   readonly operations: { readonly ok: number; readonly notApplied: number; readonly unknown: number };
   /** The lines of the trace. Empty unless the caller asked for them. */
   readonly trace: readonly string[];
+  /** Undefined unless the caller asked for it, or for the trace. */
+  readonly timeline?: readonly TimelineItem[] | undefined;
 }
 
 /** Classifies how a run ended. @param cause - the exception that ended the run, if it failed */

@@ -1,4 +1,4 @@
-import { badOption, type OneOrMore, type Options, replaySeed } from "../env/index.ts";
+import { badOption, kindOf, type OneOrMore, type Options, replaySeed } from "../env/index.ts";
 import type { AnyMachine, Group } from "../groups/index.ts";
 import type { Network, NetworkOptions } from "../network/index.ts";
 import { beginFaults, checkFaults, type Faults } from "./background-faults.ts";
@@ -6,6 +6,7 @@ import { HistoryChecker } from "./history-checker.ts";
 import type { NetworkFault } from "./network-faults.ts";
 import { type RunReport, verdictOf } from "./report.ts";
 import { type SimulatedNode, Simulation } from "./simulation.ts";
+import { writeTraceEvents } from "./trace-events.ts";
 
 /** A node on virtual time. Each restart gives it a new `network`. `restart` keeps the disk, unless `keepDisk` is false. */
 export interface SimNode {
@@ -61,6 +62,8 @@ export type SimulateOptions = Options<{
   seed: number;
   /** Faults to inject automatically. */
   faults: Faults;
+  /** A file for the timeline of the run that failed, or else of the last run. It has the Trace Event format, which Perfetto and Chrome open. */
+  traceEvents: string;
 }>;
 
 const SEEDS = 10;
@@ -74,20 +77,39 @@ const ONLINE_MS = 60_000;
  * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the violated invariant
  */
 export async function simulate(scenario: Scenario, options: SimulateOptions = {}): Promise<void> {
-  const { seeds = SEEDS, seed = 1, faults = {} } = options;
+  const { seeds = SEEDS, seed = 1, faults = {}, traceEvents } = options;
   if (!Number.isSafeInteger(seeds) || seeds < 1)
     throw badOption("seeds", `must be a positive integer, got ${String(seeds)}`);
   if (!Number.isSafeInteger(seed)) throw badOption("seed", `must be an integer, got ${String(seed)}`);
   checkFaults(faults);
+  if (traceEvents !== undefined && (typeof traceEvents !== "string" || traceEvents === ""))
+    throw badOption("traceEvents", `must be the path of a file, got ${kindOf(traceEvents)}`);
   const only = replaySeed();
   const all = only === undefined ? Array.from({ length: seeds }, (_, i) => seed + i) : [only];
   for (const one of all) {
-    const { report, cause } = await runScenario(scenario, one, faults);
-    if (report.verdict === "ok") continue;
+    const { report, cause } = await runScenario(scenario, one, faults, { keepTimeline: traceEvents !== undefined });
+    if (report.verdict === "ok") {
+      if (traceEvents !== undefined && one === all.at(-1)) writeTraceEvents(traceEvents, report.timeline ?? []);
+      continue;
+    }
+    const timeline = traceEvents === undefined ? "" : `\ntimeline: ${saveTimeline(traceEvents, report)}`;
     const message = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(`seed ${one}: ${message}\nreplay: MOSAIK_SEED=${one}, with the command that ran this test`, {
-      cause,
-    });
+    throw new Error(
+      `seed ${one}: ${message}\nreplay: MOSAIK_SEED=${one}, with the command that ran this test${timeline}`,
+      {
+        cause,
+      },
+    );
+  }
+}
+
+/** Returns the path, or why the file is missing, because that error must not hide the failure of the run. */
+function saveTimeline(path: string, { timeline = [] }: RunReport): string {
+  try {
+    writeTraceEvents(path, timeline);
+    return path;
+  } catch (error) {
+    return `not written (${String(error)})`;
   }
 }
 
@@ -96,12 +118,12 @@ export async function runScenario(
   scenario: Scenario,
   seed: number,
   faults: Faults = {},
-  { keepTrace = false }: { readonly keepTrace?: boolean } = {},
+  { keepTrace, keepTimeline }: Options<{ keepTrace: boolean; keepTimeline: boolean }> = {},
 ): Promise<{ readonly report: RunReport; readonly cause: unknown }> {
   const [fromMs, toMs] = faults.delayMs ?? [];
   const usualDelay =
     fromMs === undefined || toMs === undefined ? undefined : { fromUs: fromMs * 1000, toUs: toMs * 1000 };
-  const simulation = new Simulation({ seed, keepTrace, usualDelay });
+  const simulation = new Simulation({ seed, keepTrace, keepTimeline, usualDelay });
   const director = new Director(simulation);
   let cause: unknown;
   let hasFailed = false;

@@ -21,12 +21,15 @@ import type { RunReport } from "./report.ts";
 import { SimulatedDns } from "./simulated-dns.ts";
 import { SimulatedNat } from "./simulated-nat.ts";
 import { SimulatedUdp } from "./simulated-udp.ts";
+import { Timeline } from "./timeline.ts";
 import { Trace } from "./trace.ts";
 
 export interface SimulationOptions {
   readonly seed: number;
   /** Keeps the lines of the trace, not only their hash. */
   readonly keepTrace?: boolean | undefined;
+  /** Records a timeline. Default: `keepTrace`. */
+  readonly keepTimeline?: boolean | undefined;
   /** Called with all text that the trace hashes, in order. */
   readonly onTrace?: ((text: string) => void) | undefined;
   readonly usualDelay?: DelayRange | undefined;
@@ -72,6 +75,7 @@ export class Simulation {
   readonly world: VirtualWorld;
   readonly random: SeededRandom;
   readonly trace: Trace;
+  readonly timeline: Timeline | undefined;
   readonly faults = new FaultCounter();
   readonly networkFaults: NetworkFaults;
   readonly dns = new SimulatedDns();
@@ -105,8 +109,9 @@ export class Simulation {
       seed: options.seed,
       virtualMsMax: options.virtualMsMax,
       onEvent: (_timeUs, node, label) => {
+        this.timeline?.sample();
         this.onEvent();
-        this.trace.add(node, label);
+        this.trace.addStep(node, label);
       },
     });
     this.makeDisk = options.makeDisk;
@@ -116,7 +121,7 @@ export class Simulation {
     });
     this.random = this.world.random.fork("simulation");
     this.networkFaults = new NetworkFaults(this.random.fork("weather"), this.faults, options.usualDelay);
-    this.networkFaults.onArrival = (from, to, length) => this.trace.add(to, `takes ${length} bytes from ${from}`);
+    this.networkFaults.onArrival = (from, to, length) => this.trace.addStep(to, `takes ${length} bytes from ${from}`);
     const nat = new SimulatedNat(() => this.#nodes.values(), this.faults);
     this.wire = new MemoryNetwork({
       conditions: {
@@ -137,9 +142,35 @@ export class Simulation {
       onViolation: (violation) => this.world.fail(violation),
       nameOf: ({ peer, member }) => `${this.#names.get(peer) ?? peer}/${member.slice(-6)}`,
       onApply: ({ peer }, { index, term, digest }) => {
-        this.trace.add(this.#names.get(peer) ?? peer, `applies ${index} of term ${term} ${digest}`);
+        this.trace.addStep(this.#names.get(peer) ?? peer, `applies ${index} of term ${term} ${digest}`);
       },
     });
+    this.timeline = (options.keepTimeline ?? options.keepTrace) === true ? this.#startTimeline() : undefined;
+  }
+
+  #startTimeline(): Timeline {
+    const timeline = new Timeline(() => this.world.nowUs);
+    this.trace.onAdd = (who, what) => timeline.mark(who, what);
+    this.invariants.onMember = (peer, group, roleOf) => {
+      const node = this.#names.get(peer) ?? peer;
+      const host = this.#nodes.get(node)?.machine;
+      const life = host?.life;
+      timeline.follow(node, `role in ${group}`, () => (host?.life === life ? roleOf() : undefined));
+      return (name) => timeline.startCall(node, name);
+    };
+    this.networkFaults.onBegin = ({ kind, concerns }) => {
+      const ends = [timeline.start("sim", "faults", kind)];
+      for (const from of this.nodes) {
+        const names = this.nodes
+          .filter((to) => to !== from && concerns(from.address, to.address))
+          .map(({ name }) => name);
+        if (names.length > 0) ends.push(timeline.start(from.name, "faults", `${kind} to ${names.join(", ")}`));
+      }
+      return () => {
+        for (const end of ends) end();
+      };
+    };
+    return timeline;
   }
 
   get nodes(): readonly SimulatedNode[] {
@@ -157,6 +188,8 @@ export class Simulation {
     const node = new SimulatedNode(this, name, this.addressOf(this.#nodes.size), { ...host, options });
     this.#nodes.set(name, node);
     await node.start();
+    this.timeline?.follow(name, "faults", () => (node.isUp ? undefined : "down"));
+    this.timeline?.follow(name, "faults", () => (node.isPaused ? "paused" : undefined));
     return node;
   }
 
@@ -190,6 +223,7 @@ export class Simulation {
     wanted?: readonly FaultKind[],
   ): RunReport {
     const { world, trace, faults } = this;
+    if (verdict.verdict !== "ok") this.timeline?.mark("sim", `${verdict.verdict}: ${verdict.reason?.split("\n")[0]}`);
     return {
       ...verdict,
       traceHash: trace.digest(),
@@ -198,6 +232,7 @@ export class Simulation {
       faults: faults.toRecord(wanted),
       operations,
       trace: trace.lines,
+      timeline: this.timeline?.items(),
     };
   }
 
@@ -424,6 +459,7 @@ export class SimulatedNode {
     this.#network = undefined;
     this.#groups.clear();
     this.machine.crash();
+    this.#simulation.timeline?.abandonCalls(this.name);
     this.#simulation.wire.crash(this.address, { silent });
     this.#disk.crash();
     this.backups?.crash();
@@ -444,6 +480,7 @@ export class SimulatedNode {
     this.#network = undefined;
     this.#groups.clear();
     this.machine.crash();
+    this.#simulation.timeline?.abandonCalls(this.name);
     this.#simulation.wire.crash(this.address, { silent: false });
     this.#disk.crash();
     this.backups?.crash();
@@ -483,7 +520,7 @@ export class SimulatedNode {
 
   #makeDisk(): NodeDisk {
     const random = this.randomFor("disk");
-    const onStep = (step: string): void => this.#addToTrace(`disk ${step}`);
+    const onStep = (step: string): void => this.#simulation.trace.addStep(this.name, `disk ${step}`);
     return this.#simulation.makeDisk?.(random, onStep) ?? new SimDisk(this.name, random, onStep);
   }
 

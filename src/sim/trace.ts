@@ -10,6 +10,8 @@ export class Trace {
   readonly #nowUs: () => number;
   readonly #onText: ((text: string) => void) | undefined;
   #pending = "";
+  /** Called for each line from `add`. */
+  onAdd: (who: string, what: string) => void = () => {};
 
   /** @param options.onText - called with all text that is hashed, in order */
   constructor(
@@ -23,6 +25,12 @@ export class Trace {
 
   /** @param what - without a line break */
   add(who: string, what: string): void {
+    this.onAdd(who, what);
+    this.addStep(who, what);
+  }
+
+  /** Like `add`, for routine steps, which would bury everything else in a timeline. */
+  addStep(who: string, what: string): void {
     const line = `${this.#nowUs()} ${who} ${what}\n`;
     this.#lines?.push(line);
     this.#pending += line;

@@ -111,6 +111,7 @@ export class ClientCalls {
       const parts = { batch, values, beginUs, deadlineUs, support, stats: this.#member.stats, span };
       const call = new PendingCall(parts, toResult, this.#mayStayUnhandled, signal);
       const operation = proposer.enqueue(call);
+      call.endCall = this.#member.stats.startCall?.(traceNameOf(this.#runtime, values[0]) ?? "internal command");
       if (signal !== undefined) call.listen((cause) => proposer.abandon(operation, cause));
       this.#member.sendSoon();
       return call.promise;
@@ -282,6 +283,7 @@ export class ClientCalls {
     const { reads } = this.#member;
     const read = new StrongRead(answer, endUs, this.#mayStayUnhandled, signal);
     reads.add(read);
+    read.endCall = this.#member.stats.startCall?.("strong read");
     if (signal !== undefined) {
       read.endListening = whenAborted(signal, (reason) => {
         if (reads.remove(read)) read.fail(reason);

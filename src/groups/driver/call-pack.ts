@@ -3,6 +3,7 @@ import type { ByteWriter } from "../../wire/index.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch } from "../replica/replica.ts";
+import type { EndCall } from "./group-monitor.ts";
 import type { MemberStats } from "./member-stats.ts";
 import { resultOf } from "./pending-call.ts";
 import type { Proposed, Submission } from "./proposer.ts";
@@ -39,6 +40,7 @@ export class CallPack {
   /** The offset at which each call's bytes start, and then the end of the last. The first byte of each is its count of commands: see `writeBatches`. */
   readonly #offsets: number[];
   #appliedCount = 0;
+  #endCalls: EndCall[] | undefined;
 
   /** @param from - where its first call starts */
   constructor(
@@ -63,6 +65,9 @@ export class CallPack {
   add(bytes: Uint8Array, end: number): void {
     this.#bytes = bytes;
     this.#offsets.push(end);
+    if (this.#stats.startCall === undefined) return;
+    this.#endCalls ??= [];
+    this.#endCalls.push(this.#stats.startCall("write"));
   }
 
   /** The timeout starts here, because the application may have blocked for any time between the first call and the last. */
@@ -83,6 +88,7 @@ export class CallPack {
     this.number++;
     this.#stats.onApplied(this.#beginUs);
     this.callers.onApplied(at, { position, result });
+    this.#endCalls?.[at]?.();
     return (this.#offsets[at + 1] as number) - (this.#offsets[at] as number) - 1;
   }
 
@@ -105,6 +111,7 @@ export class CallPack {
     this.#stats.onApplied(this.#beginUs);
     try {
       this.callers.onApplied(at, { position: batch.position, result: resultOf(batch, values) });
+      this.#endCalls?.[at]?.();
     } catch (error) {
       this.#failCall(at, error);
     }
@@ -112,6 +119,7 @@ export class CallPack {
 
   #failCall(at: number, error: unknown): void {
     this.#stats.onFailed(error);
+    this.#endCalls?.[at]?.(error);
     this.callers.onFailed(at, error);
   }
 }

@@ -26,11 +26,18 @@ export interface LeaderChoice {
   transfer(to: MemberId): void;
 }
 
+/** Reports the end of a call, with its error if it failed. */
+export type EndCall = (error?: unknown) => void;
+/** Reports the start of a write or a strong read. */
+export type StartCall = (name: string) => EndCall;
+
 /**
  * Receives the events of a group's members, for the simulator's invariants. The calls are synchronous, and come in the order in which things happen on
  * that member. An implementation must not throw, and must not call the driver.
  */
 export interface GroupMonitor {
+  /** A member is being created. `roleOf` may be called between events, and returns undefined once it has closed. */
+  readonly onMember?: ((peer: PeerId, group: string, roleOf: () => string | undefined) => StartCall) | undefined;
   /** The driver starts, with the content of its store. This is the first call for a store. */
   onStart(source: MonitorSource, hardState: HardState, entries: readonly Entry[], start?: LogStart): void;
   /** This member may vote. `steering` lets a test choose the leader. */

@@ -1,5 +1,6 @@
 import { MosaikError } from "../../env/index.ts";
 import { DurationHistogram } from "../../metrics/index.ts";
+import type { StartCall } from "./group-monitor.ts";
 
 /** A member's measurements, for the metrics of its group. */
 export class MemberStats {
@@ -12,12 +13,15 @@ export class MemberStats {
     ["group-offline", 0],
     ["outcome-unknown", 0],
   ]);
+  /** Defined only while the simulator records a timeline. Unlike a tracing channel, it does not change how calls are sent. */
+  readonly startCall: StartCall | undefined;
   readonly #nowUs: () => number;
   /** The start times of the calls that were applied in this tick. The rest of the array is left over from earlier ticks. */
   readonly #begunUs: number[] = [];
   #appliedCount = 0;
 
-  constructor(nowUs: () => number) {
+  constructor(nowUs: () => number, startCall?: StartCall) {
+    this.startCall = startCall;
     this.#nowUs = nowUs;
     this.calls = new DurationHistogram(nowUs);
     this.turns = new DurationHistogram(nowUs);

@@ -3,6 +3,7 @@ import type { CommandTrace, Span } from "../../tracing/index.ts";
 import type { CommandBatch } from "../log/batch-codec.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/replica.ts";
+import type { EndCall } from "./group-monitor.ts";
 import type { MemberStats } from "./member-stats.ts";
 import type { Submission } from "./proposer.ts";
 
@@ -25,6 +26,7 @@ export class PendingCall<R> implements Submission {
   readonly deadlineUs: number;
   readonly support: Submission["support"];
   readonly ignoresResults: boolean;
+  endCall: EndCall | undefined;
   readonly #beginUs: number;
   readonly #stats: MemberStats;
   readonly #span: Span<CommandTrace> | undefined;
@@ -83,6 +85,7 @@ export class PendingCall<R> implements Submission {
     try {
       const result = this.#resultOf(batch, this.values);
       this.#span?.succeed();
+      this.endCall?.();
       this.#resolve({ position: batch.position, result });
     } catch (cause) {
       this.#rejectCall(cause);
@@ -99,6 +102,7 @@ export class PendingCall<R> implements Submission {
   #rejectCall(cause: unknown): void {
     this.#stats.onFailed(cause);
     this.#span?.fail(cause);
+    this.endCall?.(cause);
     // The application may not await the call, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
     this.#reject(cause);

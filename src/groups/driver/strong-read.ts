@@ -1,4 +1,5 @@
 import type { MosaikError } from "../../env/index.ts";
+import type { EndCall } from "./group-monitor.ts";
 import type { MayStayUnhandled } from "./pending-call.ts";
 import type { ReadWaiter } from "./read-requests.ts";
 
@@ -9,6 +10,7 @@ import type { ReadWaiter } from "./read-requests.ts";
 export class StrongRead<T> implements ReadWaiter {
   readonly promise: Promise<T>;
   readonly deadlineUs: number;
+  endCall: EndCall | undefined;
   readonly #mayStayUnhandled: MayStayUnhandled;
   readonly #signal: AbortSignal | undefined;
   #confirm: () => void = ignore;
@@ -42,6 +44,7 @@ export class StrongRead<T> implements ReadWaiter {
 
   onReady(): void {
     this.endListening();
+    this.endCall?.();
     this.#confirm();
   }
 
@@ -51,6 +54,7 @@ export class StrongRead<T> implements ReadWaiter {
   }
 
   fail(cause: unknown): void {
+    this.endCall?.(cause);
     this.#suppressUnhandledRejection(cause);
     this.#reject(cause);
   }

@@ -145,7 +145,10 @@ export class GroupMember implements OwningMember {
     });
     this.diskSpace = new DiskFullTracker({ scope: this.#scope, onChange: () => this.#update() });
     const nowUs = (): number => env.clock.monotonicUs();
-    this.stats = new MemberStats(nowUs);
+    this.stats = new MemberStats(
+      nowUs,
+      options.probe?.onMember?.(options.selfId, options.name, () => this.#roleText),
+    );
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
     this.proposer = new Proposer(drawKey, nowUs, () => this.offline, options.runtime.mayUseReserve);
     this.reads = new ReadRequests(
@@ -246,6 +249,14 @@ export class GroupMember implements OwningMember {
     const hasWaited = this.#wasOnline || (this.#raftNode?.isOpen === true && this.formation.isLeaderlessForLong);
     if (hasWaited && this.leader === undefined && this.#raftNode?.seesQuorum !== true) return "no-quorum";
     return this.#wasOnline ? "offline" : "joining";
+  }
+
+  get #roleText(): string | undefined {
+    if (this.isClosed) return undefined;
+    if (this.isLeader) return `leader in term ${this.term}`;
+    if (this.state !== "online") return this.state;
+    if (this.#o.isObserver) return "observer";
+    return this.#raftNode?.role === "voter" ? "follower" : "learner";
   }
 
   /** The reason why this member is not online. */

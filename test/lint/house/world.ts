@@ -155,6 +155,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/cli\/serve\//, names: names("node:http node:https node:net") },
   // `STORAGE_CONFORMANCE`, which only a test runner runs.
   { path: /^src\/storage\/conformance(-replacement)?\.ts$/, names: names("node:assert/strict") },
+  // The timeline is written after the run.
+  { path: /^src\/sim\/trace-events\.ts$/, names: names("node:fs node:path") },
   // Stories are scenarios with assertions.
   { path: /^test\/sim\/stories\//, names: names("node:assert/strict") },
 ];

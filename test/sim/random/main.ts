@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import "../stories/all.ts";
+import { writeTraceEvents } from "../../../src/sim/trace-events.ts";
 import { stories } from "../stories/story.ts";
 import { RUN_STYLES } from "./nodes/plan.ts";
 import { ownShare, resultsOfProcesses, type SeedResult, tellResult } from "./processes.ts";
@@ -31,13 +32,14 @@ interface Wanted {
   readonly count: number;
   readonly story: string | undefined;
   readonly trace: string | undefined;
+  readonly traceEvents: string | undefined;
   readonly isJson: boolean;
   readonly isHelp: boolean;
 }
 
 class UsageError extends Error {}
 
-const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--json] [--help]
+const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--trace-events FILE] [--json] [--help]
 
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
@@ -47,6 +49,7 @@ mixed, collections and jobs next to members of the latest release, which needs t
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
 gateway, with remote clients whose requests are lost, delayed and duplicated;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
+--trace-events writes a timeline for Perfetto or Chrome: that of the first run that failed, or else of the last seed.
 --mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
 With --pin it also writes the seed that caught each into the mutation's file.`;
 
@@ -89,14 +92,17 @@ function parse(args: string[]): Wanted {
         seeds: { type: "string", default: "1" },
         story: { type: "string" },
         trace: { type: "string" },
+        "trace-events": { type: "string" },
         json: { type: "boolean", default: false },
         help: { type: "boolean", default: false },
       },
     });
     const { seed, seeds, story, trace, json, help } = values;
     const count = wholeNumber("--seeds", seeds);
+    const traceEvents = values["trace-events"];
+    if (traceEvents === "") throw new UsageError("--trace-events needs the path of a file");
     if (count < 1) throw new UsageError("--seeds must be at least 1");
-    return { base: wholeNumber("--seed", seed), count, story, trace, isJson: json, isHelp: help };
+    return { base: wholeNumber("--seed", seed), count, story, trace, traceEvents, isJson: json, isHelp: help };
   } catch (error) {
     throw error instanceof UsageError ? error : new UsageError(error instanceof Error ? error.message : String(error));
   }
@@ -122,15 +128,18 @@ async function run(wanted: Wanted): Promise<0 | 1> {
   }
   const traces: string[] = [];
   let failed = 0;
+  let timeline: SeedReport["timeline"];
   let seed = wanted.base;
   for await (const { report, wallMs } of wanted.count > 1
     ? resultsOfProcesses(wanted.base, wanted.count)
     : resultsOf(runner, wanted)) {
+    if (failed === 0) timeline = report.timeline;
     if (report.verdict !== "ok") failed++;
     for (const line of report.trace) traces.push(line);
     tell(wanted, seed++, report, wallMs);
   }
   if (wanted.trace !== undefined) writeFileSync(wanted.trace, traces.join(""));
+  if (wanted.traceEvents !== undefined) writeTraceEvents(wanted.traceEvents, timeline ?? []);
   const wallMs = Math.round(performance.now() - startMs);
   if (wanted.isJson) print({ type: "summary", runs: wanted.count, failed, wallMs });
   else process.stdout.write(`${wanted.count} seeds, ${failed} failed, ${(wallMs / 1000).toFixed(1)} s\n`);
@@ -141,7 +150,8 @@ async function run(wanted: Wanted): Promise<0 | 1> {
 async function* resultsOf(runner: SeedRunner, wanted: Wanted, first = 0, step = 1): AsyncGenerator<SeedResult> {
   for (let number = first; number < wanted.count; number += step) {
     const beforeMs = performance.now();
-    const report = await runner(wanted.base + number, wanted.trace !== undefined);
+    const kept = await runner(wanted.base + number, (wanted.trace ?? wanted.traceEvents) !== undefined);
+    const report = wanted.trace === undefined ? { ...kept, trace: [] } : kept;
     yield { report, wallMs: Math.round(performance.now() - beforeMs) };
   }
 }

@@ -5,6 +5,7 @@ import { latestRelease } from "../../compat/builds/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
+import { coreTimelineOf } from "./core-timeline.ts";
 import { runGateway } from "./gateway/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import { runHistories } from "./histories/index.ts";
@@ -40,7 +41,8 @@ export type SeedRunner = (seed: number, keepTrace: boolean) => Promise<SeedRepor
  * node run, where whole nodes talk over byte streams. The last two are a collections run and a history run, on whole nodes as well. Every
  * fifth seed also has a job run, every twentieth an outage of jobs, and every third a scaling run.
  *
- * The faults and operations of the report are those of the node run. The trace is that of all parts, one after the other.
+ * The faults and operations of the report are those of the node run. The trace is that of all parts, one after the other. The timeline is that of
+ * the part that failed, or else of the node run.
  */
 export const runSeed: SeedRunner = async (seed, keepTrace) => {
   const hash = createHash("sha256");
@@ -70,6 +72,7 @@ export const runSeed: SeedRunner = async (seed, keepTrace) => {
     events: parts.reduce((sum, { events }) => sum + events, 0),
     traceHash: hash.digest("hex"),
     trace: parts.flatMap(({ trace }) => trace),
+    timeline: verdict === "ok" ? nodes.timeline : parts.at(-1)?.timeline,
     core: { ...raft.core, gossip: gossip.core },
   };
 };
@@ -145,7 +148,15 @@ function runRaftAlone(seed: number, keepTrace: boolean, hash: Hash): SeedReport 
   const { verdict, message: reason, faults, operations, events, virtualMs } = core;
   const stats = { verdict, events, virtualMs, faults, operations };
   const traceHash = hash.copy().digest("hex");
-  return { ...stats, invariant: core.invariant, reason, traceHash, trace, core: stats };
+  return {
+    ...stats,
+    invariant: core.invariant,
+    reason,
+    traceHash,
+    trace,
+    timeline: coreTimelineOf(trace, reason),
+    core: stats,
+  };
 }
 
 function runGossipAlone(seed: number, keepTrace: boolean, hash: Hash): SeedReport {
@@ -156,7 +167,16 @@ function runGossipAlone(seed: number, keepTrace: boolean, hash: Hash): SeedRepor
   // Each change succeeds, since a peer changes only its own entry.
   const operations = { ok: changes, notApplied: 0, unknown: 0 };
   const traceHash = hash.copy().digest("hex");
-  return { ...stats, operations, invariant, reason, traceHash, trace, core: { ...stats, changes, joined, left } };
+  return {
+    ...stats,
+    operations,
+    invariant,
+    reason,
+    traceHash,
+    trace,
+    timeline: coreTimelineOf(trace, reason),
+    core: { ...stats, changes, joined, left },
+  };
 }
 
 function traceInto(hash: Hash, keepTrace: boolean): { trace: string[]; onLine: (line: string) => void } {
