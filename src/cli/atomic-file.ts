@@ -1,6 +1,5 @@
 import { promises as files, type Stats } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { isSameFile, realFileSystem } from "../storage/index.ts";
 import { EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./cli-failure.ts";
 
@@ -21,6 +20,7 @@ export async function writeWholeFile<T>(
   fill: (write: (bytes: Uint8Array) => Promise<void>) => Promise<T>,
 ): Promise<T> {
   await checkTarget(path);
+  const { realFileSystem } = await import("../storage/file/index.ts");
   const part = `${path}.part`;
   try {
     // A killed process may have left one.
@@ -93,6 +93,7 @@ async function checkOwner(part: string, own: Stats): Promise<void> {
 }
 
 async function isAt(path: string, own: Stats): Promise<boolean> {
+  const { isSameFile } = await import("../storage/file/index.ts");
   const found = await files.stat(path).catch(() => undefined);
   return found !== undefined && isSameFile(found, own);
 }

@@ -20,7 +20,6 @@ export {
   groupsIn,
   hasBegun,
   isNoRoom,
-  isSameFile,
   type OpenFile,
   type OpenMode,
   openDataDirectory,

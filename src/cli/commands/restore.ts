@@ -1,7 +1,6 @@
 import { existsSync, promises as files } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { FoundGroup } from "../../operate/index.ts";
-import { realFileSystem } from "../../storage/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
@@ -145,6 +144,7 @@ async function makeFolder(path: string): Promise<void> {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return;
     throw new CliFailure(EXIT.no, "not-written", `cannot create the directory: ${(error as Error).message}`);
   }
+  const { realFileSystem } = await import("../../storage/file/index.ts");
   await realFileSystem().syncDirectory(dirname(path));
 }
 
