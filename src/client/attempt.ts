@@ -5,7 +5,7 @@ import { check, DELAY_MS, synchronous } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { openDraft, withWrites } from "./draft.ts";
 import { describeFailure } from "./job-failure.ts";
-import { closedError, defined, encode, isTransient, leaseLost } from "./protocol.ts";
+import { closedError, defined, encode, isTransient, leaseLost, mayDiffer } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
 import { ignore, nowMs, retryDelayMs, wait } from "./waits.ts";
 
@@ -261,7 +261,8 @@ export class RemoteAttempt {
         return (await connection.call("write", text, { signal, epoch, timeoutMs: Infinity, isInternal: true })).result;
       } catch (error) {
         const mayHaveApplied = jobSignal && (error as MosaikError).outcome === "unknown";
-        if (mayHaveApplied || !isTransient(error) || epoch !== connection.session.epoch) throw error;
+        if (!jobSignal && mayDiffer(error, failures)) connection.gateways.moveOn(connection.gateways.turn);
+        else if (mayHaveApplied || !isTransient(error) || epoch !== connection.session.epoch) throw error;
       }
       await wait(connection.env, retryDelayMs(connection.env, failures), signal);
     }

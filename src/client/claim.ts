@@ -3,7 +3,7 @@ import { MosaikError, onceAborted } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import type { Answered } from "./lane.ts";
 import { closedError, encode, leaseLost } from "./protocol.ts";
-import { nowMs } from "./waits.ts";
+import { nowMs, within } from "./waits.ts";
 
 /** No client makes this many claims, so a write that names it has no effect. */
 const NO_CLAIM = 2 ** 40;
@@ -65,7 +65,7 @@ export class RemoteClaim {
       this.#session = answer.session;
       session.claims.add(this.#review);
       this.#record(answer);
-      while (this.#leftMs() && !this.#token) await this.#renew(Math.floor(leaseMs / 6));
+      if (this.#leftMs() && !this.#token) await this.#awaitGrant();
       this.#lost.signal.throwIfAborted();
       this.#heartbeat.held.add(leaseMs);
       this.#heartbeat.renewed.add(leaseMs);
@@ -80,6 +80,19 @@ export class RemoteClaim {
     } finally {
       stopListening();
     }
+  }
+
+  /** Only the first of this client's claims to a lock waits at the gateway, or each release would make all of them ask again. */
+  async #awaitGrant(): Promise<void> {
+    const { env, lockWaits } = this.#connection;
+    const [lock, waitMs] = [encode(this.#name, this.#key), Math.floor(this.#leaseMs / 6)];
+    const ahead = Promise.allSettled([lockWaits.get(lock)]);
+    const waiting = (async () => {
+      while (this.#leftMs() && !this.#token)
+        await this.#renew((await within(env, waitMs, this.#ended.signal, ahead)) ? waitMs : 0);
+    })();
+    lockWaits.set(lock, waiting);
+    await waiting.finally(() => lockWaits.get(lock) === waiting && lockWaits.delete(lock));
   }
 
   #openLease(): Lease {

@@ -1,6 +1,7 @@
 import type { Options, Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import type { Gateways } from "./gateways.ts";
+import type { KeyTurns } from "./key-order.ts";
 import { type Answered, CallLane, type CallOptions, type LaneKind } from "./lane.ts";
 import { closedError, notApplied } from "./protocol.ts";
 import { ClientSession } from "./session.ts";
@@ -24,6 +25,11 @@ export class ClientConnection {
   /** The names of this client's collections, and how writes refer to its leases. */
   readonly names = new WeakMap<object, string>();
   readonly leases = new WeakMap<object, () => object>();
+  /** By collection, the updates in flight and the writes behind them. */
+  readonly keyTurns = new Map<string, KeyTurns>();
+  /** By lock, the wait of this client's last queued claim. */
+  readonly lockWaits = new Map<string, Promise<unknown>>();
+  writeRequests = 0;
   lastClaim = 0;
   /** `close` has stopped waiting for the open calls. */
   isAborted = false;
@@ -73,6 +79,7 @@ export class ClientConnection {
   /** The fields of a new request. */
   fields(kind: LaneKind): Options<{ history: string; session: string }> {
     const { history, id, position } = this.session;
+    if (kind === "write") this.writeRequests++;
     return {
       history,
       ...(kind === "write" && this.session.next(this.gateways.skewMs)),

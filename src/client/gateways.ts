@@ -1,7 +1,7 @@
 import { badOption, type ErrorCode, type OneOrMore } from "../env/index.ts";
 import type { CallAnswer, Failure } from "./protocol.ts";
 import type { GatewayClientOptions } from "./types.ts";
-import { type ClientEnv, ignore } from "./waits.ts";
+import { type ClientEnv, ignore, nowMs } from "./waits.ts";
 
 /** The part of `fetch` that a client uses. */
 export type Fetch = (
@@ -28,6 +28,8 @@ export interface GatewayReply {
   readonly mayRetry?: boolean;
 }
 
+/** Workers, locks and watches wait without a limit, so an outage is logged once after this time. */
+const WARN_AFTER_MS = 15_000;
 /** Errors that occur before a connection exists. */
 const NOT_CONNECTED = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|CERT/;
 /** A proxy sends these statuses with its own body. */
@@ -49,6 +51,7 @@ export class Gateways {
   readonly #env: ClientEnv;
   readonly #token: GatewayClientOptions["token"];
   readonly #fetch: Fetch;
+  #warnAtMs: number | undefined;
   #turn: number | undefined;
 
   constructor(env: ClientEnv, url: OneOrMore<string>, token: GatewayClientOptions["token"], send: Fetch) {
@@ -78,6 +81,17 @@ export class Gateways {
 
   /** Never rejects. @param count - the number of calls, or 0 for a watch */
   async post(body: string, count: number, signal: AbortSignal): Promise<GatewayReply> {
+    const reply = await this.#request(body, count, signal);
+    const atMs = nowMs(this.#env);
+    this.#warnAtMs = reply.mayRetry ? (this.#warnAtMs ?? atMs + WARN_AFTER_MS) : undefined;
+    if (atMs >= (this.#warnAtMs ?? Infinity)) {
+      this.#warnAtMs = Infinity;
+      this.#env.warn?.(`requests keep failing, so check the URLs and the servers: ${reply.error?.message}`);
+    }
+    return reply;
+  }
+
+  async #request(body: string, count: number, signal: AbortSignal): Promise<GatewayReply> {
     const url = this.urls[this.turn % this.urls.length] as string;
     // `fetch` must not be called as a method.
     const send = this.#fetch;

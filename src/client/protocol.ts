@@ -56,3 +56,8 @@ export function leaseLost(token: number, cause?: unknown): MosaikError {
 export function isTransient(error: unknown): boolean {
   return MosaikError.is(error, "group-offline", "outcome-unknown", "session-expired", "overloaded", "storage-full");
 }
+
+/** Whether a worker or watch should ask other gateways for a few seconds. During a deploy, some lack a new collection or token. */
+export function mayDiffer(error: unknown, failures: number): boolean {
+  return (error as Failure)?.code === "not-allowed" && failures < 16;
+}

@@ -3,14 +3,12 @@ import { MosaikError } from "../env/index.ts";
 import { check, checkOptions, synchronous, TIMEOUT_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { openDraft, withWrites } from "./draft.ts";
+import { inKeyOrder, RETRY_MS_MIN } from "./key-order.ts";
 import type { CallOptions } from "./lane.ts";
 import { claimOf } from "./methods.ts";
 import { defined, encode, notApplied } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
 import { nowMs, retryDelayMs, wait } from "./waits.ts";
-
-/** A retry gets at least this long, so that the deadline does not turn a conflict into an unknown outcome. */
-const RETRY_MS_MIN = 1_000;
 
 type Run = (on: RemoteOn) => unknown;
 type OnEntry = (position: number) => void;
@@ -30,7 +28,8 @@ export async function transact(
   } = checkOptions(options, { signal: true, timeoutMs: TIMEOUT_MS, lease: true });
   const deadlineMs = nowMs(env) + timeoutMs;
   check("run", run, "function");
-  connection.admit();
+  // An `update` was admitted before it waited for its turn.
+  if (!onEntry) connection.admit();
   connection.count(1);
   try {
     for (let conflicts = 0; conflicts === 0 || nowMs(env) < deadlineMs; ) {
@@ -112,8 +111,13 @@ export function update(
     else view.set(...key, value, { ...lifetime, keepLifetime: true });
     return value;
   };
-  return transact(connection, run, { signal, timeoutMs, lease }, (position) => {
-    if ((ifPosition ?? position) === position) return;
-    throw notApplied("condition-failed", "`ifPosition` did not match", { name: connection.names.get(collection) });
-  });
+  const name = connection.names.get(collection) as string;
+  const onEntry: OnEntry = (position) => {
+    if ((ifPosition ?? position) !== position)
+      throw notApplied("condition-failed", "`ifPosition` did not match", { name });
+  };
+  const deadline = checkOptions({ signal, timeoutMs }, { signal: true, timeoutMs: TIMEOUT_MS });
+  return inKeyOrder(connection, name, key[0], deadline, (leftMs) =>
+    transact(connection, run, { signal, timeoutMs: leftMs, lease }, onEntry),
+  );
 }

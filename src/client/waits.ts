@@ -2,7 +2,10 @@ import type { LeaseEnv } from "../collections/index.ts";
 import { onceAborted, type Random } from "../env/index.ts";
 
 /** The part of `Env` that a client needs. */
-export type ClientEnv = LeaseEnv & { readonly random: Pick<Random, "below" | "bytes"> };
+export type ClientEnv = LeaseEnv & {
+  readonly random: Pick<Random, "below" | "bytes">;
+  readonly warn?: (message: string) => void;
+};
 
 export function ignore(): undefined {}
 

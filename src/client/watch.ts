@@ -3,19 +3,21 @@ import { untagged } from "../typed-json/index.ts";
 import { checkOptions } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import type { HttpResponse } from "./gateways.ts";
-import { defined, encode, errorOf } from "./protocol.ts";
+import { defined, encode, errorOf, mayDiffer } from "./protocol.ts";
 import { type ClientEnv, ignore, retryDelayMs, wait, within } from "./waits.ts";
+import { WatchCursor, type WatchEvent, type WatchFilter } from "./watch-cursor.ts";
 
 /** A gateway sends an empty line every two seconds. */
 const SILENCE_MS = 6_000;
 /** How long this client's writes wait for a new watch to open, so that it sees them. */
 const OPENING_MS = 500;
 
-type Filter = { initial?: boolean; since?: number };
-type Event = { type: string; position: number; isPartial?: true };
-
 /** Connects immediately, but reads only as fast as the application does. The gateway disconnects a reader that falls too far behind. */
-export function watch(connection: ClientConnection, name: string, options: Wait & Filter = {}): Subscription<unknown> {
+export function watch(
+  connection: ClientConnection,
+  name: string,
+  options: Wait & WatchFilter = {},
+): Subscription<unknown> {
   const { signal, ...filter } = checkOptions(options, { signal: true, initial: true, prefix: true, since: true });
   connection.admit();
   const stopped = new AbortController();
@@ -25,12 +27,7 @@ export function watch(connection: ClientConnection, name: string, options: Wait 
   };
   connection.closers.add(close);
   onceAborted(stopped.signal, onceAborted(signal, close));
-  let onOpen!: (value?: undefined) => void;
-  const later = new Promise<undefined>((resolve) => {
-    onOpen = resolve;
-  });
-  connection.call("write", "", { later, timeoutMs: OPENING_MS, signal: stopped.signal }).catch(ignore);
-  const events = follow(connection, name, filter, stopped.signal, onOpen);
+  const events = follow(connection, name, filter, stopped.signal, holdWrites(connection, stopped.signal));
   const first = events.next();
   first.catch(close);
 
@@ -57,18 +54,35 @@ export function watch(connection: ClientConnection, name: string, options: Wait 
   return subscription;
 }
 
+/** Holds back this client's writes until the returned function is called. That returns the position to start from, if a write could not wait. */
+function holdWrites(connection: ClientConnection, signal: AbortSignal): () => number | undefined {
+  const { session, writeRequests } = connection;
+  const { epoch, position } = session;
+  let isLate = false;
+  let onOpen!: (value?: undefined) => void;
+  const later = new Promise<undefined>((resolve) => {
+    onOpen = resolve;
+  });
+  connection.call("write", "", { later, timeoutMs: OPENING_MS, signal }).catch(() => {
+    isLate = true;
+  });
+  return () => {
+    onOpen();
+    if (!isLate || connection.writeRequests === writeRequests) return undefined;
+    return epoch === session.epoch ? position : 0;
+  };
+}
+
 /** Yields the events of one response after another, until the signal aborts. */
 async function* follow(
   connection: ClientConnection,
   name: string,
-  filter: Filter,
+  filter: WatchFilter,
   signal: AbortSignal,
-  onOpen: () => void,
+  onOpen: () => number | undefined,
 ): AsyncGenerator<[event: unknown, isAfterGap: boolean]> {
   const { env, gateways, session } = connection;
-  let lastHistory: string | undefined;
-  /** The length of a list, as far as the events have shown it. */
-  let length: number | undefined;
+  const cursor = new WatchCursor(filter);
   for (let failures = 0; !signal.aborted; await wait(env, retryDelayMs(env, ++failures), signal)) {
     const { turn } = gateways;
     const fields = connection.fields("read");
@@ -79,38 +93,18 @@ async function* follow(
       const { response, error, mayRetry } =
         (await within(env, SILENCE_MS, signal, gateways.post(body, 0, controller.signal))) ?? {};
       if (error?.code === "session-expired") session.adopt(fields.history, undefined);
-      else if (error && !mayRetry) throw errorOf(error);
+      else if (error && !mayRetry && !(cursor.history && mayDiffer(error, failures))) throw errorOf(error);
       if (!response) continue;
-      onOpen();
-      const [kind, history, start, earlier] = ["watch", "history", "position", "earlier-items"].map(
-        (one) => response.headers.get(`mosaik-${one}`) as string,
-      );
-      const position = Number(start);
-      const isNewHistory = history !== (lastHistory ?? history);
-      let isAfterGap = lastHistory !== undefined;
-      lastHistory = history;
+      const header = (field: string): string => response.headers.get(`mosaik-${field}`) as string;
+      const [kind, history, position] = [header("watch"), header("history"), Number(header("position"))];
       session.adopt(fields.history, history);
       session.observe(history, position);
-      if (kind === "entries") {
-        filter.initial = true;
-        if (isAfterGap) yield [{ type: "reset", position }, true];
-      } else if (kind === "list") {
-        filter.since ??= position;
-        if (isNewHistory) {
-          // Positions of the previous history mean nothing in this one.
-          filter.since = length = 0;
-          yield [{ type: "reset", position: 0 }, true];
-          continue;
-        }
-        // A list does not remember its deletions, so only its length shows that some were missed.
-        if (Number(earlier) !== (length ?? Number(earlier))) yield [{ type: "reset", position: filter.since }, true];
-        length = Number(earlier);
-      }
+      let isAfterGap = cursor.history !== undefined;
+      const reset = cursor.start({ kind, history, position, earlierItems: Number(header("earlier-items")) }, onOpen());
+      if (reset === "again") continue;
+      if (reset !== undefined) yield [{ type: "reset", position: reset }, true];
       for await (const event of eventsOf(linesOf(env, response, signal), kind === "list")) {
-        if (kind === "list") {
-          filter.since = event.position;
-          (length as number) += Number(event.type === "insert") - Number(event.type === "delete");
-        }
+        if (kind === "list") cursor.onListEvent(event);
         if (kind !== "value") session.observe(history, event.position);
         yield [event, isAfterGap];
         isAfterGap = false;
@@ -126,10 +120,10 @@ async function* follow(
 }
 
 /** Holds back the items of one write until the last has arrived, because a list cannot resume between them. */
-async function* eventsOf(lines: AsyncIterable<string>, isList: boolean): AsyncGenerator<Event> {
-  const held: Event[] = [];
+async function* eventsOf(lines: AsyncIterable<string>, isList: boolean): AsyncGenerator<WatchEvent> {
+  const held: WatchEvent[] = [];
   for await (const line of lines) {
-    const event = untagged(JSON.parse(line)) as Event;
+    const event = untagged(JSON.parse(line)) as WatchEvent;
     held.push(event);
     if (isList && event.isPartial) delete event.isPartial;
     else yield* held.splice(0);

@@ -9,6 +9,7 @@ export const webEnv: ClientEnv = {
     below: (bound) => Math.floor(Math.random() * bound),
     bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   },
+  warn: (message) => console.warn(`mosaik: ${message}`),
   after(delayMs, callback) {
     // A longer delay would fire immediately.
     const timer = setTimeout(callback, Math.min(Math.ceil(delayMs), 2 ** 31 - 1));

@@ -4,7 +4,7 @@ import { RemoteAttempt, type TakenJob, type WorkerParts } from "./attempt.ts";
 import { check, checkOptions, DELAY_MS, LEASE_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { handleOf } from "./handle.ts";
-import { defined, encode, isTransient, randomName } from "./protocol.ts";
+import { defined, encode, isTransient, mayDiffer, randomName } from "./protocol.ts";
 import { retryDelayMs, wait } from "./waits.ts";
 
 /** How long a `close` whose signal has aborted still waits for the group. */
@@ -80,7 +80,7 @@ class RemoteWorker implements WorkerParts {
   /** Resolves when the worker has stopped, with the error if it could not continue. */
   async run(): Promise<MosaikError | undefined> {
     const { connection, leaseMs, name } = this;
-    const { env, session } = connection;
+    const { env, session, gateways } = connection;
     const { concurrency, attempts } = this.options;
     let [worker, after, failures] = ["", 0, 0];
     while (!this.ended.signal.aborted) {
@@ -114,7 +114,8 @@ class RemoteWorker implements WorkerParts {
         if (!stop) failures = 0;
       } catch (error) {
         if (isLast) break;
-        if (!signal.aborted && !isTransient(error)) this.end(error as MosaikError);
+        if (mayDiffer(error, failures)) gateways.moveOn(gateways.turn);
+        else if (!signal.aborted && !isTransient(error)) this.end(error as MosaikError);
         failures++;
       }
       // A `take` that stops the worker may return without waiting.

@@ -21,6 +21,8 @@ export class WatchStream {
   readonly #timers: { keepAlive?: Timer; grant?: Timer } = {};
   /** It waits for the client to read. */
   #isBlocked = false;
+  /** Until then it may be further behind, or a slow reader would get its initial entries again and again. */
+  #hasCaughtUp = false;
   #isEnded = false;
 
   /** @throws `not-allowed`, `bad-option` */
@@ -82,6 +84,7 @@ export class WatchStream {
       } else if (next === undefined) {
         this.#open.hold(-initialBytes);
         initialBytes = 0;
+        this.#hasCaughtUp = true;
         await this.#watch.untilChanged();
       }
       const pause = this.#o.pacer.pause();
@@ -102,7 +105,8 @@ export class WatchStream {
   #scheduleKeepAlive(): void {
     const { env, group } = this.#o.host;
     this.#timers.keepAlive = env.after(KEEP_ALIVE_MS, () => {
-      if (this.#isBlocked && this.#watch.behindBytes > LIMITS.remoteReplyBytesMax) return this.#end();
+      if (this.#hasCaughtUp && this.#isBlocked && this.#watch.behindBytes > LIMITS.remoteReplyBytesMax)
+        return this.#end();
       if (group.state === "online" && !this.#isBlocked) void this.#open.exchange.write("\n");
       this.#scheduleKeepAlive();
     });

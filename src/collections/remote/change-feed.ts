@@ -4,8 +4,6 @@ import type { Access } from "../member/access-types.ts";
 import type { ItemChange } from "../state/index.ts";
 import { changeBytes } from "../views/entry-change-buffer.ts";
 
-/** One burst may put even a quick reader this far behind. */
-const BURST_BYTES_MAX = 4 * LIMITS.remoteReplyBytesMax;
 const CHECK_EVERY_BYTES = 1_048_576;
 
 /** A place in a feed. The changes before the slowest reader's place are garbage. */
@@ -58,9 +56,8 @@ export class ChangeFeed {
   }
 
   #add(change: ItemChange): void {
-    const [before, after] = [change.before, change.after] as ({ key?: Key; value?: string } | undefined)[];
-    const { key = "", value = "" } = after ?? {};
-    const place = { bytes: this.end.bytes + changeBytes(key, value) + (before?.value?.length ?? 0), next: undefined };
+    const { key = "", value = "" } = (change.after ?? change.before) as { key?: Key; value?: string };
+    const place = { bytes: this.end.bytes + changeBytes(key, value), next: undefined };
     this.end.next = { change, place };
     this.end = place;
     if (this.#waiting.size > 0) {
@@ -69,7 +66,7 @@ export class ChangeFeed {
     }
     if (place.bytes - this.#checkedBytes < CHECK_EVERY_BYTES) return;
     this.#checkedBytes = place.bytes;
-    this.#dropReadersBeyond(BURST_BYTES_MAX);
+    this.#dropReadersBeyond(LIMITS.watchBytesMax);
   }
 
   #dropReadersBeyond(bytes: number): void {

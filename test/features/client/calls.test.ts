@@ -12,6 +12,7 @@ import {
   fromProxy,
   frozen,
   Log,
+  Mode,
   refused,
   replyLost,
   resultOf,
@@ -216,5 +217,18 @@ withClient(
     await rejects(hasty, { code: "group-offline" });
     shop.route = delivered;
     deepEqual([(await patient).result, await stock.get("tea")], [1, 1]);
+  },
+);
+
+withClient(
+  "later writes to a key wait for its `update`, so a client never conflicts with itself",
+  async (client, shop) => {
+    const [stock, mode] = [client.collection(Stock), client.collection(Mode)];
+    let runs = 0;
+    const updates = times(50, () => stock.update("count", (now = 0) => now + Math.sign(++runs)));
+    const pairs = [stock.update("a", () => 1), stock.set("a", 2), stock.update("b", () => 1), stock.delete("b")];
+    await Promise.all([...updates, ...pairs, mode.update(() => "old"), mode.set("new"), client.close()]);
+    deepEqual([Object.fromEntries(shop.group.collection(Stock)), runs], [{ count: 50, a: 2 }, 50]);
+    deepEqual([shop.group.collection(Mode).get(), shop.timers.size], ["new", 0]);
   },
 );

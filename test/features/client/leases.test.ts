@@ -128,3 +128,26 @@ withClient("an idle worker closes soon, even if no gateway is left", async (clie
   shop.route = refused;
   await shop.nodes.within(3_000, worker.close());
 });
+
+withClient("the calls of many waiters for one lock grow linearly", async (client, shop) => {
+  const order: number[] = [];
+  await Promise.all(times(60, (at) => client.collection(Doors).run("front", () => order.push(at))));
+  deepEqual(
+    order,
+    times(60, (at) => at),
+  );
+  ok(shop.requests.flatMap(({ body }) => JSON.parse(body).calls).length <= 4 * 60);
+});
+
+withClient("a worker outlasts one gateway that denies it, and a wrong URL is logged once", async (client, shop) => {
+  shop.next.push(fromProxy(403));
+  shop.route = fromProxy(404);
+  client.collection(Jobs).work(() => "done");
+  await shop.nodes.sleep(40_000);
+  deepEqual(
+    shop.warnings.map((text) => text.slice(-15)),
+    ["HTTP status 404"],
+  );
+  shop.route = delivered;
+  equal(await shop.group.collection(Jobs).run("a"), "done");
+});

@@ -53,6 +53,7 @@ export class Shop {
   /** The routes of the next requests. Later ones take `route`. */
   readonly next: Route[] = [];
   readonly timers = new Set<object>();
+  readonly warnings: string[] = [];
   route = delivered;
   skewMs = 0;
   group!: CollectionGroup;
@@ -96,7 +97,11 @@ export class Shop {
       return (this.next.shift() ?? this.route)(() => this.#gateway?.fetch(url, init) as Promise<Response>, request);
     };
     const urls = ["http://127.0.0.1/a", "http://127.0.0.1/b"];
-    const client = openClient({ clock, after, random: env.random }, urls, { token, fetch: send, ...options });
+    const client = openClient({ clock, after, random: env.random, warn: (text) => this.warnings.push(text) }, urls, {
+      token,
+      fetch: send,
+      ...options,
+    });
     this.#clients.push(client);
     return client;
   }

@@ -1,5 +1,5 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { delivered, Log, Mode, refused, Stock, take, withClient } from "./setup.ts";
+import { delivered, frozen, Log, Mode, refused, Stock, take, withClient } from "./setup.ts";
 
 async function shown(events: AsyncIterable<{ type: string; value?: unknown }>, count: number): Promise<unknown[]> {
   return (await take(events, count)).map(({ type, value }) => value ?? type);
@@ -49,4 +49,19 @@ withClient("a watch ends with the gateway's error, or the reason of its signal",
   controller.abort(new Error("enough"));
   await rejects(reading, /enough/);
   equal(shop.timers.size, 0);
+});
+
+withClient("a watch that opens after its client's next write still yields that write", async (client, shop) => {
+  const [stock, log] = [client.collection(Stock), client.collection(Log)];
+  await log.push("old");
+  shop.next.push(frozen, frozen);
+  const [entries, items] = [stock.watch(), log.watch()];
+  await Promise.all([stock.set("tea", 1), log.push("new")]);
+  deepEqual(
+    [await shown(entries, 2), await shown(items, 2)],
+    [
+      ["reset", 1],
+      ["reset", "new"],
+    ],
+  );
 });

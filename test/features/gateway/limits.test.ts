@@ -88,11 +88,12 @@ scenario("a watcher is closed once it is far behind, but not for its initial ent
   await nodes.sleep(2_000);
   await rejects(stalled.text(), /reset/);
   const slow = await send({ watch: ["orders", { initial: true }] });
+  for (let at = 0; at < 7; at++) await group.collection(Orders).set("0", LARGE);
   await nodes.sleep(20_000);
   const text = slow.text();
   await nodes.sleep(100);
   await close();
-  equal((await text).trim().split(/\n+/).length, 7);
+  equal((await text).trim().split(/\n+/).length, 14);
 });
 
 scenario("`close` ends waits, finishes writes, and sends new requests elsewhere", async (nodes) => {
