@@ -72,8 +72,8 @@ export class ClientConnection {
       lane = new CallLane(this, kind);
       this.#lanes.set(key, lane);
     }
-    const answer = await lane.send(text, options);
-    return { ...answer, result: untagged(answer.result) as R };
+    const { position, result, sent, session } = await lane.send(text, options);
+    return { position, result: untagged(result) as R, sent, session };
   }
 
   /** The fields of a new request. */

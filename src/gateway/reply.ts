@@ -81,6 +81,7 @@ function replyTooLarge(): MosaikError {
 }
 
 export function jsonOf(value: unknown): string {
+  if (value === true) return "true";
   try {
     return JSON.stringify(tagged(value));
   } catch {

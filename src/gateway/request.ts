@@ -25,12 +25,13 @@ const DEPTH_MAX = 4 * LIMITS.valueDepthMax;
 const CODE = { quote: 0x22, comma: 0x2c, backslash: 0x5c, open: 0x7b, close: 0x7d } as const;
 
 /** Estimates the memory that parsing adds, because `[{},{},…]` takes twenty times its length. It also limits the depth. */
-export function parsedBytesOf(body: Uint8Array): number {
+export function parsedBytesOf(raw: Buffer): number {
+  const body = raw.toString("latin1");
   let [bytes, depth] = [0, 0];
   for (let at = 0; at < body.length; at++) {
-    const code = body[at] as number;
+    const code = body.charCodeAt(at);
     if (code === CODE.quote) {
-      for (at++; at < body.length && body[at] !== CODE.quote; at++) if (body[at] === CODE.backslash) at++;
+      at = closingQuoteOf(body, at);
     } else if (code === CODE.comma) bytes += 16;
     // Square brackets differ from braces in this bit.
     else if ((code | 0x20) === CODE.close) depth--;
@@ -40,6 +41,15 @@ export function parsedBytesOf(body: Uint8Array): number {
     }
   }
   return bytes;
+}
+
+function closingQuoteOf(text: string, opening: number): number {
+  for (let at = text.indexOf('"', opening + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let escapes = 0;
+    while (text.charCodeAt(at - escapes - 1) === CODE.backslash) escapes++;
+    if (escapes % 2 === 0) return at;
+  }
+  return text.length;
 }
 
 export function parseRequest(body: Buffer): RemoteRequest {

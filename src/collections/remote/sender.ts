@@ -79,7 +79,7 @@ export class RemoteSender {
 
   /** Renews all locks of a session. */
   async renew(caller: Caller, session: SessionId): Promise<void> {
-    const command = this.#commandOf(caller, session, 0, { operations: NONE });
+    const command = this.#commandMaker(caller, session)(0, { operations: NONE });
     const [verdict] = await this.#window.use({ bytes: ENVELOPE_BYTES, isUrgent: true }, () =>
       this.#execute(caller, [command]),
     );
@@ -139,7 +139,8 @@ export class RemoteSender {
     const host = this.#host;
     const callOf = ({ index }: WriteStep): number => callNumberOf(caller, index);
     for (let steps = all; ; ) {
-      const commands = steps.map((step) => this.#commandOf(caller, session, callOf(step), step.request));
+      const commandOf = this.#commandMaker(caller, session);
+      const commands = steps.map((step) => commandOf(callOf(step), step.request));
       const before = host.group.position;
       const verdicts = await this.#execute(caller, commands);
       const record = this.#recordOf(caller, session);
@@ -192,20 +193,23 @@ export class RemoteSender {
     }
   }
 
-  #commandOf({ notAfterMs }: Caller, { client, hash }: SessionId, call: number, contents: Contents): SessionWrite {
-    const { operations, notes = NONE, failure } = contents;
-    return {
+  #commandMaker(
+    { notAfterMs }: Caller,
+    { client, hash }: SessionId,
+  ): (call: number, contents: Contents) => SessionWrite {
+    const [wallMs, session] = [Math.max(0, Math.floor(this.#host.env.clock.wallMs())), { hash, notAfterMs }];
+    return (call, { operations, notes = NONE, failure }) => ({
       client,
       call,
       settled: call,
       doubtful: NONE,
       first: call,
       isRepeated: false,
-      wallMs: Math.max(0, Math.floor(this.#host.env.clock.wallMs())),
-      session: { hash, notAfterMs },
+      wallMs,
+      session,
       notes: failure === undefined ? notes : [...notes, SCHEMA_REJECTED],
       operations,
-    };
+    });
   }
 
   /** The error of a call whose outcome is not on record. */

@@ -53,6 +53,7 @@ export class CallResults {
   #outcomes: KeptOutcome[] = [];
   /** The index of the first one that is kept. */
   #start = 0;
+  #highest = 0;
   /** Calls that the client has settled without an answer. */
   readonly #doubtful = new Map<number, KeptOutcome>();
   readonly #onGrowth: (bytes: number) => void;
@@ -70,12 +71,17 @@ export class CallResults {
   }
 
   get(call: number): CallOutcome | undefined {
-    const at = this.#calls.indexOf(call, this.#start);
+    if (call > this.#highest) return undefined;
+    // A session looks up each of its calls, whose numbers are nearly always consecutive.
+    const likely = this.#start + Math.max(0, call - (this.#calls[this.#start] ?? call));
+    const at =
+      likely < this.#calls.length && this.#calls[likely] === call ? likely : this.#calls.indexOf(call, this.#start);
     const kept = at < 0 ? this.#doubtful.get(call) : this.#outcomes[at];
     return typeof kept === "number" ? { position: kept, answer: true } : kept;
   }
 
   add(call: number, outcome: KeptOutcome): void {
+    if (call > this.#highest) this.#highest = call;
     this.#calls.push(call);
     this.#outcomes.push(outcome);
     if (typeof outcome !== "number") this.#addBytes(bytesOf(outcome));
