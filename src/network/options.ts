@@ -384,7 +384,7 @@ function checkWorkers({ workers, identity }: NetworkOptions, listen: string): nu
   if (parseAddress(listen)?.port === 0)
     throw badOption(
       "workers",
-      "needs a fixed port in `listen`, such as `127.0.0.1:7000`, where the workers find each other",
+      "needs a fixed port in `listen`, such as `127.0.0.1:7100`, where the workers find each other",
     );
   if (identity !== undefined)
     throw badOption("workers", "cannot be combined with `identity`, because each worker needs its own: use `dataDir`");

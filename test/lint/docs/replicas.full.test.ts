@@ -50,7 +50,7 @@ function onThisHost(program: string): string {
     .replace(/listen: "[^"]+"/, "listen: process.env.MOSAIK_LISTEN")
     .replace(/bootstrap: "[^"]+"/, "bootstrap: process.env.MOSAIK_BOOTSTRAP")
     .replace(/`\$\{host\}:7000`/, "host")
-    .replace(/\.listen\(\d+\)/, '.listen(0, "127.0.0.1")')
+    .replace(/\.listen\(\d+(, "127\.0\.0\.1")?\)/, '.listen(0, "127.0.0.1")')
     .replace(/\.listen\(\{ port: \d+.*?\}\)/, '.listen({ port: 0, host: "127.0.0.1" })')
     .replace("break; // closes the consumer", "") // A producer is ready only while it has a consumer.
     .replaceAll('"/var/lib/shop"', '"."');
@@ -84,7 +84,7 @@ for (const [at, { place, program }] of replicatedExamples().entries()) {
       mkdirSync(cwd);
       const env = {
         ...{ MOSAIK_LISTEN: address, MOSAIK_BOOTSTRAP: addresses.join(), MOSAIK_SECRET: "a secret of this test only" },
-        ...{ PORT: "0", HOST: "127.0.0.1" },
+        ...{ PORT: "0", HOST: "127.0.0.1", MOSAIK_HTTP_TOKEN: "a-token-of-this-test-only" },
         ...{ MOSAIK_LOG: "error", NODE_IDENTITY: String(copy + 1).repeat(64) },
       };
       return spawn(process.execPath, [main], { cwd, env, stdio: ["ignore", "ignore", "inherit", "ipc"] });
