@@ -109,11 +109,13 @@ function stopListening(): void {
 
 /**
  * With `shutdown_with_message`, which Windows needs, pm2 sends a message instead of SIGINT. Another listener may be the application's shutdown, but pm2
- * adds listeners too. So the message then counts as SIGINT only if a node is still open when pm2's timeout approaches.
+ * adds listeners too. One that names the message is the application's, which gets the whole timeout. With any other, the message counts as SIGINT only
+ * if a node is still open when that timeout approaches.
  */
 function onMessage(message: unknown): void {
   if (message !== "shutdown") return;
   process.off("message", onMessage);
+  if (process.listeners("message").some((listener) => /shutdown/i.test(`${listener.name} ${listener}`))) return;
   const timeoutMs = process.listenerCount("message") > 0 ? pm2KillTimeoutMs() : 0;
   const delayMs = Math.max(timeoutMs / 2, timeoutMs - SAFE_TIMEOUT_MS);
   shutdownTimer = realEnv().after(delayMs, () => process.emit("SIGINT", "SIGINT"));

@@ -127,6 +127,19 @@ test("pm2's shutdown message closes a worker and then ends the process", async (
   equal(await killed, true);
 });
 
+test("an application that handles pm2's shutdown message keeps its node while it drains", async (t) => {
+  await using node = await underPm2(1, { listen: await listenOn(3), workers: 1 });
+  const onMessage = (message: unknown): boolean => message === "shutdown";
+  const interrupt = t.mock.fn();
+  process.on("message", onMessage).on("SIGINT", interrupt);
+  t.after(() => process.off("message", onMessage).off("SIGINT", interrupt));
+  process.emit("message", "shutdown", undefined);
+  // Timers fire in order, and the fallback's would be due after half of pm2's default 1,600 ms.
+  await new Promise((resolve) => setTimeout(resolve, 900));
+  equal(interrupt.mock.callCount(), 0);
+  await node.close();
+});
+
 test("a `dataDir` of workers is not opened as a single node's", async () => {
   const [listen, dataDir] = [await listenOn(2), join(folder, "layout")];
   mkdirSync(join(dataDir, "worker-0"), { recursive: true });

@@ -108,7 +108,8 @@ type Listen = (path: string) => Promise<Server>;
 export async function lockDirectory(env: Env, directory: string, listen: Listen = listenAt): Promise<DirectoryLock> {
   const locked = mosaikError(
     "data-dir-locked",
-    "the data directory is in use by another node: stop that node, or choose a different `dataDir`",
+    "the data directory is in use by another node: stop that node, or choose a different `dataDir`. " +
+      "If none is running, a different user such as root may have left files there: change their owner with `chown -R`",
     { details: { path: directory } },
   );
   const holds = new SocketLock({ env, directory, locked, listen });
@@ -321,7 +322,7 @@ async function isAlive(path: string): Promise<boolean> {
     socket.once("error", (cause) => resolve(codeOf(cause) ?? "EIO"));
   });
   if (code === "ENOENT") return false;
-  // A full queue or a missing permission shows that a process listens.
+  // A full queue shows that a process listens, and without permission that cannot be ruled out.
   if (code !== "ECONNREFUSED" || (await isOwnerPaused(path))) return true;
   try {
     unlinkSync(path);

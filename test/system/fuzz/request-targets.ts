@@ -14,7 +14,7 @@ export const requestTargets: readonly FuzzTarget[] = [
     },
     decode(bytes) {
       try {
-        parsedBytesOf(bytes);
+        parsedBytesOf(Buffer.from(bytes));
         return parseRequest(Buffer.from(bytes));
       } catch (error) {
         if (MosaikError.is(error, "bad-option")) return undefined;
