@@ -5,6 +5,7 @@ import { check, DELAY_MS, synchronous } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { openDraft, withWrites } from "./draft.ts";
 import { describeFailure } from "./job-failure.ts";
+import { type WriteTarget, writeInOrder } from "./key-order.ts";
 import { closedError, defined, encode, isTransient, leaseLost, mayDiffer } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
 import { ignore, nowMs, retryDelayMs, wait } from "./waits.ts";
@@ -178,7 +179,7 @@ export class RemoteAttempt {
       if (!write && number < this.#saves) return;
       this.#isFinishing = isFinish;
       try {
-        await this.#send(text, this.#job.signal);
+        await this.#send(text, this.#job.signal, draft.targets);
       } catch (error) {
         // The error may also be about a lock that fences one of the writes.
         if (MosaikError.is(error, "lease-lost") && !text.includes('"lease":{')) this.#cancel();
@@ -253,12 +254,13 @@ export class RemoteAttempt {
   }
 
   /** Waits through outages. @param jobSignal - set for the handler's own calls, which are not repeated if they may have applied */
-  async #send(text: string, jobSignal?: AbortSignal): Promise<unknown> {
+  async #send(text: string, jobSignal?: AbortSignal, targets: readonly WriteTarget[] = []): Promise<unknown> {
     const { connection, ended } = this.#worker;
     const [signal, epoch] = [jobSignal ?? ended.signal, this.#epoch];
     for (let failures = 1; ; failures++) {
       try {
-        return (await connection.call("write", text, { signal, epoch, timeoutMs: Infinity, isInternal: true })).result;
+        return (await writeInOrder(connection, targets, text, { signal, epoch, timeoutMs: Infinity, isInternal: true }))
+          .result;
       } catch (error) {
         const mayHaveApplied = jobSignal && (error as MosaikError).outcome === "unknown";
         if (!jobSignal && mayDiffer(error, failures)) connection.gateways.moveOn(connection.gateways.turn);

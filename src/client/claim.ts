@@ -1,6 +1,7 @@
 import { type Lease, LeaseHeartbeat } from "../collections/index.ts";
 import { MosaikError, onceAborted } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
+import { turnBefore } from "./key-order.ts";
 import type { Answered } from "./lane.ts";
 import { closedError, encode, leaseLost } from "./protocol.ts";
 import { nowMs, within } from "./waits.ts";
@@ -98,6 +99,12 @@ export class RemoteClaim {
   #openLease(): Lease {
     const leftMs = (): number => this.#leftMs();
     const release = async (): Promise<void> => {
+      // A write that the lease fences may still be waiting behind an `update`.
+      const before = turnBefore(
+        this.#connection,
+        Array.from(this.#connection.keyTurns.keys(), (name) => [name]),
+      );
+      if (before) await before.ended;
       leftMs();
       await this.#end();
     };

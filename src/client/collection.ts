@@ -2,7 +2,7 @@ import type { Written } from "../collections/index.ts";
 import { MosaikError } from "../env/index.ts";
 import { isSignal } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
-import { inKeyOrder } from "./key-order.ts";
+import { targetOf, writeInOrder } from "./key-order.ts";
 import type { CallOptions } from "./lane.ts";
 import { lockMethods } from "./locks.ts";
 import { encodeWrite, isAmbiguous, localOptions, publicMethod, READS, WRITES } from "./methods.ts";
@@ -42,16 +42,6 @@ export function openCollection(connection: ClientConnection, name: string): obje
     return isMap ? [encode(name, method, ...input), {}] : encodeLater(input);
   }
 
-  function send(key: unknown, text: string, options: CallOptions): Written<unknown> {
-    const turns = connection.keyTurns.get(name);
-    if (!turns || !(key === undefined || turns.has(key) || turns.has(undefined)))
-      return connection.call("write", text, options);
-    return inKeyOrder(connection, name, key, options, (timeoutMs, pass) => {
-      pass();
-      return connection.call("write", text, { ...options, timeoutMs, isInternal: true });
-    });
-  }
-
   const collection: Record<string, unknown> = {
     ...lockMethods(connection, name),
     watch: watch.bind(undefined, connection, name),
@@ -67,7 +57,11 @@ export function openCollection(connection: ClientConnection, name: string): obje
       // A priority queue's `update` takes no function, and is a plain write.
       const at = method === "update" ? input.findIndex((one) => typeof one === "function") : -1;
       if (at >= 0) return update(connection, collection, input.slice(0, at), ...(input.slice(at) as [() => unknown]));
-      const { position, result } = await send(method === "clear" ? undefined : input[0], ...encodeCall(method, input));
+      const { position, result } = await writeInOrder(
+        connection,
+        [targetOf(name, method, input)],
+        ...encodeCall(method, input),
+      );
       return { position, result };
     });
   }

@@ -29,7 +29,8 @@ export class ClientConnection {
   readonly keyTurns = new Map<string, KeyTurns>();
   /** By lock, the wait of this client's last queued claim. */
   readonly lockWaits = new Map<string, Promise<unknown>>();
-  writeRequests = 0;
+  /** The watches that are opening. Each gets the outcome of every write that starts meanwhile. */
+  readonly writeListeners = new Set<(written: Promise<Answered>) => void>();
   lastClaim = 0;
   /** `close` has stopped waiting for the open calls. */
   isAborted = false;
@@ -72,14 +73,15 @@ export class ClientConnection {
       lane = new CallLane(this, kind);
       this.#lanes.set(key, lane);
     }
-    const { position, result, sent, session } = await lane.send(text, options);
+    const answer = lane.send(text, options);
+    if (kind === "write" && text) for (const listener of this.writeListeners) listener(answer);
+    const { position, result, sent, session } = await answer;
     return { position, result: untagged(result) as R, sent, session };
   }
 
   /** The fields of a new request. */
   fields(kind: LaneKind): Options<{ history: string; session: string }> {
     const { history, id, position } = this.session;
-    if (kind === "write") this.writeRequests++;
     return {
       history,
       ...(kind === "write" && this.session.next(this.gateways.skewMs)),

@@ -1,5 +1,6 @@
 import { badOption, wrongCall } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
+import { targetOf, type WriteTarget } from "./key-order.ts";
 import { encodeWrite, isAmbiguous, localOptions, WRITES } from "./methods.ts";
 import { encode } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
@@ -7,6 +8,7 @@ import type { RemoteOn } from "./types.ts";
 /** Collects the writes of a transaction, or of a job's `save` or `finish`. */
 export interface RemoteDraft {
   readonly on: RemoteOn;
+  readonly targets: readonly WriteTarget[];
   /** Returns the encoded writes. Any later use of `on` throws. */
   end(): readonly string[];
 }
@@ -17,6 +19,7 @@ export function openDraft(
   read?: (name: string, key: unknown[]) => Promise<unknown>,
 ): RemoteDraft {
   const writes: string[] = [];
+  const targets: WriteTarget[] = [];
   const written = new Set<string>();
   let hasEnded = false;
   const checkOpen = (): void => {
@@ -43,6 +46,7 @@ export function openDraft(
         if (deadline?.signal || deadline?.timeoutMs)
           throw wrongCall("options", "pass `signal` and `timeoutMs` to the transaction");
         writes.push(text);
+        targets.push(targetOf(name, method, input));
         written.add(method === "clear" || typeof input[0] === "object" ? encode(name) : encode(name, input[0]));
       };
     }
@@ -50,6 +54,7 @@ export function openDraft(
   };
   return {
     on: on as RemoteOn,
+    targets,
     end() {
       hasEnded = true;
       return writes;

@@ -74,6 +74,10 @@ export class Gateways {
     return this.#turn;
   }
 
+  get isFailing(): boolean {
+    return this.#warnAtMs !== undefined;
+  }
+
   /** Moves to the next URL, once for all the requests that failed in this turn. */
   moveOn(turn: number): void {
     if (turn === this.#turn) this.#turn++;

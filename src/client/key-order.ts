@@ -1,56 +1,95 @@
+// An `update` takes two requests, so later writes to its key wait for it here. They would otherwise overtake it, and updates would conflict with each other.
 import type { Deadline } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
+import type { Answered, CallOptions } from "./lane.ts";
 import { notApplied } from "./protocol.ts";
 import { nowMs, within } from "./waits.ts";
 
 /** A retry gets at least this long, so that the deadline does not turn a conflict into an unknown outcome. */
 export const RETRY_MS_MIN = 1_000;
+/** The key of a cell, whose writes have a value where others have their key. */
+export const CELL = Symbol();
 
+/** What a write changes. Without a key, that is the whole collection. */
+export type WriteTarget = readonly [collection: string, key?: unknown];
 /** In workerd, a write stops with the request that made it, so its turn also ends with time. */
-type Turn = Readonly<{ ended: Promise<void>; endMs: number }>;
-/** By key, the last write that holds up later ones. `undefined` stands for the whole collection. */
+type Turn = Readonly<{ ended: Promise<unknown>; endMs: number }>;
+/** By key, the last write that holds up later ones. */
 export type KeyTurns = Map<unknown, Turn>;
 
-/**
- * An `update` takes two requests, so later writes to its key wait for it here. They would otherwise overtake it, and updates would conflict with each other.
- *
- * @param write - gets the time that is left, and a function that lets the next write start before this one has its result
- */
-export async function inKeyOrder<R>(
+export function targetOf(collection: string, method: string, [key]: readonly unknown[]): WriteTarget {
+  return [collection, method === "clear" ? undefined : key];
+}
+
+/** The writes that are ahead at these targets, as one turn. Undefined if there are none. */
+export function turnBefore({ env, keyTurns }: ClientConnection, targets: readonly WriteTarget[]): Turn | undefined {
+  const startMs = nowMs(env);
+  const ahead = targets
+    .flatMap(([name, key]) => {
+      const turns: KeyTurns = keyTurns.get(name) ?? new Map();
+      return key === undefined ? [...turns.values()] : [key, CELL, undefined].map((one) => turns.get(one));
+    })
+    .filter((turn) => turn && turn.endMs > startMs) as Turn[];
+  if (ahead.length === 0) return undefined;
+  const endMs = Math.max(...ahead.map((turn) => turn.endMs));
+  return { endMs, ended: within(env, endMs - startMs, undefined, Promise.all(ahead.map(({ ended }) => ended))) };
+}
+
+/** Sends a write, after the updates that are ahead of it. */
+export function writeInOrder(
   connection: ClientConnection,
-  name: string,
-  givenKey: unknown,
+  targets: readonly WriteTarget[],
+  text: string,
+  options: CallOptions,
+): Promise<Answered> {
+  const before = connection.keyTurns.size > 0 && turnBefore(connection, targets);
+  if (!before) return connection.call("write", text, options);
+  if (!options.isInternal) connection.admit();
+  return takeTurn(connection, targets, before, options, (timeoutMs, pass) => {
+    pass();
+    return connection.call("write", text, { ...options, timeoutMs, isInternal: true });
+  });
+}
+
+/** @param write - gets the time that is left, and a function that lets the next write start before this one has its result */
+export async function takeTurn<R>(
+  connection: ClientConnection,
+  targets: readonly WriteTarget[],
+  before: Turn | undefined,
   { signal, timeoutMs = connection.timeoutMs }: Deadline,
   write: (timeoutMs: number, pass: () => void) => Promise<R>,
 ): Promise<R> {
-  const { env, keyTurns } = connection;
-  connection.admit();
-  const turns: KeyTurns = keyTurns.get(name) ?? new Map();
-  const key = turns.has(undefined) ? undefined : givenKey;
-  const startMs = nowMs(env);
-  const before = (key === undefined ? [...turns.values()] : [turns.get(key)]).filter(
-    (one) => one && one.endMs > startMs,
-  ) as Turn[];
-  const earlierEndMs = Math.max(startMs, ...before.map(({ endMs }) => endMs));
-  const earlier = within(env, earlierEndMs - startMs, undefined, Promise.all(before.map(({ ended }) => ended))).then(
-    () => true,
-  );
+  const { env, keyTurns, gateways } = connection;
+  const deadlineMs = nowMs(env) + timeoutMs;
   let pass!: () => void;
   const passed = new Promise<void>((resolve) => {
     pass = resolve;
   });
-  const deadlineMs = startMs + timeoutMs;
   // A write that gives up must not let the next one overtake those before it.
-  const ended: Promise<void> = Promise.all([earlier, passed]).then(() => {
-    if (turns.get(key)?.ended === ended && turns.delete(key) && turns.size === 0) keyTurns.delete(name);
-  });
-  if (key === undefined) turns.clear();
-  keyTurns.set(name, turns.set(key, { ended, endMs: Math.max(earlierEndMs, deadlineMs + 2 * RETRY_MS_MIN) }));
+  const ended = Promise.all([before?.ended, passed]);
+  const turn = { ended, endMs: Math.max(before?.endMs ?? 0, deadlineMs + 2 * RETRY_MS_MIN) };
+  for (const [name, givenKey] of targets) {
+    const turns: KeyTurns = keyTurns.get(name) ?? new Map();
+    const key = turns.has(CELL) ? CELL : givenKey;
+    keyTurns.set(name, turns.set(key, turn));
+    void ended.then(() => turns.get(key) === turn && turns.delete(key) && turns.size === 0 && keyTurns.delete(name));
+  }
   connection.count(1);
   try {
-    const isTurn = await within(env, timeoutMs, signal, earlier);
+    const isTurn =
+      !before ||
+      (await within(
+        env,
+        timeoutMs,
+        signal,
+        before.ended.then(() => true),
+      ));
     signal?.throwIfAborted();
-    if (!isTurn) throw notApplied("overloaded", "earlier updates of this key lasted until the timeout");
+    if (!isTurn)
+      throw notApplied(
+        gateways.isFailing ? "group-offline" : "overloaded",
+        "earlier updates of this key lasted until the timeout",
+      );
     return await write(Math.max(Math.min(timeoutMs, RETRY_MS_MIN), Math.floor(deadlineMs - nowMs(env))), pass);
   } finally {
     pass();

@@ -3,7 +3,7 @@ import { MosaikError } from "../env/index.ts";
 import { check, checkOptions, synchronous, TIMEOUT_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { openDraft, withWrites } from "./draft.ts";
-import { inKeyOrder, RETRY_MS_MIN } from "./key-order.ts";
+import { CELL, RETRY_MS_MIN, takeTurn, turnBefore, writeInOrder } from "./key-order.ts";
 import type { CallOptions } from "./lane.ts";
 import { claimOf } from "./methods.ts";
 import { defined, encode, notApplied } from "./protocol.ts";
@@ -78,7 +78,9 @@ async function runOnce(
   });
   const commit = (writes: readonly string[], claim?: object) => {
     const text = withWrites(encode("", "transaction", defined({ checks, lease: claim })), writes);
-    return connection.call(writes.length > 0 || claim ? "write" : "read", text, options());
+    if (writes.length === 0 && !claim) return connection.call("read", text, options());
+    // An `update` already has the turn.
+    return writeInOrder(connection, onEntry ? [] : draft.targets, text, options());
   };
   let result: unknown;
   try {
@@ -117,7 +119,9 @@ export function update(
       throw notApplied("condition-failed", "`ifPosition` did not match", { name });
   };
   const deadline = checkOptions({ signal, timeoutMs }, { signal: true, timeoutMs: TIMEOUT_MS });
-  return inKeyOrder(connection, name, key[0], deadline, (leftMs) =>
+  const targets = [[name, key[0] ?? CELL]] as const;
+  connection.admit();
+  return takeTurn(connection, targets, turnBefore(connection, targets), deadline, (leftMs) =>
     transact(connection, run, { signal, timeoutMs: leftMs, lease }, onEntry),
   );
 }

@@ -3,6 +3,7 @@ import { untagged } from "../typed-json/index.ts";
 import { checkOptions } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import type { HttpResponse } from "./gateways.ts";
+import type { Answered } from "./lane.ts";
 import { defined, encode, errorOf, mayDiffer } from "./protocol.ts";
 import { type ClientEnv, ignore, retryDelayMs, wait, within } from "./waits.ts";
 import { WatchCursor, type WatchEvent, type WatchFilter } from "./watch-cursor.ts";
@@ -55,9 +56,15 @@ export function watch(
 }
 
 /** Holds back this client's writes until the returned function is called. That returns the position to start from, if a write could not wait. */
-function holdWrites(connection: ClientConnection, signal: AbortSignal): () => number | undefined {
-  const { session, writeRequests } = connection;
+function holdWrites(connection: ClientConnection, signal: AbortSignal): () => Promise<number | undefined> {
+  const { env, session, writeListeners } = connection;
   const { epoch, position } = session;
+  let firstWrite: Promise<Answered | undefined> | undefined;
+  const onWrite = (written: Promise<Answered>): void => {
+    firstWrite ??= written.catch(ignore);
+  };
+  writeListeners.add(onWrite);
+  onceAborted(signal, () => writeListeners.delete(onWrite));
   let isLate = false;
   let onOpen!: (value?: undefined) => void;
   const later = new Promise<undefined>((resolve) => {
@@ -66,10 +73,12 @@ function holdWrites(connection: ClientConnection, signal: AbortSignal): () => nu
   connection.call("write", "", { later, timeoutMs: OPENING_MS, signal }).catch(() => {
     isLate = true;
   });
-  return () => {
+  return async () => {
     onOpen();
-    if (!isLate || connection.writeRequests === writeRequests) return undefined;
-    return epoch === session.epoch ? position : 0;
+    if (!writeListeners.delete(onWrite) || !isLate || !firstWrite) return undefined;
+    const first = await within(env, SILENCE_MS, signal, firstWrite);
+    if (epoch !== session.epoch) return 0;
+    return first ? first.position - 1 : position;
   };
 }
 
@@ -79,7 +88,7 @@ async function* follow(
   name: string,
   filter: WatchFilter,
   signal: AbortSignal,
-  onOpen: () => number | undefined,
+  onOpen: () => Promise<number | undefined>,
 ): AsyncGenerator<[event: unknown, isAfterGap: boolean]> {
   const { env, gateways, session } = connection;
   const cursor = new WatchCursor(filter);
@@ -100,7 +109,10 @@ async function* follow(
       session.adopt(fields.history, history);
       session.observe(history, position);
       let isAfterGap = cursor.history !== undefined;
-      const reset = cursor.start({ kind, history, position, earlierItems: Number(header("earlier-items")) }, onOpen());
+      const reset = cursor.start(
+        { kind, history, position, earlierItems: Number(header("earlier-items")) },
+        await onOpen(),
+      );
       if (reset === "again") continue;
       if (reset !== undefined) yield [{ type: "reset", position: reset }, true];
       for await (const event of eventsOf(linesOf(env, response, signal), kind === "list")) {

@@ -232,3 +232,20 @@ withClient(
     deepEqual([shop.group.collection(Mode).get(), shop.timers.size], ["new", 0]);
   },
 );
+
+withClient(
+  "updates of different keys stay concurrent behind a `clear`, and a held write reports an outage",
+  async (client, shop) => {
+    const stock = client.collection(Stock);
+    await Promise.all([
+      stock.update("old", () => 1),
+      stock.clear(),
+      ...times(20, (at) => stock.update(`${at}`, () => 1)),
+    ]);
+    ok(shop.requests.length < 10, `${shop.requests.length} requests`);
+    equal(await stock.size(), 20);
+    shop.route = refused;
+    const calls = [stock.update("a", () => 1), stock.set("a", 2, { timeoutMs: 1_000 })];
+    await Promise.all(calls.map((call) => rejects(call, { code: "group-offline" })));
+  },
+);

@@ -151,3 +151,23 @@ withClient("a worker outlasts one gateway that denies it, and a wrong URL is log
   shop.route = delivered;
   equal(await shop.group.collection(Jobs).run("a"), "done");
 });
+
+withClient(
+  "no release, transaction or `finish` overtakes a write that waits behind an `update`",
+  async (client, shop) => {
+    const stock = client.collection(Stock);
+    const writeTwice = (key: string, options = {}) => [stock.update(key, () => 1), stock.set(key, 2, options)];
+    await Promise.all(await client.collection(Doors).run("front", (lease) => writeTwice("fenced", { lease })));
+    await Promise.all([
+      ...writeTwice("atomic"),
+      client.transaction((on) => on(stock).set("atomic", 3)),
+      stock.increment("atomic"),
+    ]);
+    client
+      .collection(Jobs)
+      .work((job) => Promise.all([...writeTwice("job"), job.finish((on) => on(stock).set("job", 3))]));
+    await shop.group.collection(Jobs).run("a");
+    await client.close();
+    deepEqual(Object.fromEntries(shop.group.collection(Stock)), { fenced: 2, atomic: 4, job: 3 });
+  },
+);

@@ -53,7 +53,7 @@ withClient("a watch ends with the gateway's error, or the reason of its signal",
 
 withClient("a watch that opens after its client's next write still yields that write", async (client, shop) => {
   const [stock, log] = [client.collection(Stock), client.collection(Log)];
-  await log.push("old");
+  await shop.group.collection(Log).push("old");
   shop.next.push(frozen, frozen);
   const [entries, items] = [stock.watch(), log.watch()];
   await Promise.all([stock.set("tea", 1), log.push("new")]);
