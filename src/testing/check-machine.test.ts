@@ -253,3 +253,8 @@ test("a rejection may carry part of the state, and `applyBatch` may change the o
   const machine = defineStateMachine("keys", { create, batchAcrossCalls: true });
   checkMachine(machine, { runs: 60, commands: (random) => Math.floor(random() * 8) });
 });
+
+test("a `snapshot` that returns its state without a list fails the check", () => {
+  const create = () => ({ apply() {}, query() {}, snapshot: () => ({ count: 1 }) as never, restore() {} });
+  throws(() => checkMachine(defineStateMachine("bare", { create }), { commands: () => 1 }), /must return an iterable/);
+});

@@ -131,7 +131,11 @@ export class MachineCopy {
   snapshot(): readonly Uint8Array[] | undefined {
     const { snapshot } = this.#instance;
     if (snapshot === undefined) return undefined;
-    return Array.from(snapshot(this.#runtime.version), (chunk) => encodeMessagePack(chunk, 2, "state").bytes);
+    const chunks = snapshot(this.#runtime.version);
+    // `Array.from` would turn any other object into an empty snapshot.
+    if (!(Symbol.iterator in Object(chunks)))
+      throw new TypeError("`snapshot` must return an iterable of chunks, such as `[state]`");
+    return Array.from(chunks, (chunk) => encodeMessagePack(chunk, 2, "state").bytes);
   }
 
   /** Decodes a snapshot. */
