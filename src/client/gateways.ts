@@ -138,5 +138,5 @@ export class Gateways {
 
 function checkToken(token: unknown): string {
   if (typeof token === "string" && /^[ -~]+$/.test(token)) return token;
-  throw badOption("token", "must be a string of printable ASCII characters");
+  throw badOption("token", token ? "must be a string of printable ASCII characters" : "is empty: is its variable set?");
 }
