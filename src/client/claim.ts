@@ -98,12 +98,15 @@ export class RemoteClaim {
 
   #openLease(): Lease {
     const leftMs = (): number => this.#leftMs();
+    let mayBeHeld = false;
     const release = async (): Promise<void> => {
       // A write that the lease fences may still be waiting behind an `update`.
-      const before = turnBefore(
-        this.#connection,
-        Array.from(this.#connection.keyTurns.keys(), (name) => [name]),
-      );
+      const before =
+        mayBeHeld &&
+        turnBefore(
+          this.#connection,
+          Array.from(this.#connection.keyTurns.keys(), (name) => [name]),
+        );
       if (before) await before.ended;
       leftMs();
       await this.#end();
@@ -120,11 +123,10 @@ export class RemoteClaim {
       release,
       [Symbol.asyncDispose]: release,
     };
-    this.#connection.leases.set(lease, () => ({
-      collection: this.#name,
-      key: this.#key,
-      claim: leftMs() ? this.#number : NO_CLAIM,
-    }));
+    this.#connection.leases.set(lease, (isUpdate) => {
+      mayBeHeld ||= isUpdate || this.#connection.keyTurns.size > 0;
+      return { collection: this.#name, key: this.#key, claim: leftMs() ? this.#number : NO_CLAIM };
+    });
     return lease;
   }
 

@@ -24,7 +24,7 @@ export class ClientConnection {
   readonly closers = new Set<() => unknown>();
   /** The names of this client's collections, and how writes refer to its leases. */
   readonly names = new WeakMap<object, string>();
-  readonly leases = new WeakMap<object, () => object>();
+  readonly leases = new WeakMap<object, (isUpdate?: true) => object>();
   /** By collection, the updates in flight and the writes behind them. */
   readonly keyTurns = new Map<string, KeyTurns>();
   /** By lock, the wait of this client's last queued claim. */

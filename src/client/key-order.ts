@@ -17,8 +17,10 @@ type Turn = Readonly<{ ended: Promise<unknown>; endMs: number }>;
 /** By key, the last write that holds up later ones. */
 export type KeyTurns = Map<unknown, Turn>;
 
-export function targetOf(collection: string, method: string, [key]: readonly unknown[]): WriteTarget {
-  return [collection, method === "clear" ? undefined : key];
+/** Only the writes of a map are ordered by key. The first argument of a list's or a cell's is a value. */
+export function targetOf(collection: string, method: string, input: readonly unknown[]): WriteTarget {
+  const hasKey = method === "set" ? input.length > 1 : ["delete", "increment", "touch"].includes(method);
+  return [collection, hasKey && typeof input[0] !== "object" ? input[0] : undefined];
 }
 
 /** The writes that are ahead at these targets, as one turn. Undefined if there are none. */
@@ -45,7 +47,9 @@ export function writeInOrder(
   const before = connection.keyTurns.size > 0 && turnBefore(connection, targets);
   if (!before) return connection.call("write", text, options);
   if (!options.isInternal) connection.admit();
-  return takeTurn(connection, targets, before, options, (timeoutMs, pass) => {
+  // A transaction's `set` with options may be that of a cell.
+  const held = targets.length > 1 ? targets.map(([name]): WriteTarget => [name]) : targets;
+  return takeTurn(connection, held, before, options, (timeoutMs, pass) => {
     pass();
     return connection.call("write", text, { ...options, timeoutMs, isInternal: true });
   });

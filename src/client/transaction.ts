@@ -119,6 +119,8 @@ export function update(
       throw notApplied("condition-failed", "`ifPosition` did not match", { name });
   };
   const deadline = checkOptions({ signal, timeoutMs }, { signal: true, timeoutMs: TIMEOUT_MS });
+  // Makes the release wait for this update.
+  connection.leases.get(lease as object)?.(true);
   const targets = [[name, key[0] ?? CELL]] as const;
   connection.admit();
   return takeTurn(connection, targets, turnBefore(connection, targets), deadline, (leftMs) =>

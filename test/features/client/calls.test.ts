@@ -249,3 +249,14 @@ withClient(
     await Promise.all(calls.map((call) => rejects(call, { code: "group-offline" })));
   },
 );
+
+withClient("a transaction that waits behind an `update` keeps its place in cells and lists too", async (client) => {
+  const [stock, mode, log] = [client.collection(Stock), client.collection(Mode), client.collection(Log)];
+  await Promise.all([
+    stock.update("a", () => 1),
+    client.transaction((on) => [on(stock).set("a", 2), on(mode).set("old", { ttlMs: 60_000 }), on(log).push("a")]),
+    mode.set("new"),
+    ...["b", "b", "c"].map((item) => log.push(item)),
+  ]);
+  deepEqual([await mode.get(), await log.values()], ["new", ["a", "b", "b", "c"]]);
+});
