@@ -3,8 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { pretendPlatform } from "../../test/support/other-systems.ts";
 import { Identity, Secret } from "../identity/index.ts";
-import { NodeSettings } from "../settings/index.ts";
+import { NodeSettings, ticketSources } from "../settings/index.ts";
 import { optionsFromEnv } from "./from-env.ts";
 import { Network } from "./network.ts";
 
@@ -147,6 +148,33 @@ test("quotes from an environment file get a warning, and are stripped only where
   match(warnings.join("\n"), /BOOTSTRAP has quotes.*ignored.*\n.*RELAY has quotes.*\n.*TAGS has quotes.*part of it/);
   equal(new NodeSettings({ MOSAIK_RELAY: "FALSE" }).relay, false);
   await rejects(optionsFromEnv({}, { MOSAIK_REQUIRE_CLAIMS: '""' }), /must be a JSON object/);
+});
+
+test("quotes around the path of a file are ignored, but an empty path never lifts a rule", async () => {
+  const { options, warnings } = await optionsFromEnv({}, { MOSAIK_SECRET_FILE: `"${saved(SECRET, "my secret")}"` });
+  equal(options.secret, SECRET);
+  match(warnings.join(), /^MOSAIK_SECRET_FILE has quotes.*ignored/);
+  const read = (name: string, text: string) => new NodeSettings({ [name]: text }).given(name)?.text;
+  equal(read("MOSAIK_HTTP_TOKEN_FILE", '"tokens.txt"'), "tokens.txt");
+  equal(read("MOSAIK_TICKET_PROGRAM", `'["get-token", "--peer"]'`), '["get-token", "--peer"]');
+  for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_REQUIRE_KEYS_FILE"])
+    await rejects(optionsFromEnv({}, { [name]: '""' }), { code: "bad-option" });
+});
+
+for (const [platform, expected] of [
+  ["win32", "my data"],
+  ["linux", '"my data"'],
+] as const) {
+  test(`on ${platform}, MOSAIK_DATA_DIR="my data" names the folder ${expected}`, (t) => {
+    pretendPlatform(t, platform);
+    equal(new NodeSettings({ MOSAIK_DATA_DIR: '"my data"' }).optionalDataDir, expected);
+  });
+}
+
+test("a ticket program that cannot start gets advice, even if Node throws the error", async () => {
+  const [source] = await ticketSources(new NodeSettings({ MOSAIK_TICKET_PROGRAM: join(saved(""), "get-token") }));
+  ok(source !== undefined);
+  await rejects(source(Identity.fromSeed(new Uint8Array(32)).peerId), /could not be started \(E\w+\).*without a shell/);
 });
 
 test("`advertise` with a wildcard or port 0 gets a warning", async () => {

@@ -1,5 +1,5 @@
 // Configures the tickets that a node or a command presents and requires. `mosaik/tickets` is loaded only if a variable needs it.
-import { execFile } from "node:child_process";
+import { type ExecFileException, execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
 import { isPem, type PeerId, parseKeyJson, problemWithKeyText, savedText } from "../identity/index.ts";
@@ -202,17 +202,25 @@ function wordsOf(given: Given): readonly string[] {
 }
 
 /** Runs a program with the peer's id as its last argument. What it prints may be a key, so no error quotes it. */
-function printedBy([file = "", ...args]: readonly string[], self: PeerId): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const child = execFile(file, [...args, self], PROGRAM, (error, stdout) => {
-      if (error === null) return resolve(stdout);
-      const { code, killed, signal } = error;
-      const advice = "run it manually with a peer id as its last argument";
-      if (typeof code === "number") reject(new Error(`it exited with code ${code}; ${advice}`));
-      else if (typeof code === "string")
-        reject(new Error(`it could not be started (${code}); note that it is run without a shell`));
-      else reject(new Error(killed ? `it timed out after ${PROGRAM.timeout / 1_000} s` : `it was killed by ${signal}`));
+async function printedBy([file = "", ...args]: readonly string[], self: PeerId): Promise<string> {
+  try {
+    // Node throws most errors of a failed start, and passes only a few to the callback.
+    return await new Promise((resolve, reject) => {
+      const child = execFile(file, [...args, self], PROGRAM, (error, stdout) =>
+        error === null ? resolve(stdout) : reject(error),
+      );
+      child.stdin?.end();
     });
-    child.stdin?.end();
-  });
+  } catch (error) {
+    throw new Error(whyFailed(error as ExecFileException));
+  }
+}
+
+function whyFailed({ code, killed, signal }: ExecFileException): string {
+  if (typeof code === "number")
+    return `it exited with code ${code}; run it manually with a peer id as its last argument`;
+  if (typeof code !== "string")
+    return killed ? `it timed out after ${PROGRAM.timeout / 1_000} s` : `it was killed by ${signal}`;
+  const advice = process.platform === "win32" ? ', so a batch file needs \'["cmd", "/c", "FILE"]\'' : "";
+  return `it could not be started (${code}); note that it is run without a shell${advice}`;
 }

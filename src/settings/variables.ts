@@ -19,8 +19,14 @@ export function isWrongSetting(error: unknown): error is MosaikError<"bad-option
 
 /** `docker run --env-file` and `set` on Windows keep quotes as part of the value. */
 const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
-/** No valid value of these variables has quotes around it. In a name, tag or path they are valid, so there they stay. */
+/** No valid value of these variables has quotes around it. In a name or tag they are valid, so there they stay. */
 const NEVER_QUOTED = /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|KUBERNETES_TICKET|\w+_CLAIMS)$/;
+
+/** True if the value cannot work with its quotes. A data directory may already exist under such a name, except on Windows. */
+function hasInvalidQuotes(variable: string, text: string): boolean {
+  if (variable === "MOSAIK_DATA_DIR") return process.platform === "win32" && text.startsWith('"');
+  return NEVER_QUOTED.test(variable) || (/_(FILE|PROGRAM)$/.test(variable) && !existsSync(text));
+}
 
 /** Reads a switch, which is off if it is missing. @throws `bad-option` */
 export function isOn(given: { readonly name: string; readonly text: string } | undefined): boolean {
@@ -112,9 +118,9 @@ export class NodeSettings {
   #checkQuotes(variable: string, text: string): string {
     // A token is a secret, which has its own rules.
     if (!/^(["']).*\1$/s.test(text) || variable === "MOSAIK_HTTP_TOKEN") return text;
-    const inner = NEVER_QUOTED.test(variable) ? QUOTED.exec(text)?.[2]?.trim() : undefined;
-    // Empty claims stay an error, because a missing rule would admit more peers.
-    const isStripped = inner !== undefined && (inner !== "" || !variable.endsWith("_CLAIMS"));
+    const inner = hasInvalidQuotes(variable, text) ? QUOTED.exec(text)?.[2]?.trim() : undefined;
+    // Empty claims and paths stay an error, because a missing rule or secret would admit more peers.
+    const isStripped = inner !== undefined && (inner !== "" || !/_(CLAIMS|FILE|PROGRAM|DIR)$/.test(variable));
     const effect = isStripped ? "are ignored" : "count as part of it";
     this.warnings.add(
       `${variable} has quotes around its value, which ${effect}; remove them from the environment file`,
@@ -132,7 +138,7 @@ export class NodeSettings {
     const path = this.#variables[`${variable}_FILE`];
     const name = path ? `${variable}_FILE` : variable;
     const inline = this.#variables[variable] || undefined;
-    const text = path ? readSecretFile(name, path) : inline;
+    const text = path ? readSecretFile(name, existsSync(path) ? path : this.#checkQuotes(name, path.trim())) : inline;
     if (text === undefined) return undefined;
     if (inline !== undefined && plainSecret(inline) !== plainSecret(text))
       this.warnings.add(`${variable} is ignored, because ${name} names a different secret; set only one of them`);
@@ -152,7 +158,7 @@ export class NodeSettings {
 function readSecretFile(name: string, path: string): string {
   let text: string;
   try {
-    text = readFileSync(existsSync(path) ? path : path.trim(), "utf8");
+    text = readFileSync(path, "utf8");
   } catch (error) {
     // The error's own message has the path, and the secret may have been given in its place.
     throw wrongSetting(`cannot read ${name} (${(error as NodeJS.ErrnoException).code}): set it to the path of a file`);
