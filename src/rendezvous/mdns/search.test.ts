@@ -379,3 +379,16 @@ for (const [cause, hosts, more, expected] of [
     equal(ada.problem, undefined);
   });
 }
+
+for (const [adapter, hosts, more] of [
+  ["link-local", ["169.254.3.4"], {}],
+  ["IPv6", [], { ipv6Interfaces: () => ["en5"] }],
+] as const) {
+  lanTest(`a node on loopback does not blame an idle ${adapter} adapter if the host has a LAN`, async (lan) => {
+    const interfaces = on("127.0.0.1", "10.0.0.1", ...hosts);
+    const datagrams = { ...lan.faulty(interfaces, () => undefined), ...more };
+    const ada = lan.start("ada", interfaces, { datagrams, announcement: listening("ada", () => ["127.0.0.1:7000"]) });
+    await lan.sleep(5_000);
+    deepEqual([ada.isSettled, ada.problem], [true, undefined]);
+  });
+}

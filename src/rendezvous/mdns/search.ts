@@ -190,7 +190,10 @@ export class MdnsSearch implements Rendezvous {
     const used = [...this.#searches.values()].map(({ via }) => via);
     // Without loopback, `listen` has chosen one interface.
     if (used.some(isLan) || !used.some(({ address }) => isLoopback(address))) return undefined;
-    const linkLocal = this.#interfaces.find((one) => isLan(one) && one.address.startsWith("169.254."))?.address;
+    const lan = this.#interfaces.filter(isLan);
+    // The node has chosen loopback over a working LAN, so idle adapters, which macOS and Windows often have, are not the cause.
+    if (lan.some(({ address }) => !address.startsWith("169.254."))) return undefined;
+    const linkLocal = lan[0]?.address;
     if (linkLocal !== undefined)
       return `its only IPv4 address on the LAN is link-local: check DHCP, set \`listen\` to \`${linkLocal}:0\``;
     const [name] = datagrams.ipv6Interfaces?.() ?? [];
