@@ -1,5 +1,5 @@
 import { createSocket, type Socket } from "node:dgram";
-import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
+import { type NetworkInterfaceInfo, networkInterfaces, platform } from "node:os";
 import { isError } from "../env/index.ts";
 import type { DatagramOptions, DatagramSocket, HostAndPort } from "../transport/index.ts";
 import type { HostDatagrams } from "./types.ts";
@@ -21,7 +21,7 @@ export function udpDatagrams(): HostDatagrams {
   let known: readonly (NetworkInterfaceInfo & { readonly name: string; readonly isVirtual: boolean })[] = [];
   let error: string | undefined;
   return {
-    open,
+    open: async (options) => new UdpSocket(await bindSocket(options), options),
     interfaces() {
       try {
         known = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
@@ -47,11 +47,11 @@ export function udpDatagrams(): HostDatagrams {
   };
 }
 
-async function open({ multicast, onPacket }: DatagramOptions): Promise<DatagramSocket> {
+async function bindSocket({ multicast }: DatagramOptions): Promise<Socket> {
   const socket = createSocket({ type: "udp4", reuseAddr: multicast !== undefined });
   try {
     await new Promise<void>((resolve, reject) => {
-      // Errors after `bind` concern single packets. A settled promise ignores them.
+      // A settled promise ignores the errors after `bind`.
       socket.on("error", reject);
       // Without `exclusive`, the workers of a `node:cluster` would share one socket.
       socket.bind({ port: multicast?.group.port ?? 0, exclusive: true }, resolve);
@@ -66,25 +66,26 @@ async function open({ multicast, onPacket }: DatagramOptions): Promise<DatagramS
     socket.close();
     throw cause;
   }
-  return new UdpSocket(socket, onPacket);
+  return socket;
 }
 
 class UdpSocket implements DatagramSocket {
-  readonly #socket: Socket;
+  readonly #options: DatagramOptions;
+  #socket: Socket;
+  #state: "reading" | "broken" | "replacing" = "reading";
   #sending = 0;
   #onSent: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(socket: Socket, onPacket: DatagramOptions["onPacket"]) {
-    this.#socket = socket;
-    socket.on("message", (bytes, { address, port }) => {
-      if (this.#closing === undefined) onPacket(bytes, { host: address, port });
-    });
+  constructor(socket: Socket, options: DatagramOptions) {
+    this.#options = options;
+    this.#socket = this.#readFrom(socket);
   }
 
   send(bytes: Uint8Array, { host, port }: HostAndPort, onError?: (cause: Error) => void): void {
     // Node throws for port 0, which a sender may claim.
     if (this.#closing !== undefined || this.#sending >= SENDS_MAX || port === 0) return;
+    if (this.#state === "broken") void this.#replaceSocket();
     this.#sending++;
     this.#socket.send(bytes, port, host, (cause) => {
       if (cause) onError?.(cause);
@@ -98,5 +99,24 @@ class UdpSocket implements DatagramSocket {
       if (this.#sending === 0) this.#onSent();
     });
     return this.#closing;
+  }
+
+  #readFrom(socket: Socket): Socket {
+    socket.on("message", (bytes, { address, port }) => {
+      if (this.#closing === undefined) this.#options.onPacket(bytes, { host: address, port });
+    });
+    // On Windows, libuv stops reading permanently after an error. Elsewhere it concerns only one packet.
+    if (platform() === "win32") socket.once("error", () => void this.#replaceSocket());
+    return socket;
+  }
+
+  /** Never rejects. After a failure, the next `send` tries again. */
+  async #replaceSocket(): Promise<void> {
+    this.#state = "replacing";
+    const socket = await bindSocket(this.#options).catch(() => undefined);
+    this.#state = socket === undefined ? "broken" : "reading";
+    if (socket === undefined || this.#closing !== undefined) return void socket?.close();
+    this.#socket.close();
+    this.#socket = this.#readFrom(socket);
   }
 }
