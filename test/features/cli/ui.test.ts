@@ -173,7 +173,8 @@ describe("mosaik ui", () => {
       equal(network.discovery.peers().length, 0);
       const exit = once(child, "exit");
       child.kill("SIGTERM");
-      deepEqual(await exit, [0, null]);
+      // Windows cannot deliver the signal, and terminates the process instead.
+      deepEqual(await exit, process.platform === "win32" ? [null, "SIGTERM"] : [0, null]);
     } finally {
       child.kill("SIGKILL");
       await network.close();
