@@ -1,10 +1,14 @@
 // Generates the API pages with TypeDoc, for every export of package.json.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { Application, Comment, Converter, OptionDefaults, ReflectionFlag, ReflectionKind } from "typedoc";
+import { Application, Comment, Converter, OptionDefaults, ReflectionFlag, ReflectionKind, TypeScript } from "typedoc";
 import { MemberRouter } from "typedoc-plugin-markdown";
 import { read } from "./pages.mjs";
 import { PAGES, ROOT } from "./paths.mjs";
+
+const MAP_READS =
+  "`get(key)`, `has(key)`, `size`, `keys()`, `values()`, `entries()`, `forEach()` and iteration work as on a `Map`. " +
+  "They read local memory, so call [`sync`](CollectionGroup.md#sync) first if they must see the latest writes of other processes.";
 
 /** The source file of each entry point, by the name under which users import it. */
 export function entryPoints() {
@@ -66,6 +70,11 @@ export async function writeApi() {
     else if (symbol !== undefined && reflection.parent.kindOf(ReflectionKind.Module))
       reflection.comment = context.getComment(symbol, reflection.kind);
   });
+  // The compiler forgets the name of `MapEntry<V>` in `MapEntry<V> | undefined`, so take such return types from the source.
+  app.converter.on(Converter.EVENT_CREATE_SIGNATURE, (context, signature, declaration) => {
+    if (declaration?.type?.kind === TypeScript.SyntaxKind.UnionType)
+      signature.type = context.converter.convertType(context.withScope(signature), declaration.type);
+  });
   // The priority puts this before TypeDoc matches `@param options.name` with fields.
   app.converter.on(
     Converter.EVENT_RESOLVE_BEGIN,
@@ -74,9 +83,10 @@ export async function writeApi() {
     },
     1_000,
   );
-  app.converter.on(Converter.EVENT_RESOLVE_END, ({ project }) =>
-    project.getReflectionsByKind(ReflectionKind.Parameter).forEach(listFields),
-  );
+  app.converter.on(Converter.EVENT_RESOLVE_END, ({ project }) => {
+    project.getReflectionsByKind(ReflectionKind.Parameter).forEach(listFields);
+    project.getReflectionsByKind(ReflectionKind.Interface).forEach(listMapReads);
+  });
   app.renderer.defineRouter("site", Router);
   const project = await app.convert();
   if (project !== undefined) app.validate(project);
@@ -105,6 +115,12 @@ function listFields(parameter) {
     parameter.comment ??= new Comment();
     parameter.comment.summary.push({ kind: "text", text: `\n\n- \`${name}\`: ` }, ...comment.summary);
   }
+}
+
+/** TypeDoc omits members that come from the standard library, so the page of a map would not mention `get`. */
+function listMapReads({ extendedTypes, comment }) {
+  if (!extendedTypes?.some(({ name }) => name === "ReadonlyMap")) return;
+  comment.summary.push({ kind: "text", text: `\n\n${MAP_READS}` });
 }
 
 function fieldsIn(type) {

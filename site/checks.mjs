@@ -57,6 +57,8 @@ for (const [query, page] of [
 test("the API pages have parameters, the comments of options, and whole sentences", () => {
   for (const [page, text] of [
     ["interfaces/Queue", "follow(list: ReplicatedList"],
+    ["interfaces/ReplicatedMap", "get(key)"],
+    ["interfaces/ReplicatedMap", "entry(key: K): MapEntry"],
     ["interfaces/Collections", "Default: 64 MiB"],
     ["interfaces/Services", "the maximum number of running calls"],
     ["functions/defineService", "idempotent?"],
