@@ -45,9 +45,17 @@ export function logUnknownOptions(options: unknown, known: readonly string[], po
   for (const field of Object.keys(options)) {
     if (known.includes(field) || Reflect.get(options, field) === undefined) continue;
     policy.checkUnknown?.(field);
-    logIgnoredOption(policy.logger, policy.method, field);
+    const meant = known.find((name) => FOREIGN_NAMES[name]?.includes(field));
+    logIgnoredOption(policy.logger, policy.method, field, meant);
   }
 }
+
+/** What Redis clients and caches call our options. */
+const FOREIGN_NAMES: Readonly<Record<string, readonly string[]>> = {
+  ttlMs: ["EX", "PX", "ex", "px", "ttl", "expiration"],
+  expiresAt: ["EXAT", "PXAT", "exat", "pxat"],
+  ifPosition: ["NX", "XX", "nx", "xx", "condition"],
+};
 
 /** Option names come from the application, so the number and the length of those that are remembered need a bound. */
 const LOGGED_MAX = 256;
@@ -55,15 +63,16 @@ const NAME_LENGTH_MAX = 128;
 /** What has been logged. Each node has a dedicated logger object, so this is per node, and is freed with the node. */
 const LOGGED = new WeakMap<Logger, Set<string>>();
 
-/** Logs that a method ignores an option, once per node. */
-export function logIgnoredOption(logger: Logger, method: string, name: string): void {
+/** Logs that a method ignores an option, once per node. @param meant - the option to use instead */
+export function logIgnoredOption(logger: Logger, method: string, name: string, meant?: string): void {
   if (logger === silentLogger) return;
   const logged = LOGGED.get(logger) ?? new Set<string>();
   const option = name.slice(0, NAME_LENGTH_MAX);
   const id = `${method} ${option}`;
   if (logged.size === LOGGED_MAX || logged.has(id)) return;
   LOGGED.set(logger, logged.add(id));
-  logger.warn({ method, option }, `\`${method}\` ignores the option \`${option}\`: remove it, or check its spelling`);
+  const fix = meant === undefined ? "remove it, or check its spelling" : `use \`${meant}\``;
+  logger.warn({ method, option }, `\`${method}\` ignores the option \`${option}\`: ${fix}`);
 }
 
 function rejectMistakes(options: unknown, known: readonly string[]): void {

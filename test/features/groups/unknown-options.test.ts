@@ -102,6 +102,24 @@ scenario(
 );
 
 scenario(
+  "the warning about an option of Redis names the option to use, if the method has it",
+  async (nodes) => {
+    const stock = (await nodes.start("ada")).collections.join("shop", { expect: 1 }).collection(Stock);
+    await stock.set("tea", 1, { EX: 60, NX: true } as object);
+    await stock.delete("tea", { EX: 60 } as object);
+    deepEqual(
+      nodes.log.map(({ message }) => message).filter((message) => /ignores the option/.test(message)),
+      [
+        "`set` ignores the option `EX`: use `ttlMs`",
+        "`set` ignores the option `NX`: use `ifPosition`",
+        "`delete` ignores the option `EX`: remove it, or check its spelling",
+      ],
+    );
+  },
+  [1],
+);
+
+scenario(
   "collections log an unknown option under their own method, and not the options that they pass on to the group",
   async (nodes) => {
     const shop = (await nodes.start("ada")).collections.join("shop", { expect: 1 });
