@@ -98,7 +98,7 @@ export class Reader implements AsyncDisposable {
   /** Saves a program. Its ports are others, which are free here. */
   async save(file: string, program: string): Promise<void> {
     await build({
-      stdin: { contents: this.#withFreePorts(program), resolveDir: ROOT, sourcefile: file },
+      stdin: { contents: this.#withFreePorts(program), resolveDir: ROOT, sourcefile: file, loader: "ts" },
       outfile: join(this.#folder, file),
       alias: ENTRY_POINTS,
       bundle: true,
