@@ -1,9 +1,8 @@
-import { LinkedList } from "../linked-list.ts";
-
 /** The one event listener of a signal, with all callbacks that wait for its abort. */
 class AbortListener {
   readonly #signal: AbortSignal;
-  readonly #callbacks = new LinkedList<(reason: unknown) => void>();
+  /** By the function that removes it, so that a callback can be added twice. */
+  readonly #callbacks = new Map<() => void, (reason: unknown) => void>();
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
@@ -11,18 +10,20 @@ class AbortListener {
   }
 
   add(callback: (reason: unknown) => void): () => void {
-    const node = this.#callbacks.push(callback);
-    return () => {
-      this.#callbacks.remove(node);
+    const remove = (): void => {
+      this.#callbacks.delete(remove);
       if (this.#callbacks.size === 0) this.#detachFromSignal();
     };
+    this.#callbacks.set(remove, callback);
+    return remove;
   }
 
   /** Called by the signal, which takes this object as its event listener. */
   handleEvent(): void {
     this.#detachFromSignal();
     const causes: unknown[] = [];
-    for (let callback = this.#callbacks.shift(); callback !== undefined; callback = this.#callbacks.shift()) {
+    for (const [remove, callback] of this.#callbacks) {
+      this.#callbacks.delete(remove);
       try {
         callback(this.#signal.reason);
       } catch (cause) {
