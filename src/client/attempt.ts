@@ -8,7 +8,7 @@ import { describeFailure } from "./job-failure.ts";
 import { type WriteTarget, writeInOrder } from "./key-order.ts";
 import { closedError, defined, encode, isTransient, leaseLost, mayDiffer } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
-import { ignore, nowMs, retryDelayMs, wait } from "./waits.ts";
+import { backOff, ignore, nowMs } from "./waits.ts";
 
 /** For this long, a job whose writes do not fit is postponed instead of failed. */
 const FULL_MS_MAX = 600_000;
@@ -266,7 +266,7 @@ export class RemoteAttempt {
         if (!jobSignal && mayDiffer(error, failures)) connection.gateways.moveOn(connection.gateways.turn);
         else if (mayHaveApplied || !isTransient(error) || epoch !== connection.session.epoch) throw error;
       }
-      await wait(connection.env, retryDelayMs(connection.env, failures), signal);
+      await backOff(connection.env, failures, signal);
     }
   }
 

@@ -1,19 +1,26 @@
-import { type Lease, LeaseHeartbeat } from "../collections/index.ts";
+import type { ClockReading, Lease } from "../collections/index.ts";
 import { MosaikError, onceAborted } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { turnBefore } from "./key-order.ts";
 import type { Answered } from "./lane.ts";
+import { leaseLeftMs, msSince } from "./lease-time.ts";
 import { closedError, encode, leaseLost } from "./protocol.ts";
-import { nowMs, within } from "./waits.ts";
+import { ignore, nowMs, wait, within } from "./waits.ts";
 
 /** No client makes this many claims, so a write that names it has no effect. */
 const NO_CLAIM = 2 ** 40;
+/** Renewals per lease period, chosen so that one may fail. */
+const RENEWALS_PER_LEASE = 3;
+/** A renewal that was rejected is tried again after this time. */
+const AGAIN_AFTER_MS = 1_000;
+/** A new lease is renewed immediately if the wait for it has used this share. */
+const FRESH_PART = 0.1;
 
 /** The fencing token, 0 while the claim is queued, or `false` if the group does not have it. */
 type Grant = number | false;
 
 /**
- * A claim to a lock, from request to release. Each has its own heartbeat, because in workerd a shared timer would end with the incoming request
+ * A claim to a lock, from request to release. Each renews itself, because in workerd a shared timer would end with the incoming request
  * that started it. Their renewals still share requests.
  */
 export class RemoteClaim {
@@ -22,13 +29,14 @@ export class RemoteClaim {
   readonly #key: unknown;
   readonly #leaseMs: number;
   readonly #number: number;
-  readonly #heartbeat: LeaseHeartbeat;
   readonly #lost = new AbortController();
   /** Cancels its calls. */
   readonly #ended = new AbortController();
   #isOver = false;
   #session: string | undefined;
   #token = 0;
+  /** When the last confirmed request was first sent. */
+  #confirmed: ClockReading | undefined;
   #released: Promise<void> | undefined;
   #releasingUntilMs = 0;
   #notify!: () => void;
@@ -39,15 +47,6 @@ export class RemoteClaim {
     this.#key = key;
     this.#leaseMs = leaseMs;
     this.#number = ++connection.lastClaim;
-    this.#heartbeat = new LeaseHeartbeat({
-      env: connection.env,
-      renew: () =>
-        this.#renew().then(
-          () => true,
-          () => false,
-        ),
-      onSilent: () => this.#leftMs(),
-    });
     void new Promise<void>((resolve) => {
       this.#notify = resolve;
     }).then(() => this.#leftMs());
@@ -56,8 +55,7 @@ export class RemoteClaim {
   /** @returns undefined if others hold the lock. @throws `lease-lost` if the claim has expired meanwhile */
   async acquire(mayWait: boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<Lease | undefined> {
     const { session, closers } = this.#connection;
-    const leaseMs = this.#leaseMs;
-    const text = this.#encode("acquire", { leaseMs, wait: mayWait });
+    const text = this.#encode("acquire", { leaseMs: this.#leaseMs, wait: mayWait });
     const stopListening = onceAborted(signal, (reason) => this.#end(reason));
     closers.add(this.#close);
     try {
@@ -68,10 +66,7 @@ export class RemoteClaim {
       this.#record(answer);
       if (this.#leftMs() && !this.#token) await this.#awaitGrant();
       this.#lost.signal.throwIfAborted();
-      this.#heartbeat.held.add(leaseMs);
-      this.#heartbeat.renewed.add(leaseMs);
-      // The wait may have used much of the lease.
-      void this.#heartbeat.refresh();
+      void this.#keepRenewed();
       return this.#openLease();
     } catch (error) {
       if (this.#session) this.#leftMs();
@@ -94,6 +89,19 @@ export class RemoteClaim {
     })();
     lockWaits.set(lock, waiting);
     await waiting.finally(() => lockWaits.get(lock) === waiting && lockWaits.delete(lock));
+  }
+
+  /** Runs until the claim ends. No wait outlasts the lease, so its loss is signalled in time. Never rejects. */
+  async #keepRenewed(): Promise<void> {
+    const { env } = this.#connection;
+    const { signal } = this.#ended;
+    const ageMs = (): number => msSince(env, this.#confirmed as ClockReading);
+    const dueInMs = (): number => this.#leaseMs / RENEWALS_PER_LEASE - ageMs();
+    if (ageMs() <= this.#leaseMs * FRESH_PART) await wait(env, dueInMs(), signal);
+    while (this.#leftMs()) {
+      const delayMs = await within(env, this.#safeMs, signal, this.#renew().then(dueInMs, ignore));
+      await wait(env, Math.min(delayMs ?? AGAIN_AFTER_MS, this.#safeMs), signal);
+    }
   }
 
   #openLease(): Lease {
@@ -147,12 +155,15 @@ export class RemoteClaim {
 
   #record({ result, sent }: Answered<Grant>): void {
     if (result === false) return void this.#end(leaseLost(this.#token));
+    // A lost lease stays lost, even if a renewal gets through again.
+    if (this.#token) this.#leftMs();
     this.#token = result;
-    this.#heartbeat.record(sent);
+    this.#confirmed = sent;
   }
 
   get #safeMs(): number {
-    return this.#isOver || this.#session !== this.#connection.session.id ? 0 : this.#heartbeat.leftMs(this.#leaseMs);
+    const { env, session } = this.#connection;
+    return this.#isOver || this.#session !== session.id ? 0 : leaseLeftMs(env, this.#leaseMs, this.#confirmed);
   }
 
   /** Also ends a claim whose time is up. */
@@ -180,7 +191,6 @@ export class RemoteClaim {
     if (!this.#released) {
       this.#isOver = true;
       this.#released = this.#release();
-      this.#heartbeat.stop();
       this.#ended.abort(reason ?? null);
       if (reason !== undefined) this.#lost.abort(reason);
     }

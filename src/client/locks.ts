@@ -5,7 +5,7 @@ import { RemoteClaim } from "./claim.ts";
 import type { ClientConnection } from "./connection.ts";
 import { publicMethod } from "./methods.ts";
 import { leaseLost } from "./protocol.ts";
-import { nowMs, retryDelayMs, wait } from "./waits.ts";
+import { backOff, nowMs } from "./waits.ts";
 
 type LockOptions = Deadline & Options<{ leaseMs: number }>;
 
@@ -31,7 +31,7 @@ export function lockMethods(connection: ClientConnection, name: string): object 
         if (nowMs(env) >= deadlineMs || !MosaikError.is(error, "lease-lost", "outcome-unknown", "session-expired"))
           throw error;
       }
-      await wait(env, retryDelayMs(env, failures), signal);
+      await backOff(env, failures, signal);
     }
   }
 

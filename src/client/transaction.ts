@@ -8,7 +8,7 @@ import type { CallOptions } from "./lane.ts";
 import { claimOf } from "./methods.ts";
 import { defined, encode, notApplied } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
-import { nowMs, retryDelayMs, wait } from "./waits.ts";
+import { backOff, nowMs } from "./waits.ts";
 
 type Run = (on: RemoteOn) => unknown;
 type OnEntry = (position: number) => void;
@@ -49,7 +49,7 @@ export async function transact(
         if (epoch === session.epoch || !MosaikError.is(error, "session-expired") || error.outcome === "unknown")
           throw error;
       }
-      await wait(env, retryDelayMs(env, ++conflicts), signal);
+      await backOff(env, ++conflicts, signal);
     }
     throw notApplied("overloaded", "the transaction had conflicts until it timed out: use `increment` or a lock");
   } finally {

@@ -41,6 +41,11 @@ export async function wait<T>(
   }
 }
 
+/** Waits before the next attempt, or until the signal aborts. */
+export function backOff(env: ClientEnv, failures: number, signal: AbortSignal | undefined): Promise<unknown> {
+  return wait(env, retryDelayMs(env, failures), signal);
+}
+
 /** The promise's result, or `undefined` if the time passes or the signal aborts first. */
 export function within<T>(
   env: ClientEnv,

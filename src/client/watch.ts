@@ -5,7 +5,7 @@ import type { ClientConnection } from "./connection.ts";
 import type { HttpResponse } from "./gateways.ts";
 import type { Answered } from "./lane.ts";
 import { defined, encode, errorOf, mayDiffer } from "./protocol.ts";
-import { type ClientEnv, ignore, retryDelayMs, wait, within } from "./waits.ts";
+import { backOff, type ClientEnv, ignore, within } from "./waits.ts";
 import { WatchCursor, type WatchEvent, type WatchFilter } from "./watch-cursor.ts";
 
 /** A gateway sends an empty line every two seconds. */
@@ -92,7 +92,7 @@ async function* follow(
 ): AsyncGenerator<[event: unknown, isAfterGap: boolean]> {
   const { env, gateways, session } = connection;
   const cursor = new WatchCursor(filter);
-  for (let failures = 0; !signal.aborted; await wait(env, retryDelayMs(env, ++failures), signal)) {
+  for (let failures = 0; !signal.aborted; await backOff(env, ++failures, signal)) {
     const { turn } = gateways;
     const fields = connection.fields("read");
     const body = `{"watch":${encode(name, defined(filter))},${JSON.stringify({ ...fields, timeoutMs: SILENCE_MS }).slice(1)}`;

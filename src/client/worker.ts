@@ -1,11 +1,12 @@
-import { type Job, LeaseHeartbeat, type WorkOptions } from "../collections/index.ts";
-import { type Handle, type MosaikError, onceAborted } from "../env/index.ts";
+import type { ClockReading, Job, WorkOptions } from "../collections/index.ts";
+import { type Handle, type MosaikError, onceAborted, type Timer } from "../env/index.ts";
 import { RemoteAttempt, type TakenJob, type WorkerParts } from "./attempt.ts";
 import { check, checkOptions, DELAY_MS, LEASE_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { handleOf } from "./handle.ts";
+import { leaseLeftMs } from "./lease-time.ts";
 import { defined, encode, isTransient, mayDiffer, randomName } from "./protocol.ts";
-import { retryDelayMs, wait } from "./waits.ts";
+import { backOff, wait } from "./waits.ts";
 
 /** How long a `close` whose signal has aborted still waits for the group. */
 const HAND_BACK_MS = 1_000;
@@ -48,13 +49,15 @@ class RemoteWorker implements WorkerParts {
   readonly ended = new AbortController();
   readonly fullSinceMs = new Map<string, number>();
   readonly #handler: Handler;
-  readonly #heartbeat: LeaseHeartbeat;
   /** The attempts that the group has no final report of. */
   readonly #attempts = new Set<RemoteAttempt>();
   /** A handler may continue after `finish` has freed its slot, so the next job can have to wait here. */
   readonly #waiting: RemoteAttempt[] = [];
   #running = 0;
   #epoch = -1;
+  /** When the last confirmed `take` was sent. */
+  #confirmed: ClockReading | undefined;
+  #expiry: Timer | undefined;
   #isClosing = false;
   #failure: MosaikError | undefined;
   #take: AbortController | undefined;
@@ -65,16 +68,14 @@ class RemoteWorker implements WorkerParts {
     this.options = options;
     this.leaseMs = options.leaseMs ?? 15_000;
     this.#handler = handler;
-    // It only measures the lease, because `take` renews it.
-    this.#heartbeat = new LeaseHeartbeat({
-      env: connection.env,
-      renew: async () => false,
-      onSilent: () => this.#loseJobs(),
-    });
   }
 
   get isHeld(): boolean {
-    return this.#epoch === this.connection.session.epoch && !this.#heartbeat.isOver(this.leaseMs);
+    return this.#epoch === this.connection.session.epoch && this.#leftMs > 0;
+  }
+
+  get #leftMs(): number {
+    return leaseLeftMs(this.connection.env, this.leaseMs, this.#confirmed);
   }
 
   /** Resolves when the worker has stopped, with the error if it could not continue. */
@@ -99,10 +100,9 @@ class RemoteWorker implements WorkerParts {
         const text = encode(name, "take", defined({ worker, after, waitMs, stop, concurrency, attempts, leaseMs }));
         const options = { waitMs, leaseMs, epoch, signal, timeoutMs: isLast ? LEAVE_MS : Infinity, isInternal: true };
         const { result, sent } = await connection.call<{ jobs: TakenJob[]; running: string[] }>("take", text, options);
-        this.#heartbeat.record(sent);
+        this.#record(sent);
         // The reply is too old to prove that the jobs are still this worker's.
         if (!this.isHeld) continue;
-        if (this.#heartbeat.held.ms > leaseMs) this.#heartbeat.held.add(leaseMs);
         for (const job of result.jobs) {
           after = Math.max(after, job.token);
           this.#accept(job);
@@ -119,12 +119,12 @@ class RemoteWorker implements WorkerParts {
         failures++;
       }
       // A `take` that stops the worker may return without waiting.
-      if (failures || stop) await wait(env, retryDelayMs(env, ++failures), signal);
+      if (failures || stop) await backOff(env, ++failures, signal);
     }
     const failure = this.#failure;
     if (failure) console.error(`mosaik: a worker of ${name} has stopped`, failure);
     this.end();
-    this.#heartbeat.stop();
+    this.#expiry?.cancel();
     for (const attempt of this.#attempts) attempt.handBack(failure);
     return failure;
   }
@@ -153,6 +153,14 @@ class RemoteWorker implements WorkerParts {
     this.#take?.abort();
   }
 
+  #record(sent: ClockReading): void {
+    // Lost jobs stay lost, even if a `take` gets through again.
+    if (!this.#leftMs) this.#loseJobs();
+    this.#confirmed = sent;
+    this.#expiry?.cancel();
+    this.#expiry = this.connection.env.after(this.#leftMs, () => this.#loseJobs());
+  }
+
   #accept(job: TakenJob): void {
     const attempt = new RemoteAttempt(this, job);
     this.#attempts.add(attempt);
@@ -178,7 +186,6 @@ class RemoteWorker implements WorkerParts {
   }
 
   #loseJobs(): void {
-    this.#heartbeat.held.remove(this.leaseMs);
     for (const attempt of this.#waiting) attempt.handBack();
     for (const attempt of this.#attempts) attempt.lose();
   }

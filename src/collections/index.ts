@@ -11,7 +11,7 @@ export { CollectionsRegistry } from "./collections.ts";
 export type { SessionNumbers } from "./gateway-monitoring.ts";
 export type { RemoteStats } from "./member/collections-member.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
-export { type ClockReading, type LeaseEnv, LeaseHeartbeat, readClocks } from "./member/lease-heartbeat.ts";
+export { type ClockReading, type LeaseEnv, readClocks } from "./member/lease-heartbeat.ts";
 export { jobEditorOf } from "./queue/job-editor.ts";
 export type { QueueStats } from "./queue/queue-stats.ts";
 export { collectionsMachine } from "./state/index.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { mock } from "node:test";
 import { codeOf, Held, LEASE, soon, summary, times } from "../queues/setup.ts";
-import { Doors, delivered, fromProxy, Jobs, refused, replyLost, resultOf, Stock, withClient } from "./setup.ts";
+import { Doors, delivered, fromProxy, frozen, Jobs, refused, replyLost, resultOf, Stock, withClient } from "./setup.ts";
 
 withClient("the shortest leases survive a frozen gateway, and `close` waits for the job", async (client, shop) => {
   const [jobs, held] = [client.collection(Jobs), new Held<string, unknown>()];
@@ -36,6 +36,42 @@ withClient("a suspended client loses its lease, even if its monotonic clock stoo
   equal(await resultOf(client.collection(Stock).set("n", 1, { lease })), false);
   equal(codeOf(lease.signal.reason), "lease-lost");
   await rejects(shop.connect().collection(Stock).set("n", 1, { lease }), { code: "bad-option" });
+});
+
+withClient("a lock is renewed three times per lease, and again after a rejection", async (client, shop) => {
+  const lease = await client.collection(Doors).acquire("front");
+  await shop.nodes.sleep(16_000);
+  equal(shop.requests.length, 1 + 3);
+  shop.next.push(...times(3, () => fromProxy(401)));
+  await shop.nodes.sleep(30_000);
+  deepEqual([shop.next.length, lease.isHeld], [0, true]);
+});
+
+for (const [name, route] of Object.entries({ frozen, rejecting: fromProxy(401) })) {
+  withClient(`with ${name} gateways, a lock and a job are aborted at 90% of the lease`, async (client, shop) => {
+    const [jobs, held] = [client.collection(Jobs), new Held<string, unknown>()];
+    jobs.work(held.handler);
+    await jobs.add("a");
+    const lease = await client.collection(Doors).acquire("front");
+    await soon(shop.nodes, () => held.all.length === 1);
+    shop.route = (deliver, request) => (request.body.includes('"renew"') ? route : frozen)(deliver, request);
+    const aborted = (): boolean[] => [lease, held.at(0).job].map(({ signal }) => signal.aborted);
+    await shop.nodes.sleep(13_000);
+    deepEqual(aborted(), [false, false]);
+    await shop.nodes.sleep(510);
+    deepEqual(aborted(), [true, true]);
+  });
+}
+
+withClient("a late renewal revives no lock of a suspended client", async (client, shop) => {
+  const lease = await client.collection(Doors).acquire("front");
+  // The renewal is sent after 5 seconds, and confirmed after 14.
+  shop.next.push((deliver) => {
+    shop.skewMs = 9_000;
+    return deliver();
+  });
+  await shop.nodes.sleep(6_000);
+  ok(lease.signal.aborted);
 });
 
 withClient("later writes do not keep a lock alive whose release or grant was lost", async (_client, shop) => {
