@@ -25,7 +25,7 @@ import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 const MANIFEST = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 /** The oldest Node that runs the package. */
 const TARGET = `node${MANIFEST.engines.node.replace(/[^\d.]/g, "")}`;
-const TOOLS = ["esbuild", "preact", "rollup", "rollup-plugin-dts", "typescript"];
+const TOOLS = ["esbuild", "preact", "rollup", "rollup-plugin-dts", "terser", "typescript"];
 /**
  * Modules of Node that are loaded without an `import`, since that would read all their exports: it loads all of WebCrypto, and opens the standard streams. The others
  * are imported, so that a program can replace their functions, as tests and tracing tools do (`syncBuiltinESMExports`).
@@ -59,6 +59,7 @@ if (!isPreparing || !TOOLS.every(isInstalled)) ensureDependencies();
 const { build, transform } = await import("esbuild");
 const { rollup } = await import("rollup");
 const { dts } = await import("rollup-plugin-dts");
+const terser = await import("terser");
 
 const libraries = entryPoints(MANIFEST.exports);
 const programs = entryPoints(MANIFEST.bin ?? {});
@@ -146,7 +147,10 @@ async function writeClient() {
       // Other folders import Node's modules and packages, but only for code that the client does not use.
       external: /^(node:|@)/,
       treeshake: { moduleSideEffects: false, propertyReadSideEffects: false },
-      plugins: [{ name: "esbuild", transform: withoutTypes, renderChunk }],
+      plugins: [
+        { name: "esbuild", transform: withoutTypes, renderChunk },
+        minify && { name: "terser", renderChunk: minifyFurther },
+      ],
     });
     cache = bundle.cache;
     for (const [format, ending] of FORMATS) {
@@ -154,6 +158,18 @@ async function writeClient() {
     }
     await bundle.close();
   }
+}
+
+/** Terser after esbuild compresses about 3% better than either alone. Property names stay, because many of them are public or sent to a gateway. */
+function minifyFurther(code, _chunk, { format }) {
+  return terser.minify(code, {
+    ecma: 2022,
+    module: format === "es",
+    toplevel: true,
+    // An inlined function would be allocated again for each call.
+    compress: { passes: 2, reduce_funcs: false, hoist_funs: true },
+    sourceMap: true,
+  });
 }
 
 /** @param input - paths of sources, by the name of their entry point */

@@ -1,8 +1,8 @@
 import { deepEqual } from "node:assert/strict";
-import { openClient } from "../../../src/client/internal/index.ts";
 import { responseOf, simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { Items, serveOne, TOKEN } from "../gateway/kit.ts";
+import { openTestedClient } from "./built.ts";
 
 for (const [meanwhile, deleted, expected] of [
   ["nothing is deleted", 0, ["a", "b", "c"]],
@@ -31,7 +31,7 @@ for (const [meanwhile, deleted, expected] of [
     };
     await group.collection(Items).push("a");
     await group.collection(Items).splice(1, 0, ["b", "c"]);
-    const client = openClient(nodes.world.env("web"), "http://ada.test", { token: TOKEN, fetch: breakingOnce });
+    const client = openTestedClient(nodes.world.env("web"), "http://ada.test", { token: TOKEN, fetch: breakingOnce });
     const seen = [];
     for await (const event of client.collection(Items).watch({ since: 0 })) {
       seen.push(event.type === "insert" ? event.value : event.type);

@@ -1,5 +1,4 @@
 import type { Client, ClientOptions } from "../../../src/client/index.ts";
-import { openClient } from "../../../src/client/internal/index.ts";
 import {
   type CollectionGroup,
   defineCell,
@@ -13,6 +12,7 @@ import {
 } from "../../../src/index.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import { Counter, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { openTestedClient } from "./built.ts";
 
 export const token = "a-token-for-these-tests";
 export const Stock = defineMap<string, number>("stock");
@@ -97,11 +97,15 @@ export class Shop {
       return (this.next.shift() ?? this.route)(() => this.#gateway?.fetch(url, init) as Promise<Response>, request);
     };
     const urls = ["http://127.0.0.1/a", "http://127.0.0.1/b"];
-    const client = openClient({ clock, after, random: env.random, warn: (text) => this.warnings.push(text) }, urls, {
-      token,
-      fetch: send,
-      ...options,
-    });
+    const client = openTestedClient(
+      { clock, after, random: env.random, warn: (text) => this.warnings.push(text) },
+      urls,
+      {
+        token,
+        fetch: send,
+        ...options,
+      },
+    );
     this.#clients.push(client);
     return client;
   }

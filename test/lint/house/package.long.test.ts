@@ -169,9 +169,10 @@ const packaged = join(folder, "package");
 const project = join(folder, "project");
 let packedFiles: readonly string[] = [];
 
-function run(cwd: string, command: string, args: readonly string[]): SpawnSyncReturns<string> {
+function run(cwd: string, command: string, args: readonly string[], env = process.env): SpawnSyncReturns<string> {
   const done = spawnSync(command, args, {
     cwd,
+    env,
     encoding: "utf8",
     timeout: 120_000,
     shell: process.platform === "win32",
@@ -339,11 +340,17 @@ describe("the package", () => {
     match(readFileSync(join(project, "library.d.mts"), "utf8"), /M: import\("mosaik"\)\.Machine</);
   });
 
-  test("the client is one file, and the portable one imports nothing and stays under 15 KiB gzipped", () => {
+  test("the client is one file, and the portable one imports nothing and stays under 13.5 KiB gzipped", () => {
     const portable = readFileSync(join(packaged, "dist", "client.js"), "utf8");
     equal(portable.match(/\b(import|require|process|Buffer)\b/g), null);
-    ok(gzipSync(portable).length < 15 * 1_024, `${gzipSync(portable).length} bytes`);
+    ok(gzipSync(portable).length < 13.5 * 1_024, `${gzipSync(portable).length} bytes`);
     deepEqual(filesLoadedBy("client-node.js"), ["client-node.js"]);
+  });
+
+  test("the minified client passes the client's scenarios", () => {
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+    const built = { ...env, MOSAIK_CLIENT: join(packaged, "dist", "client.js") };
+    run(ROOT, process.execPath, ["scripts/test.mjs", "test/features/client"], built);
   });
 
   test("a client reaches a gateway in both module formats", () => {
