@@ -97,7 +97,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "`getRange` skips pruned entries, and returns nothing for an inverted range",
+    name: "`getRange` includes both ends, skips pruned entries, and returns nothing for an inverted range",
     run: async (factory) => {
       const store = await withEntries(factory, 6);
       await store.prunePrefix(2);
@@ -389,7 +389,26 @@ export const STORAGE_CONFORMANCE: readonly StorageScenario[] = [
   ...SNAPSHOTS,
   ...LIVES,
   ...SUCCESSOR_SCENARIOS,
-].map(withRuleInErrors);
+].map((scenario) => withRuleInErrors(closingStores(scenario)));
+
+/** Closes the stores that a scenario opened, because their connections and timers would keep the test process alive. */
+function closingStores({ name, run }: StorageScenario): StorageScenario {
+  const runAndClose: StorageScenario["run"] = async (factory) => {
+    const stores: Storage[] = [];
+    const open: StorageFactory["open"] = async (group) => {
+      const store = await factory.open(group);
+      stores.push(store);
+      return store;
+    };
+    try {
+      await run({ isDurable: factory.isDurable, open });
+    } finally {
+      // `close` has its own scenarios, and its error must not hide the result of this one.
+      await Promise.allSettled(stores.map(async (store) => store.close()));
+    }
+  };
+  return { name, run: runAndClose };
+}
 
 /** Adds the rule to a failed assertion. The store's own errors pass through unchanged. */
 function withRuleInErrors({ name, run }: StorageScenario): StorageScenario {
