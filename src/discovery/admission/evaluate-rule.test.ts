@@ -131,3 +131,19 @@ describe("with a slow validator", () => {
     equal(await outcome, "undecided");
   });
 });
+
+it("logs once that a validator returned `true` or a number, because streams do not report rejected peers", async () => {
+  for (const [result, count] of [
+    [true, 1],
+    [NOW + 1, 1],
+    [false, 0],
+  ] as const) {
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) };
+    const ticket = { class: hash("class"), data: Uint8Array.of(1) };
+    const rule = { ticket: { class: ticket.class, validate: () => result as never } };
+    const context = { clock: { wallMs: () => NOW } as Clock, logger };
+    for (let i = 0; i < 2; i++) equal((await evaluate(rule, bareCredentials(ID, [ticket]), context)).type, "refused");
+    equal(warnings.filter((message) => /return a `Date`/.test(message)).length, count);
+  }
+});

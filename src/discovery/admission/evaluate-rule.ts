@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
-import type { Clock, Logger } from "../../env/index.ts";
+import { type Clock, kindOf, type Logger } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { cutText } from "../../wire/index.ts";
 import type { PeerEntry, Ticket } from "../catalog/index.ts";
@@ -48,6 +48,7 @@ const TEXT_BYTES_MAX = 240;
 const WARN_EVERY_MS = 3_600_000;
 /** When each validator's warning was last logged, by the wall clock. */
 const warnedMs = new WeakMap<TicketValidator, number>();
+const withWrongResult = new WeakSet<TicketValidator>();
 
 /** The credentials of a peer that presents only its tickets. */
 export function bareCredentials(id: PeerId, tickets: readonly Ticket[]): Credentials {
@@ -142,7 +143,10 @@ function ask(
   const onEnd = (end: unknown): PeerVerdict => {
     logWarning(validator, context);
     const untilMs = expiryOf(end);
-    if (untilMs === undefined) return refused("a validator returned something other than a date");
+    if (untilMs === undefined) {
+      logWrongResult(validator, end, context);
+      return refused("a validator returned something other than a date");
+    }
     const answer = unlessExpired({ type: "admitted", untilMs, by: [], tickets: [ticket] }, context.clock);
     if (answer.type !== "admitted" || describeTicket === undefined) return answer;
     return { ...answer, by: [describeTicket(validator, shown)] };
@@ -153,6 +157,16 @@ function ask(
   } catch (cause) {
     return onThrow(cause);
   }
+}
+
+/** `false` and `null` are meant to reject the ticket. Any other result is meant to accept it, so the application has a bug. */
+function logWrongResult(validator: TicketValidator, result: unknown, { logger }: EvaluationContext): void {
+  if (result === false || result === null || withWrongResult.has(validator)) return;
+  withWrongResult.add(validator);
+  logger.warn(
+    { returned: kindOf(result) },
+    "a ticket was rejected because of its validator's result. To accept a ticket, return a `Date` or `undefined`",
+  );
 }
 
 function logWarning(validator: TicketValidator, { clock, logger }: EvaluationContext): void {

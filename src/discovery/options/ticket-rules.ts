@@ -181,7 +181,8 @@ export async function issueTicket(source: TicketSource, self: PeerId): Promise<T
 /** @throws `bad-option` */
 function checkTicket(value: unknown, option: string): Ticket {
   const { class: ticketClass, data, expires } = Object(value) as Partial<Record<keyof Ticket, unknown>>;
-  if (!UniqueId.is(ticketClass)) throw badOption(option, "has a ticket whose `class` is not a `UniqueId`");
+  if (!UniqueId.is(ticketClass))
+    throw badOption(option, "has a ticket whose `class` is not a `UniqueId`: write `UniqueId.from(name)`");
   if (!(data instanceof Uint8Array)) throw badOption(option, "has a ticket whose `data` is not a `Uint8Array`");
   if (data.length > LIMITS.ticketBytesMax) {
     throw badOption(option, `has a ticket of more than ${LIMITS.ticketBytesMax} bytes`);
