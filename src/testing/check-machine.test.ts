@@ -258,3 +258,62 @@ test("a `snapshot` that returns its state without a list fails the check", () =>
   const create = () => ({ apply() {}, query() {}, snapshot: () => ({ count: 1 }) as never, restore() {} });
   throws(() => checkMachine(defineStateMachine("bare", { create }), { commands: () => 1 }), /must return an iterable/);
 });
+
+/** A class whose snapshot lacks `#count`. */
+class Tally {
+  #sum = 0;
+  #count = 0;
+
+  apply(by: number): void {
+    this.#sum += by;
+    this.#count++;
+  }
+  query(what: "sum" | "count" | "reset"): number {
+    if (what === "reset") this.#sum = 0;
+    return what === "count" ? this.#count : this.#sum;
+  }
+  snapshot() {
+    return [this.#sum];
+  }
+  restore([sum]: Iterable<unknown>): void {
+    this.#sum = sum as number;
+  }
+}
+const Tallies = defineStateMachine("tally", { create: () => new Tally() });
+
+test("`queries` finds a field that the snapshot omits, even if no command follows the restore", () => {
+  checkMachine(Tallies, { commands: () => 1, queries: () => "sum", runs: 10 });
+  for (const runs of [1, 10]) {
+    throws(
+      () => checkMachine(Tallies, { commands: () => 1, queries: () => "count", runs }),
+      /query 'count' returned different results after a snapshot was restored: result is \d vs\. 0/,
+    );
+  }
+});
+
+test("`queries` finds different effects in a state machine without `snapshot`", () => {
+  const Stamp = defineStateMachine("stamp", {
+    create: () => {
+      let id = "";
+      const apply = (_: "stamp"): void => {
+        id = randomUUID();
+      };
+      return { apply, query: (_: "id") => id };
+    },
+  });
+  throws(
+    () => checkMachine(Stamp, { commands: () => "stamp", queries: () => "id" }),
+    /query 'id' returned different results on two replicas after command 1/,
+  );
+});
+
+test("`queries` finds a query that changes the state, and must be a function", () => {
+  throws(() => checkMachine(Tallies, { commands: () => 1, queries: () => "reset" }), /query 'reset' changed the state/);
+  throws(() => checkMachine(Tallies, { commands: () => 1, queries: "sum" as never }), { code: "bad-option" });
+});
+
+test("a failure names its cause if `create` always returns the same object", () => {
+  const tally = new Tally();
+  const Shared = defineStateMachine("shared", { create: () => tally });
+  throws(() => checkMachine(Shared, { commands: () => 1 }), /`create` returns the same object each time/);
+});

@@ -1,11 +1,12 @@
 import { inspect, isDeepStrictEqual } from "node:util";
-import { badOption, checkFields, type Options, onOtherHost, realEnv, SeededRandom } from "../env/index.ts";
+import { badOption, checkFields, isRejection, type Options, onOtherHost, realEnv, SeededRandom } from "../env/index.ts";
 import {
   type AnyMachine,
   type CommandOf,
   type CommandOutcome,
   copyOf,
   PlainStateBuilder,
+  type QueryOf,
   ResultCountError,
   runtimeOf,
 } from "../groups/index.ts";
@@ -21,6 +22,16 @@ const STEP_MS_MAX = 60_000;
 const BATCH_SIZES_MAX = [2, 8, 64];
 /** Only the first commands are run again, because each batch that throws replays all earlier ones. */
 const BATCHED_RUNS_MAX = 500;
+/** The number of queries that both copies answer right after the restore. */
+const QUERIES_AFTER_RESTORE = 25;
+
+type Generate = (random: () => number) => unknown;
+
+/** A query, and the first copy's result. */
+interface Reading {
+  readonly query: unknown;
+  readonly result: unknown;
+}
 
 /** A command, and its effect on the first copy. */
 interface Step {
@@ -29,6 +40,7 @@ interface Step {
   readonly logged: LoggedCommand;
   readonly result: unknown;
   readonly state: readonly Uint8Array[] | undefined;
+  readonly reading?: Reading | undefined;
 }
 
 /**
@@ -40,6 +52,8 @@ interface Step {
  * of snapshot chunks unless there is a `sync`.
  *
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
+ * @param options.queries - generates a query, which both replicas answer after each command. States are compared by their
+ *   snapshots, so only a query can reveal a field that `snapshot` omits
  * @param options.runs - the number of commands. Default: 500
  * @param options.seed - the same seed produces the same commands. Default: 1
  * @throws an error that names the first command that had different effects on the replicas, threw anything other than
@@ -47,14 +61,18 @@ interface Step {
  */
 export function checkMachine<M extends AnyMachine>(
   machine: M,
-  options: Options<{ runs: number; seed: number }> & { commands(random: () => number): CommandOf<M> },
+  options: Options<{ runs: number; seed: number; queries: (random: () => number) => QueryOf<M> }> & {
+    commands(random: () => number): CommandOf<M>;
+  },
 ): void {
-  checkFields(options, "options", ["runs", "seed", "commands"]);
-  const { runs = RUNS, commands } = options;
+  checkFields(options, "options", ["runs", "seed", "commands", "queries"]);
+  const { runs = RUNS, commands, queries } = options;
   if (!Number.isSafeInteger(runs) || runs < 1)
     throw badOption("runs", `must be a positive integer, got ${inspect(runs)}`);
   if (typeof commands !== "function") throw badOption("commands", "must be a function that returns a random command");
-  new MachineCheck(machine, checkSeed(options.seed), (random) => commands(random)).run(runs);
+  if (queries !== undefined && typeof queries !== "function")
+    throw badOption("queries", "must be a function that returns a random query");
+  new MachineCheck(machine, checkSeed(options.seed), (random) => commands(random), queries).run(runs);
 }
 
 class MachineCheck {
@@ -67,10 +85,13 @@ class MachineCheck {
   readonly #log: LocalLog;
   readonly #first: MachineCopy;
   readonly #second: MachineCopy;
-  readonly #make: (random: () => number) => unknown;
+  readonly #make: Generate;
+  readonly #makeQuery: Generate | undefined;
+  /** A separate generator, so that `queries` does not change the commands of a seed. */
+  readonly #queryRandom: SeededRandom;
   #state: readonly Uint8Array[] | undefined;
 
-  constructor(machine: AnyMachine, seed: number, make: (random: () => number) => unknown) {
+  constructor(machine: AnyMachine, seed: number, make: Generate, makeQuery: Generate | undefined) {
     this.#machine = machine;
     this.#seed = seed;
     this.#random = new SeededRandom(seed, "check-machine");
@@ -78,6 +99,8 @@ class MachineCheck {
     this.#first = onOtherHost("east", () => new MachineCopy(machine));
     this.#second = onOtherHost("west", () => new MachineCopy(machine));
     this.#make = make;
+    this.#makeQuery = makeQuery;
+    this.#queryRandom = new SeededRandom(seed, "check-machine", "queries");
   }
 
   run(runs: number): void {
@@ -165,7 +188,32 @@ class MachineCheck {
         `${this.#describeStep(step)} changed the state before it was rejected`,
       );
     }
-    return step;
+    return { ...step, reading: this.#runRandomQuery() };
+  }
+
+  #runRandomQuery(): Reading | undefined {
+    if (this.#makeQuery === undefined) return undefined;
+    const query = copyOf(this.#makeQuery(() => this.#queryRandom.uint32() / 2 ** 32));
+    const result = this.#answer(this.#first, query);
+    this.#assertSameState(this.#state, this.#first.snapshot(), `query ${oneLine(query)} changed the state`);
+    return { query, result };
+  }
+
+  #replayQuery(reading: Reading | undefined, when: string): void {
+    if (reading === undefined) return;
+    const result = this.#answer(this.#second, reading.query);
+    if (isDeepStrictEqual(reading.result, result)) return;
+    const difference = differenceOf("result", reading.result, result);
+    throw this.#errorWithSeed(`query ${oneLine(reading.query)} returned different results ${when}: ${difference}`);
+  }
+
+  #answer(copy: MachineCopy, query: unknown): unknown {
+    try {
+      return copy.query(copyOf(query));
+    } catch (cause) {
+      if (isRejection(cause)) return resultOf({ type: "rejected", rejection: cause });
+      throw this.#errorWithSeed(`query ${oneLine(query)} threw ${inspect(cause)}`, cause);
+    }
   }
 
   #replayOnSecondCopy(step: Step): void {
@@ -184,6 +232,7 @@ class MachineCheck {
       this.#second.snapshot(),
       `${this.#describeStep(step)} had different effects on two replicas`,
     );
+    this.#replayQuery(step.reading, `on two replicas after command ${step.number}`);
   }
 
   #checkSnapshotRestore(number: number): void {
@@ -191,6 +240,8 @@ class MachineCheck {
     this.#second.restart();
     const what = `a snapshot after command ${number} does not restore the original state`;
     this.#assertSameState(before, this.#second.snapshot(), what);
+    for (let i = 0; i < QUERIES_AFTER_RESTORE; i++)
+      this.#replayQuery(this.#runRandomQuery(), "after a snapshot was restored");
   }
 
   #assertSameState(
@@ -208,7 +259,7 @@ class MachineCheck {
   }
 
   #describeStep({ number, command }: Step): string {
-    return `command ${number}, ${inspect(command, { depth: 4, breakLength: Number.POSITIVE_INFINITY }).slice(0, 500)},`;
+    return `command ${number}, ${oneLine(command)},`;
   }
 
   #stepError(step: Step, what: string, cause?: unknown): Error {
@@ -216,8 +267,21 @@ class MachineCheck {
   }
 
   #errorWithSeed(message: string, cause?: unknown): Error {
-    return new Error(`state machine \`${this.#machine.name}\`, seed ${this.#seed}: ${message}`, { cause });
+    const hint = sharingHint(this.#machine);
+    return new Error(`state machine \`${this.#machine.name}\`, seed ${this.#seed}: ${message}${hint}`, { cause });
   }
+}
+
+/** Replicas that share one object differ in ways that do not point to the cause. Sharing is harmless without state, so it only explains a failure. */
+function sharingHint(machine: AnyMachine): string {
+  const state: unknown = machine.state();
+  if (typeof state !== "object" || state === null || state !== machine.state()) return "";
+  const option = "~stateMachine" in machine ? "create" : "state";
+  return `. \`${option}\` returns the same object each time, but must return a new one`;
+}
+
+function oneLine(value: unknown): string {
+  return inspect(value, { depth: 4, breakLength: Number.POSITIVE_INFINITY }).slice(0, 500);
 }
 
 /** Puts commands in one log entry with one time, as `executeMany` does. */
