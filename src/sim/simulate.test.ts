@@ -132,3 +132,32 @@ test("a command that throws is no violation of linearizability", async () => {
   };
   await simulate(scenario, { seeds: 1 });
 });
+
+test("`group` passes `leadership` and `tuning` to its members, also after a restart", async () => {
+  const scenario: Scenario = async (sim) => {
+    const { ada, bob, cyd, dan } = await sim.group(Counter, ["ada", "bob", "cyd", "dan"], {
+      leadership: { bob: "never", cyd: "never", dan: "observer" },
+      tuning: { snapshotEveryEntries: 10 },
+    });
+    ok(ada.group.isLeader);
+    bob.crash();
+    for (let i = 0; i < 100; i++) await dan.group.execute({ add: 1 });
+    await bob.restart();
+    equal((await bob.group.query("value")).result, 100);
+    equal(bob.network.inspect().groups[0]?.snapshots.fetched, 1);
+    ada.crash();
+    await sim.sleep(10_000);
+    deepEqual([bob.group.isLeader, cyd.group.isLeader, dan.group.isLeader], [false, false, false]);
+  };
+  await simulate(scenario, { seeds: 1 });
+});
+
+test("`group` starts more members than a group has voters", () =>
+  simulate(async (sim) => void (await sim.group(Counter, [..."abcdef"])), { seeds: 1 }));
+
+test("`group` rejects an unknown option or member", async () => {
+  for (const options of [{ storage: "memory" }, { leadership: { eve: "never" } }, { leadership: "never" }]) {
+    const scenario: Scenario = async (sim) => void (await sim.group(Counter, ["ada"], options as never));
+    await rejects(simulate(scenario, { seeds: 1 }), /bad-option/);
+  }
+});

@@ -1,5 +1,5 @@
-import { badOption, kindOf, type OneOrMore, type Options, replaySeed } from "../env/index.ts";
-import type { AnyMachine, Group } from "../groups/index.ts";
+import { badOption, checkFields, kindOf, LIMITS, type OneOrMore, type Options, replaySeed } from "../env/index.ts";
+import type { AnyMachine, Group, LeadershipPreference, OpenOptions } from "../groups/index.ts";
 import type { Network, NetworkOptions } from "../network/index.ts";
 import { beginFaults, checkFaults, type Faults } from "./background-faults.ts";
 import { HistoryChecker } from "./history-checker.ts";
@@ -29,10 +29,19 @@ export interface SimMember<M extends AnyMachine> extends SimNode {
 export interface Sim {
   /** Starts a node that knows the addresses of all nodes started before it. */
   node(name: string, options?: NetworkOptions): Promise<SimNode>;
-  /** Starts nodes with these names, in one group. Resolves when all are online. */
+  /**
+   * Starts nodes with these names, in one group. Resolves when all are online. A node that `node` has already started keeps its options.
+   *
+   * @param options.leadership - each member's preference, by name. Default: `"normal"`
+   * @param options.tuning - applies to all members
+   */
   group<M extends AnyMachine, const Name extends string>(
     machine: M,
     names: readonly Name[],
+    options?: Options<{
+      leadership: Partial<Record<NoInfer<Name>, LeadershipPreference>>;
+      tuning: OpenOptions["tuning"];
+    }>,
   ): Promise<Record<Name, SimMember<M>>>;
   /** Makes this member the leader, by an election or a leadership transfer. Rejects if that takes more than 20 virtual seconds. */
   // biome-ignore lint/suspicious/noExplicitAny: a member of any state machine
@@ -173,13 +182,18 @@ export class Director implements Sim {
   async group<M extends AnyMachine, const Name extends string>(
     machine: M,
     names: readonly Name[],
+    options: Options<{ leadership: Partial<Record<Name, LeadershipPreference>>; tuning: OpenOptions["tuning"] }> = {},
   ): Promise<Record<Name, SimMember<M>>> {
+    checkFields(options, "options", ["leadership", "tuning"]);
+    checkFields(options.leadership ?? {}, "leadership", names);
+    const { leadership, tuning } = options;
+    const expect = Math.min(names.filter((name) => leadership?.[name] !== "observer").length, LIMITS.expectMax);
     const witness = new HistoryChecker(this.simulation, machine);
     this.#witnesses.push(witness);
     const members = {} as Record<Name, SimMember<M>>;
     for (const name of names) {
       const node = await this.simulation.addNode(name);
-      node.join(machine.name, { machine, expect: names.length });
+      node.join(machine.name, { machine, expect, leadership: leadership?.[name], tuning });
       const member = new Member<M>(node, machine.name, witness);
       this.#members.set(member, node);
       members[name] = member;
