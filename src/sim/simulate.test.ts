@@ -144,7 +144,8 @@ test("`group` passes `leadership` and `tuning` to its members, also after a rest
     for (let i = 0; i < 100; i++) await dan.group.execute({ add: 1 });
     await bob.restart();
     equal((await bob.group.query("value")).result, 100);
-    equal(bob.network.inspect().groups[0]?.snapshots.fetched, 1);
+    const [inspected] = bob.network.inspect().groups as readonly { snapshots: { fetched: number } }[];
+    equal(inspected?.snapshots.fetched, 1);
     ada.crash();
     await sim.sleep(10_000);
     deepEqual([bob.group.isLeader, cyd.group.isLeader, dan.group.isLeader], [false, false, false]);

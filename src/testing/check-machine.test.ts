@@ -302,7 +302,7 @@ test("`queries` finds different effects in a state machine without `snapshot`", 
     },
   });
   throws(
-    () => checkMachine(Stamp, { commands: () => "stamp", queries: () => "id" }),
+    () => checkMachine(Stamp, { commands: () => "stamp" as const, queries: () => "id" }),
     /query 'id' returned different results on two replicas after command 1/,
   );
 });

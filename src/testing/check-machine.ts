@@ -59,9 +59,14 @@ interface Step {
  * @throws an error that names the first command that had different effects on the replicas, threw anything other than
  * a `Rejection`, or was rejected after changing the state; `bad-option`
  */
-export function checkMachine<M extends AnyMachine>(
+export function checkMachine<M extends AnyMachine, Name extends string = never>(
   machine: M,
-  options: Options<{ runs: number; seed: number; queries: (random: () => number) => QueryOf<M> }> & {
+  // `Name` keeps the compiler from widening `() => "value"` to a function that returns any string.
+  options: Options<{
+    runs: number;
+    seed: number;
+    queries: (random: () => number) => QueryOf<M> | (Name & QueryOf<M>);
+  }> & {
     commands(random: () => number): CommandOf<M>;
   },
 ): void {
