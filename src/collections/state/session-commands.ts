@@ -28,13 +28,14 @@ export function applySessionWrite(
   const { clients } = state;
   const seq = Math.floor(call / SESSION.callsPerRequest);
   if (state.timeMs > write.session.notAfterMs) return "late";
-  if (clients.get(write.client) === undefined && seq > 0 && state.version >= 3) {
+  let session = clients.sessions.get(write.client);
+  if (session === undefined && clients.get(write.client) === undefined && seq > 0 && state.version >= 3) {
     if (clients.sessions.isFull) return "overloaded";
     // After `expired`, the client continues in a new session. A delayed request 1 must not revive this one.
-    clients.sessions.add(write.client, { hash: write.session.hash, seq: seq === 1 ? 1 : ENDED, answerBytes: 0 });
+    session = { hash: write.session.hash, seq: seq === 1 ? 1 : ENDED, answerBytes: 0 };
+    clients.sessions.add(write.client, session);
     state.registerClient(write);
   }
-  const session = clients.sessions.get(write.client);
   if (session?.hash !== write.session.hash || session.seq === ENDED) return "expired";
   const client = clients.get(write.client) as Client;
   if (seq === 0) {
@@ -48,14 +49,12 @@ export function applySessionWrite(
     clients.sessions.setAnswerBytes(session, 0);
   }
   if (client.answers.get(call) !== undefined) return true;
-  if (clients.sessions.bytes >= SESSIONS_BYTES_MAX[isUrgent(write) ? "urgent" : "write"]) return "overloaded";
+  const { bytes } = clients.sessions;
+  if (bytes >= SESSIONS_BYTES_MAX.write && (bytes >= SESSIONS_BYTES_MAX.urgent || !isUrgent(write)))
+    return "overloaded";
   client.heardMs = state.timeMs;
   state.client = client;
-  const outcome = outcomeOf(state, write, () => {
-    const [only, second] = write.operations;
-    if (only !== undefined && second === undefined) checkAnswerFits(state, types, only, session);
-    return run();
-  });
+  const outcome = outcomeOf(state, types, write, session, run);
   if (outcome === "in-line") return outcome;
   if (state.line.size > 0) state.line.leave(write.client, write.first);
   client.answers.add(call, outcome);
@@ -63,8 +62,16 @@ export function applySessionWrite(
   return true;
 }
 
-function outcomeOf({ position }: Store, { operations }: SessionWrite, run: () => WriteAnswer): KeptOutcome | "in-line" {
+function outcomeOf(
+  store: Store,
+  types: OperationTypes,
+  { operations }: SessionWrite,
+  session: RemoteSession,
+  run: () => WriteAnswer,
+): KeptOutcome | "in-line" {
+  const { position } = store;
   try {
+    if (operations.length === 1) checkAnswerFits(store, types, operations[0] as Operation, session);
     const answer = run();
     // The writes of a transaction return nothing.
     return answer === true || operations.length > 1 ? position : { position, answer };

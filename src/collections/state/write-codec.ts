@@ -1,6 +1,6 @@
 import { assert, LIMITS } from "../../env/index.ts";
 import { UnknownCommand } from "../../groups/index.ts";
-import { type ByteReader, type ByteWriter, DecodeError, type InlineCodec } from "../../wire/index.ts";
+import { type ByteReader, ByteWriter, DecodeError, type InlineCodec } from "../../wire/index.ts";
 import { readKey, writeKey } from "../keys.ts";
 import type { Operation, Precondition, Write } from "./command-types.ts";
 import type { Kind } from "./kind-codes.ts";
@@ -62,7 +62,8 @@ export function writeCodec(types: OperationTypes): InlineCodec<Write> {
         .varint(call)
         .varint(call - settled)
         .varint(call - first);
-      writeTiming(writer, write);
+      if (write.session === undefined) writeTiming(writer, write);
+      else writeSessionTiming(writer, write);
       writer.varint(doubtful.length);
       for (const earlier of doubtful) writer.varint(call - earlier);
       writer.varint(notes.length);
@@ -82,16 +83,30 @@ export function writeCodec(types: OperationTypes): InlineCodec<Write> {
   };
 }
 
-export function writeTiming(
-  writer: ByteWriter,
-  { isRepeated, waitMs = 0, wallMs, session }: Pick<Write, "isRepeated" | "waitMs" | "wallMs" | "session">,
-): void {
+type Timing = Pick<Write, "isRepeated" | "waitMs" | "wallMs" | "session">;
+
+export function writeTiming(writer: ByteWriter, { isRepeated, waitMs = 0, wallMs, session }: Timing): void {
   const flags =
     (isRepeated ? FLAG.repeated : 0) | (waitMs > 0 ? FLAG.waits : 0) | (wallMs === undefined ? 0 : FLAG.clock);
   writer.u8(session === undefined ? flags : flags | FLAG.session);
   if (waitMs > 0) writer.varint(waitMs);
   if (wallMs !== undefined) writer.varint(wallMs);
   if (session !== undefined) writer.latin1(session.hash).varint(session.notAfterMs);
+}
+
+/** The timing of the last command of a session that was encoded. The other commands of its request have the same. */
+let sessionTiming: { of: Timing; readonly bytes: ByteWriter } | undefined;
+
+function writeSessionTiming(writer: ByteWriter, { isRepeated, waitMs, wallMs, session }: Timing): void {
+  sessionTiming ??= { of: { isRepeated }, bytes: new ByteWriter(64) };
+  const { of, bytes } = sessionTiming;
+  if (session !== of.session || wallMs !== of.wallMs || waitMs !== of.waitMs || isRepeated !== of.isRepeated) {
+    const timing = { isRepeated, waitMs, wallMs, session };
+    sessionTiming.of = { isRepeated };
+    writeTiming(bytes.reset(), timing);
+    sessionTiming.of = timing;
+  }
+  writer.range(bytes.buffer, 0, bytes.length);
 }
 
 /** Skips what `writeTiming` wrote, in a command that is known to be valid. @returns false for the command of a session, which is not skipped */
@@ -118,12 +133,24 @@ function readWrite(reader: ByteReader, types: OperationTypes): Write {
   const isRepeated = (flags & FLAG.repeated) !== 0;
   const waitMs = (flags & FLAG.waits) === 0 ? undefined : reader.varint();
   const wallMs = (flags & FLAG.clock) === 0 ? undefined : reader.varint();
-  const session =
-    (flags & FLAG.session) === 0 ? undefined : { hash: reader.latin1(SESSION.hashBytes), notAfterMs: reader.varint() };
+  const session = (flags & FLAG.session) === 0 ? undefined : { hash: readHash(reader), notAfterMs: reader.varint() };
   const doubtful = readList(reader, DOUBTFUL_MAX, 1, readDoubtful, call);
   const notes = readList(reader, LIMITS.transactionStepsMax, 3, readPrecondition, undefined);
   const operations = readList(reader, LIMITS.transactionStepsMax, 3, readOperation, types);
   return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, session, notes, operations };
+}
+
+/** The session of the last command, which nearly always sent the next one too. */
+let latestHash = "";
+
+function readHash(reader: ByteReader): string {
+  const { position, source } = reader;
+  const length = reader.varint(SESSION.hashBytes);
+  let isSame = length === latestHash.length;
+  for (let at = 0; isSame && at < length; at++) isSame = source[position + 1 + at] === latestHash.charCodeAt(at);
+  if (isSame) reader.skip(length);
+  else latestHash = reader.seek(position).latin1(SESSION.hashBytes);
+  return latestHash;
 }
 
 const NOTHING: readonly never[] = [];
