@@ -44,10 +44,11 @@ export class CallRunner {
   /** Gives every call an answer. If the group cannot be reached for one, the rest of the request fails too. */
   async run(): Promise<void> {
     try {
-      for (const [index, call] of this.#request.calls.entries()) {
+      const { calls } = this.#request;
+      for (let index = 0; index < calls.length; index++) {
         const pause = this.#o.pacer.pause();
         if (pause !== undefined) await pause;
-        const running = this.#startCall(call, index, false);
+        const running = this.#startCall(calls[index] as RemoteCall, index, false);
         if (running !== undefined) await running;
       }
       await this.#sendWrites();

@@ -4,7 +4,7 @@ import {
   RemoteCollections,
   RemoteHost,
   RemoteSender,
-  sessionOf,
+  SessionIds,
 } from "../collections/remote/index.ts";
 import {
   Closer,
@@ -49,6 +49,7 @@ export class GatewayCore {
   readonly #authorize: Authorize;
   readonly #closer: Closer;
   readonly #requests = new Set<OpenRequest>();
+  readonly #sessionIds = new SessionIds();
   readonly #buffered = { bytes: 0 };
   #onIdle: (() => void) | undefined;
   readonly #warnings: Throttle;
@@ -163,7 +164,7 @@ export class GatewayCore {
     return {
       grant,
       calls,
-      session: session === undefined ? undefined : sessionOf(grant.id, session),
+      session: session === undefined ? undefined : this.#sessionIds.of(grant.id, session),
       seq,
       notAfterMs: host.timeMs + DELIVERY_MS_MAX,
       endMs: host.nowMs + timeoutMs,

@@ -83,7 +83,8 @@ export class OpenRequest {
       }, resolve);
     try {
       await this.whileArriving(new Promise<void>(read));
-      return Buffer.concat(chunks);
+      const [first] = chunks;
+      return chunks.length === 1 && Buffer.isBuffer(first) ? first : Buffer.concat(chunks);
     } finally {
       chunks = undefined;
     }

@@ -55,8 +55,8 @@ function closingQuoteOf(text: string, opening: number): number {
 export function parseRequest(body: Buffer): RemoteRequest {
   const fields = parseJson(body);
   checkFields(fields, "body", FIELDS);
-  const { calls, watch, session, seq, sentAt, history, ...rest } = fields as Record<string, unknown>;
-  const { timeoutMs = 10_000, consistency = "strong", atLeast = 0 } = rest;
+  const { calls, watch, session, seq, sentAt, history } = fields as Record<string, unknown>;
+  const { timeoutMs = 10_000, consistency = "strong", atLeast = 0 } = fields as Record<string, unknown>;
   if ((calls === undefined) === (watch === undefined))
     throw wrongCall("calls", "a request needs either `calls` or `watch`");
   if (consistency !== "strong" && consistency !== "weak") throw badOption("consistency", 'must be "strong" or "weak"');
@@ -96,9 +96,13 @@ function callsOf(calls: unknown): readonly RemoteCall[] {
   const max = SESSION.callsPerRequest;
   if (calls.length > max) throw badOption("calls", `may have at most ${max} calls, got ${calls.length}`);
   return calls.map((call: unknown, index) => {
-    if (isCall(call)) return untagged(call, checkKeys) as RemoteCall;
+    if (isCall(call)) return call.some(isObject) ? (untagged(call, checkKeys) as RemoteCall) : call;
     throw badOption(`calls[${index}]`, "must have the form `[collection, method, ...arguments]`");
   });
+}
+
+function isObject(value: unknown): boolean {
+  return typeof value === "object";
 }
 
 function watchOf(watch: unknown): RemoteRequest["watch"] {

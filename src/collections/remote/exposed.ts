@@ -80,7 +80,8 @@ export class Exposed {
 
   /** Validates a write. @returns what it asks of the group, and its unchecked `lease` option */
   capture(call: RemoteCall, scope: WriteScope): { readonly request: Request<unknown>; readonly lease: unknown } {
-    const [, method, ...input] = call;
+    const method = call[1];
+    const input = call.slice(2);
     const { writes } = this.methods;
     if (!isListed(writes, method))
       throw wrongCall("method", `${quoted(method)} is not a write of ${quoted(this.name)}`);

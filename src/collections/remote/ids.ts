@@ -9,10 +9,25 @@ export interface SessionId {
 
 /** The ids of members have 48 bits, so they are all below this. */
 const FIRST_ID = 2 ** 52;
+const RECENT_SESSIONS_MAX = 4_096;
 
 export function sessionOf(grant: string, session: string): SessionId {
   const hash = hashOf("session", grant, session);
   return { hash: hash.toString("latin1", 0, SESSION.hashBytes), client: idOf(hash) };
+}
+
+/** Remembers the ids of recent sessions, because a hash takes longer than the rest of planning a small request. */
+export class SessionIds {
+  readonly #recent = new Map<string, { readonly grant: string; readonly id: SessionId }>();
+
+  of(grant: string, session: string): SessionId {
+    const known = this.#recent.get(session);
+    if (known?.grant === grant) return known.id;
+    if (this.#recent.size >= RECENT_SESSIONS_MAX) this.#recent.clear();
+    const id = sessionOf(grant, session);
+    this.#recent.set(session, { grant, id });
+    return id;
+  }
 }
 
 export function workerIdOf(grant: string, worker: string): number {

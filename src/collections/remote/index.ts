@@ -19,7 +19,7 @@ export {
   type WriteStep,
 } from "./calls.ts";
 export { RemoteHost } from "./host.ts";
-export { sessionOf } from "./ids.ts";
+export { SessionIds } from "./ids.ts";
 export type { Page } from "./pages.ts";
 export { RemoteCollections } from "./remote-collections.ts";
 export { RemoteSender } from "./sender.ts";

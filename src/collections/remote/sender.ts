@@ -40,6 +40,7 @@ type OnAnswer = (index: number, answer: RemoteAnswer) => void;
 export class RemoteSender {
   readonly #host: RemoteHost;
   readonly #window = new WindowShare();
+  #tickEnd: Promise<void> | undefined;
 
   constructor(host: RemoteHost) {
     this.#host = host;
@@ -67,11 +68,12 @@ export class RemoteSender {
       cleanUps.push(onLeaseLost().then(() => onAnswer(index, answer), failed));
     };
     try {
-      await this.#window.use({ entries: session === undefined ? steps.length : 1, bytes, isUrgent: isAllUrgent }, () =>
-        session === undefined
-          ? this.#sendOnce(caller, steps, deliver)
-          : this.#sendInSession(caller, session, steps, deliver),
-      );
+      const entries = session === undefined ? steps.length : 1;
+      await this.#window.use({ entries, bytes, isUrgent: isAllUrgent }, async () => {
+        if (this.#host.stats.openRequests > 1) await this.#untilTickEnds();
+        if (session === undefined) await this.#sendOnce(caller, steps, deliver);
+        else await this.#sendInSession(caller, session, steps, deliver);
+      });
     } finally {
       if (cleanUps.length > 0) await Promise.all(cleanUps);
     }
@@ -91,6 +93,17 @@ export class RemoteSender {
     const request = { operations, resultOf: asIs };
     const write = () => this.#host.access.write(() => request, this.#host.deadlineOf(caller));
     await this.#window.use({ bytes: bytesOf(request), isUrgent: true }, write);
+  }
+
+  /** Each request arrives in its own callback. Waiting for the others that are ready lets their writes share a log entry, a frame and a sync. */
+  #untilTickEnds(): Promise<void> {
+    this.#tickEnd ??= new Promise((resolve) => {
+      this.#host.env.after(0, () => {
+        this.#tickEnd = undefined;
+        resolve();
+      });
+    });
+    return this.#tickEnd;
   }
 
   async #sendOnce(
@@ -145,7 +158,8 @@ export class RemoteSender {
       const verdicts = await this.#execute(caller, commands);
       const record = this.#recordOf(caller, session);
       const queued: WriteStep[] = [];
-      for (const [at, step] of steps.entries()) {
+      for (let at = 0; at < steps.length; at++) {
+        const step = steps[at] as WriteStep;
         const outcome = record(callOf(step));
         if (outcome !== undefined && outcome.position <= before) host.stats.repeats++;
         if (outcome !== undefined) deliver(step, answerOf(step, outcome));

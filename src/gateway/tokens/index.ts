@@ -1,8 +1,10 @@
 /** Bearer tokens, for the gateway and for the `/metrics` route of `mosaik serve`. */
-import { createHash, timingSafeEqual } from "node:crypto";
+import { timingSafeEqual } from "node:crypto";
 import { badOption, kindOf, type OneOrMore } from "../../env/index.ts";
 
 const LENGTH_MIN = 16;
+/** Tokens are compared at one length, so that the time does not reveal theirs. */
+const PADDED_BYTES_MIN = 256;
 
 export function bearerTokenOf(header: string | undefined): string | undefined {
   return /^bearer +(\S.*)$/i.exec(header ?? "")?.[1];
@@ -10,11 +12,15 @@ export function bearerTokenOf(header: string | undefined): string | undefined {
 
 /** Returns a function that compares a token with these in constant time. @throws `bad-option` */
 export function tokenCheck(tokens: OneOrMore<string>): (token: string) => boolean {
-  const hashes = [tokens].flat().map((token: unknown) => hashOf(checkToken(token)));
-  if (hashes.length === 0) throw badOption("token", "must not be an empty list");
+  const texts = [tokens].flat().map(checkToken);
+  if (texts.length === 0) throw badOption("token", "must not be an empty list");
+  // A longer token is cut off, but only after a character that makes it differ. That takes up to four bytes.
+  const bytes = Math.max(PADDED_BYTES_MIN, ...texts.map(({ length }) => length + 4));
+  const known = texts.map((text) => pad(text, Buffer.alloc(bytes)));
+  const given = Buffer.alloc(bytes);
   return (token) => {
-    const hash = hashOf(token);
-    return hashes.filter((one) => timingSafeEqual(one, hash)).length > 0;
+    pad(token, given);
+    return known.filter((one) => timingSafeEqual(one, given)).length > 0;
   };
 }
 
@@ -33,6 +39,8 @@ function checkToken(token: unknown): string {
   return token;
 }
 
-function hashOf(token: string): Buffer {
-  return createHash("sha256").update(token).digest();
+/** Fills the rest of the buffer with a byte that UTF-8 never has. */
+function pad(token: string, buffer: Buffer): Buffer {
+  buffer.fill(0xff).write(token);
+  return buffer;
 }
