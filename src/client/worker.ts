@@ -6,12 +6,14 @@ import type { ClientConnection } from "./connection.ts";
 import { handleOf } from "./handle.ts";
 import { leaseLeftMs } from "./lease-time.ts";
 import { defined, encode, isTransient, mayDiffer, randomName } from "./protocol.ts";
-import { backOff, wait } from "./waits.ts";
+import { backOff, nowMs, wait } from "./waits.ts";
 
 /** How long a `close` whose signal has aborted still waits for the group. */
 const HAND_BACK_MS = 1_000;
 /** How long a worker without jobs tries to leave. Otherwise its lease expires. */
 const LEAVE_MS = 2_000;
+/** Once handlers have blocked the event loop for this long, the next one waits for a renewal of the lease. */
+const SLICE_MS = 100;
 
 type Handler = (job: Job<unknown, unknown>) => unknown;
 
@@ -59,6 +61,7 @@ class RemoteWorker implements WorkerParts {
   #confirmed: ClockReading | undefined;
   #expiry: Timer | undefined;
   #isClosing = false;
+  #needsRenewal = false;
   #failure: MosaikError | undefined;
   #take: AbortController | undefined;
 
@@ -93,7 +96,7 @@ class RemoteWorker implements WorkerParts {
       const stop = this.#isClosing;
       const isLast = stop && this.#attempts.size === 0;
       // The lease must outlast three waits and a failover.
-      const waitMs = isLast ? 0 : Math.floor(leaseMs / 6);
+      const waitMs = isLast || this.#needsRenewal ? 0 : Math.floor(leaseMs / 6);
       this.#take = new AbortController();
       const { signal } = this.#take;
       try {
@@ -103,6 +106,7 @@ class RemoteWorker implements WorkerParts {
         this.#record(sent);
         // The reply is too old to prove that the jobs are still this worker's.
         if (!this.isHeld) continue;
+        if (!waitMs) this.#needsRenewal = false;
         for (const job of result.jobs) {
           after = Math.max(after, job.token);
           this.#accept(job);
@@ -172,7 +176,9 @@ class RemoteWorker implements WorkerParts {
   }
 
   #startJobs(): void {
-    while (this.#isClosing || this.#running < (this.options.concurrency ?? 1)) {
+    const { env } = this.connection;
+    const untilMs = nowMs(env) + SLICE_MS;
+    while (this.#isClosing || (!this.#needsRenewal && this.#running < (this.options.concurrency ?? 1))) {
       const attempt = this.#waiting.shift();
       if (!attempt) return;
       if (this.#isClosing || !this.isHeld) attempt.handBack();
@@ -182,6 +188,9 @@ class RemoteWorker implements WorkerParts {
         this.#running--;
         this.#startJobs();
       });
+      if (nowMs(env) < untilMs) continue;
+      this.#needsRenewal = true;
+      this.#take?.abort();
     }
   }
 

@@ -119,6 +119,18 @@ withClient("a worker that was disconnected aborts its job, and works again", asy
   deepEqual([failures, held.at(1).job.attempt], [["lease-lost"], 2]);
 });
 
+withClient("handlers that block one after another do not lose their lease together", async (client, shop) => {
+  const [jobs, wasHeld] = [client.collection(Jobs), [] as boolean[]];
+  await Promise.all(times(5, () => jobs.add("a")));
+  const handler = (job: { isHeld: boolean }): void => {
+    shop.blockedMs += 4_000;
+    wasHeld.push(job.isHeld);
+  };
+  jobs.work(handler, { concurrency: 5 });
+  await soon(shop.nodes, () => shop.group.collection(Jobs).counts.done === 5, 1_000);
+  deepEqual(wasHeld, [true, true, true, true, true]);
+});
+
 withClient("jobs run once and within `concurrency` while replies get lost", async (client, shop) => {
   const [jobs, stock] = [client.collection(Jobs), client.collection(Stock)];
   shop.route = (deliver, request) => (shop.requests.length % 3 === 0 ? replyLost : delivered)(deliver, request);

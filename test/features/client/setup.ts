@@ -56,6 +56,8 @@ export class Shop {
   readonly warnings: string[] = [];
   route = delivered;
   skewMs = 0;
+  /** How long the clients' process has been blocked in total. Only their clocks advance. */
+  blockedMs = 0;
   group!: CollectionGroup;
   #gateway: ReturnType<typeof simulatedGateway> | undefined;
   readonly #clients: Client[] = [];
@@ -85,7 +87,10 @@ export class Shop {
 
   connect(options: Partial<ClientOptions> = {}): Client {
     const env = this.nodes.world.env("client");
-    const clock = { monotonicUs: () => env.clock.monotonicUs(), wallMs: () => env.clock.wallMs() + this.skewMs };
+    const clock = {
+      monotonicUs: () => env.clock.monotonicUs() + this.blockedMs * 1_000,
+      wallMs: () => env.clock.wallMs() + this.skewMs + this.blockedMs,
+    };
     const after: typeof env.after = (ms, callback) => {
       const timer = env.after(ms, () => this.timers.delete(timer) && callback());
       this.timers.add(timer);
