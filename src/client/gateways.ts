@@ -16,6 +16,8 @@ export interface HttpResponse {
   text(): Promise<string>;
 }
 
+type OnReply = (bytes: number) => void;
+
 /** What came of one request. */
 export interface GatewayReply {
   readonly history?: string;
@@ -30,8 +32,11 @@ export interface GatewayReply {
 
 /** Workers, locks and watches wait without a limit, so an outage is logged once after this time. */
 const WARN_AFTER_MS = 15_000;
-/** Errors that occur before a connection exists. */
-const NOT_CONNECTED = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|CERT/;
+/** Matches the system call, code and message of errors that occur before a request can be sent. */
+const NOT_CONNECTED =
+  /^connect |^\S+ \w*(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|CERT|UNABLE_TO_|CONNECT_TIMEOUT)|:wrong version number:/;
+/** A reply of unknown length may be this long. */
+const REPLY_BYTES_MAX = 2 ** 22;
 /** A proxy sends these statuses with its own body. */
 const PROXY_CODES: Readonly<Record<number, ErrorCode>> = { 401: "not-allowed", 403: "not-allowed", 413: "too-large" };
 
@@ -83,9 +88,14 @@ export class Gateways {
     if (turn === this.#turn) this.#turn++;
   }
 
-  /** Never rejects. @param count - the number of calls, or 0 for a watch */
-  async post(body: string, count: number, signal: AbortSignal): Promise<GatewayReply> {
-    const reply = await this.#request(body, count, signal);
+  /**
+   * Never rejects.
+   *
+   * @param count - the number of calls, or 0 for a watch
+   * @param onReply - called with the reply's length when it starts to arrive
+   */
+  async post(body: string, count: number, signal: AbortSignal, onReply?: OnReply): Promise<GatewayReply> {
+    const reply = await this.#request(body, count, signal, onReply);
     const atMs = nowMs(this.#env);
     this.#warnAtMs = reply.mayRetry ? (this.#warnAtMs ?? atMs + WARN_AFTER_MS) : undefined;
     if (atMs >= (this.#warnAtMs ?? Infinity)) {
@@ -95,7 +105,7 @@ export class Gateways {
     return reply;
   }
 
-  async #request(body: string, count: number, signal: AbortSignal): Promise<GatewayReply> {
+  async #request(body: string, count: number, signal: AbortSignal, onReply?: OnReply): Promise<GatewayReply> {
     const url = this.urls[this.turn % this.urls.length] as string;
     // `fetch` must not be called as a method.
     const send = this.#fetch;
@@ -111,6 +121,7 @@ export class Gateways {
       const response = await send(url, { method: "POST", headers, body, redirect: "manual", signal });
       const { status } = response;
       if (count === 0 && response.headers.get("mosaik-watch")) return { response };
+      if (status === 200) onReply?.(Number(response.headers.get("content-length") ?? REPLY_BYTES_MAX));
       const reply = await response.text().then(JSON.parse).catch(ignore);
       if (status === 200 && reply?.answers?.length === count && reply.answers.every(Boolean)) {
         this.skewMs = Date.parse(response.headers.get("date") ?? "") - this.#env.clock.wallMs() || 0;
@@ -131,7 +142,8 @@ export class Gateways {
       // Only the code is kept, because the error of a custom `fetch` may contain the token.
       const { cause, code, name } = Object(error);
       const reason = cause?.code ?? code ?? name;
-      return noReply(reason, !NOT_CONNECTED.test(reason));
+      const { syscall, message } = cause ?? Object(error);
+      return noReply(reason, !NOT_CONNECTED.test(`${syscall} ${reason} ${message}`));
     }
   }
 }

@@ -11,6 +11,8 @@ const BATCH_LENGTH_MAX = 600_000;
 const RESEND_MS_MAX = 60_000;
 /** A gateway that has not replied after this time counts as frozen. */
 const REPLY_MS = 3_000;
+/** A large request or reply gets more time, as if the link had this speed. */
+const BYTES_PER_MS = 200;
 /** How often a waiting call checks that the lane is still moving. */
 const CHECK_MS = 1_000;
 /** Replaces a call that was reported as not applied, so that the others of its request keep their numbers. */
@@ -80,6 +82,8 @@ export class CallLane {
   #batch: Batch | undefined;
   /** When the attempt in flight is overdue, or the delay after a failed one ends. */
   #busyUntilMs = 0;
+  /** Smaller behind a proxy that has rejected a request as too large. */
+  #lengthMax = BATCH_LENGTH_MAX;
   #attempts = 0;
   #failures = 0;
   #timeouts = 0;
@@ -201,7 +205,7 @@ export class CallLane {
       }
       if (!this.#isWanted(call, atMs)) continue;
       length += call.text.length;
-      if (!call.text || calls.length === CALLS_MAX || (calls.length > 0 && length > BATCH_LENGTH_MAX)) break;
+      if (!call.text || calls.length === CALLS_MAX || (calls.length > 0 && length > this.#lengthMax)) break;
       calls.push(call);
       timeoutMs = Math.max(timeoutMs, Math.min(Math.ceil(call.deadlineMs - atMs), RESEND_MS_MAX));
     }
@@ -219,20 +223,22 @@ export class CallLane {
     if (!batch) return;
     const attempt = ++this.#attempts;
     const controller = new AbortController();
-    const replyMs = this.#replyMs(batch);
     this.#turn = gateways.turn;
-    this.#busyUntilMs = nowMs(env) + replyMs + CHECK_MS;
     const body = `${JSON.stringify(batch.fields).slice(0, -1)},"calls":[${batch.calls.map(({ text }) => text)}]}`;
     batch.arrivals++;
-    const reply = await wait<GatewayReply>(env, replyMs, undefined, (resolve) => {
-      this.#abandon = resolve;
-      gateways.post(body, batch.calls.length, controller.signal).then(resolve);
+    let replyBytes = 0;
+    const posted = gateways.post(body, batch.calls.length, controller.signal, (bytes) => {
+      replyBytes = bytes;
     });
+    let reply = await this.#waitForReply(posted, this.#replyMs(batch) + body.length / BYTES_PER_MS);
+    if (!reply && replyBytes && batch.open && attempt === this.#attempts)
+      reply = await this.#waitForReply(posted, replyBytes / BYTES_PER_MS);
     if (!reply) controller.abort();
     // A waiting call has taken over, because this attempt was overdue.
     if (attempt !== this.#attempts) return;
     this.#busyUntilMs = 0;
-    if (this.#receive(batch, reply ?? noReply("timed out", true)) && batch.open) {
+    const isSplit = reply?.error?.code === "too-large" && this.#trySplit(batch, body.length);
+    if (!isSplit && this.#receive(batch, reply ?? noReply("timed out", true)) && batch.open) {
       if (!reply) this.#timeouts++;
       gateways.moveOn(this.#turn);
       this.#busyUntilMs = nowMs(env) + retryDelayMs(env, ++this.#failures);
@@ -241,6 +247,23 @@ export class CallLane {
       this.#batch = this.#lastFailure = undefined;
     }
     this.#wakeFirst();
+  }
+
+  #waitForReply(posted: Promise<GatewayReply>, ms: number): Promise<GatewayReply | undefined> {
+    const { env } = this.#connection;
+    this.#busyUntilMs = nowMs(env) + ms + CHECK_MS;
+    return wait<GatewayReply>(env, ms, undefined, (resolve) => {
+      this.#abandon = resolve;
+      posted.then(resolve);
+    });
+  }
+
+  /** Leaves the calls of a rejected request to smaller ones, unless an earlier attempt may have applied them. */
+  #trySplit(batch: Batch, length: number): boolean {
+    if (batch.calls.length === 1 || (this.#hasEffects && batch.arrivals > 1)) return false;
+    batch.arrivals = 0;
+    this.#lengthMax = Math.min(this.#lengthMax, length) / 2;
+    return true;
   }
 
   #replyMs({ calls }: Batch): number {

@@ -6,7 +6,7 @@ import { openClient } from "../../../src/client/internal/index.ts";
 import { type Director, simulate } from "../../../src/sim/simulate.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import type { Counter } from "../../support/groups/nodes.ts";
-import { outcomeOf, times } from "../queues/setup.ts";
+import { codeOf, outcomeOf, times } from "../queues/setup.ts";
 import {
   delivered,
   fromProxy,
@@ -40,6 +40,49 @@ withClient("batching makes no request or reply too large", async (client) => {
   const [things, value] = [client.collection(Things), "€".repeat(280_000)];
   await Promise.all(times(3, () => things.set("large", value)));
   ok((await Promise.all(times(6, () => things.get("large")))).every((one) => one === value));
+});
+
+withClient("behind a proxy with a small limit, only a call that exceeds it alone fails", async (client, shop) => {
+  const log = client.collection(Log);
+  shop.route = (deliver, request) => (request.body.length > 100_000 ? fromProxy(413) : delivered)(deliver, request);
+  const items = times(50, (at) => `${at}`.padEnd(at === 20 ? 100_000 : 10_000));
+  const codes = await Promise.all(items.map((item) => log.push(item).then(() => "ok", codeOf)));
+  deepEqual(
+    codes,
+    times(50, (at) => (at === 20 ? "too-large" : "ok")),
+  );
+  deepEqual(await log.values(), items.toSpliced(20, 1));
+  shop.next.push(replyLost, fromProxy(413));
+  const inDoubt = await Promise.all(times(2, () => log.push("once").catch(({ outcome }) => outcome)));
+  deepEqual([inDoubt, await log.length()], [["unknown", "unknown"], 51]);
+});
+
+withClient("a large request or reply gets through a slow link", async (client, shop) => {
+  const [things, value] = [client.collection(Things), "x".repeat(550_000)];
+  shop.route = async (deliver, { body }) => {
+    await shop.nodes.sleep(body.length / 125);
+    const response = await deliver();
+    const text = await response.text();
+    const { status, headers } = response;
+    return { status, headers, text: () => shop.nodes.sleep(text.length / 125).then(() => text) } as Response;
+  };
+  await things.set("large", value);
+  ok((await things.get("large")) === value);
+  equal(shop.requests.length, 2);
+});
+
+withClient("a write that never got a connection is reported as not applied, with the reason", async (_client, shop) => {
+  for (const [cause, outcome] of [
+    [{ code: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" }, "not-applied"],
+    [{ code: "UND_ERR_CONNECT_TIMEOUT" }, "not-applied"],
+    [{ code: "EPROTO", syscall: "write", message: "ssl3_get_record:wrong version number:" }, "not-applied"],
+    [{ code: "EHOSTUNREACH", syscall: "connect" }, "not-applied"],
+    [{ code: "EHOSTUNREACH", syscall: "read" }, "unknown"],
+  ] as const) {
+    shop.route = () => Promise.reject(new TypeError("fetch failed", { cause }));
+    const message = outcome === "unknown" ? /was sent/ : new RegExp(cause.code);
+    await rejects(shop.connect().collection(Stock).set("n", 1, { timeoutMs: 100 }), { outcome, message });
+  }
 });
 
 withClient("a write is resent unchanged and applies once, and reads do not wait for it", async (client, shop) => {
