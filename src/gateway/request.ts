@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { countOf, isCall, type RemoteCall, SESSION } from "../collections/remote/index.ts";
-import { badOption, checkFields, kindOf, LIMITS, wrongCall } from "../env/index.ts";
+import { badOption, checkFields, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
 import { hasInexactNumber, untagged } from "../typed-json/index.ts";
 import { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "../wire/index.ts";
 
@@ -96,8 +96,15 @@ function callsOf(calls: unknown): readonly RemoteCall[] {
   const max = SESSION.callsPerRequest;
   if (calls.length > max) throw badOption("calls", `may have at most ${max} calls, got ${calls.length}`);
   return calls.map((call: unknown, index) => {
-    if (isCall(call)) return call.some(isObject) ? (untagged(call, checkKeys) as RemoteCall) : call;
-    throw badOption(`calls[${index}]`, "must have the form `[collection, method, ...arguments]`");
+    if (!isCall(call)) throw badOption(`calls[${index}]`, "must have the form `[collection, method, ...arguments]`");
+    try {
+      return call.some(isObject) ? (untagged(call, checkKeys) as RemoteCall) : call;
+    } catch (error) {
+      if (!MosaikError.is(error, "bad-option")) throw error;
+      const cause = error.message.replace(" (bad-option)", "");
+      const fix = cause.includes("tag") ? "; put an object whose only field starts with `$` into `$object`" : "";
+      throw badOption(`calls[${index}]`, `is invalid: ${cause}${fix}`);
+    }
   });
 }
 

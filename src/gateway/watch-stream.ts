@@ -76,8 +76,8 @@ export class WatchStream {
     if (!this.#open.tryHold(initialBytes, MEMORY_SHARE)) return;
     let chunk = "";
     while (!this.#isEnded) {
-      const next = this.#watch.next();
-      if (typeof next === "object") chunk += `${jsonOf(next.event)}\n`;
+      const next = this.#nextText();
+      chunk += next ?? "";
       if (chunk.length >= CHUNK_LENGTH || (next === undefined && chunk !== "")) {
         await this.#write(chunk);
         chunk = "";
@@ -90,6 +90,12 @@ export class WatchStream {
       const pause = this.#o.pacer.pause();
       if (pause !== undefined) await pause;
     }
+  }
+
+  /** Undefined once it has caught up. Each watcher decodes its own copy of an event, which no limit counts, so that must not outlive this call. */
+  #nextText(): string | undefined {
+    const next = this.#watch.next();
+    return typeof next === "object" ? `${jsonOf(next.event)}\n` : next && "";
   }
 
   async #write(chunk: string): Promise<void> {

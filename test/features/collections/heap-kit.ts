@@ -1,7 +1,6 @@
 // Measures the heap, so a file that uses this needs a separate process.
 import { ok } from "node:assert/strict";
 import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import {
   type CollectionsState,
   collectionsMachine,
@@ -11,11 +10,10 @@ import {
 import { runtimeOf } from "../../../src/groups/index.ts";
 import { UniqueId } from "../../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
+import { gc } from "../../support/gc.ts";
 
-setFlagsFromString("--expose-gc");
 // Otherwise unused code is collected during a measurement.
 setFlagsFromString("--no-flush-bytecode");
-const gc = runInNewContext("gc") as () => void;
 export const ID = UniqueId.from("test");
 const COUNT = 6_000;
 export const CLIENT = 2 ** 47;

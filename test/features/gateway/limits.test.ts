@@ -1,5 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { defineList } from "../../../src/collections/index.ts";
+import { defineList, defineMap } from "../../../src/collections/index.ts";
+import type { Grant } from "../../../src/gateway/index.ts";
+import { gc } from "../../support/gc.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { Doors, Items, Orders, SESSION, serveOne, serveThree, TOKEN, times } from "./kit.ts";
 
@@ -18,7 +20,7 @@ scenario("a malformed request gets a status and a message that names the cause",
     [{ calls: ["orders", "size"] }, 400, /calls\[0\]/],
     [{ calls: times(1_025, () => ["orders", "size"]) }, 400, /at most 1024/],
     ['{"calls":[["orders","set","id",9007199254740993]]}', 400, /\$bigint/],
-    [{ calls: [["orders", "set", "a", { $unknown: 1 }]] }, 400, /tag/],
+    [{ calls: [["orders", "set", "a", { $unknown: 1 }]] }, 400, /calls\[0\].*tag.*\$object/],
     [{ watch: ["orders", { since: 1 }] }, 400, /`since`/],
     [" ".repeat(2 * 1024 * 1024 + 1), 413, /2097152/],
     [`[${"{},".repeat(600_000)}0]`, 413, /too many objects/],
@@ -131,6 +133,51 @@ scenario("many watchers share one burst of changes, and none is dropped for wait
     (await Promise.all(texts)).map((text) => text.trim().split("\n").length),
     times(50, () => 100),
   );
+});
+
+scenario("a watcher that waits for its client keeps no decoded value", async (nodes) => {
+  const decoded: WeakRef<object>[] = [];
+  const decode = (): { text: string } => {
+    const value = { text: LARGE };
+    decoded.push(new WeakRef(value));
+    return value;
+  };
+  const Values = defineMap("values", { codec: { name: "large", encode: () => Uint8Array.of(1), decode } });
+  const { send, group, close } = await serveOne(nodes, { token: TOKEN, collections: [Values] });
+  const stalled = await Promise.all(times(5, () => send({ watch: ["values"] })));
+  await group.collection(Values).set("a", { text: "" });
+  await nodes.sleep(100);
+  gc();
+  ok(decoded.length >= stalled.length);
+  equal(decoded.filter((value) => value.deref() !== undefined).length, 0);
+  await close();
+});
+
+scenario("beyond 8,192 open requests, a gateway refuses immediately, until they have ended", async (nodes) => {
+  let grant = new Promise<Grant>(() => {});
+  const { send } = await serveOne(nodes, { authorize: () => grant });
+  const open = Promise.allSettled(times(8_192, () => send({ calls: [] })));
+  const refusal = await nodes.within(1, send({ calls: [] }));
+  deepEqual([refusal.status, JSON.parse(await refusal.text()).error.code], [503, "overloaded"]);
+  await open;
+  grant = Promise.resolve({ id: "ada" });
+  equal((await send({ calls: [] })).status, 200);
+});
+
+scenario("names, keys and values from a request reach neither headers nor log messages", async (nodes) => {
+  const { send, close } = await serveOne(nodes);
+  const text = "a\r\nforged: 1";
+  const calls = [
+    [text, "get", text],
+    ["orders", text],
+    ["orders", "set", text, text],
+    ["stock", "set", text, text],
+    ["mails", "take", { worker: text }],
+  ];
+  for (const body of [{ calls }, { [text]: 1 }, { watch: [text] }, { watch: ["orders", { prefix: text }] }])
+    ok(![...(await send(body)).headers].join().includes("forged"));
+  await close();
+  ok(nodes.log.every(({ message }) => !message.includes("forged")));
 });
 
 scenario("a gateway without memory still renews leases, and sends a large answer later", async (nodes) => {
