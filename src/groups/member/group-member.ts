@@ -471,7 +471,7 @@ export class GroupMember implements OwningMember {
    * the event. Safe during a Raft step.
    */
   #update(event?: () => void): void {
-    this.#ticker.markActive();
+    this.#ticker.markChanged();
     event?.();
     this.#publishView();
   }
@@ -490,7 +490,8 @@ export class GroupMember implements OwningMember {
 
   /** Nearly all steps are commands or heartbeats, which concern no part: a call is notified when its command is applied. */
   #onRaftStep({ hasChanged, hasMoved, hasRunDuties, isLeaseUnsteady }: StepOutcome): void {
-    if (hasChanged || hasMoved) this.#ticker.markActive();
+    if (hasChanged) this.#ticker.markChanged();
+    else if (hasMoved) this.#ticker.markActive();
     if (hasChanged || hasRunDuties) this.#publishView();
     if (!isLeaseUnsteady) return;
     this.#ticker.onLease();
@@ -674,8 +675,12 @@ export class GroupMember implements OwningMember {
 
   /** Work that needs ticks is in flight. */
   get isBusy(): boolean {
-    if (this.proposer.isBusy || this.reads.pending > 0 || this.leaveProtocol.isLeaving) return true;
-    if (this.closeProtocol.stage !== "open") return true;
+    return this.proposer.isBusy || this.reads.pending > 0 || this.isChanging;
+  }
+
+  /** This member is leaving or closing, or its group is unsettled. */
+  get isChanging(): boolean {
+    if (this.leaveProtocol.isLeaving || this.closeProtocol.stage !== "open") return true;
     return this.#raftNode?.isUnsettled === true;
   }
 

@@ -1,63 +1,61 @@
-import { ok } from "node:assert/strict";
+import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { Scope, VirtualWorld } from "../../env/index.ts";
-import { TICK_MS } from "../driver/ticks.ts";
 import { Ticker, type TickerOptions } from "./ticker.ts";
 
-interface Rig {
-  readonly ticker: Ticker;
-  readonly member: { isBusy: boolean };
-  /** The time that the duties have been told of, and what they do next. */
-  readonly duties: { ms: number; run: () => void };
-  readonly sleep: (ms: number) => Promise<void>;
-}
-
-/** Plays with the ticker of a member that has been idle for 20 s, and hibernates. Its next duties are due at 30 s. */
-async function hibernating(play: (rig: Rig) => Promise<void>): Promise<void> {
-  const world = new VirtualWorld({ seed: 1 });
-  const env = world.env("ada");
-  const sleep = (ms: number): Promise<void> => new Promise((resolve) => env.after(ms, resolve));
-  const setAsleep = (isAsleep: boolean): void => {
-    if (hibernation.isAsleep === isAsleep) return;
-    hibernation.isAsleep = isAsleep;
-    ticker.onHibernation();
+/** A busy member on a clock that the test advances. */
+function busyMember() {
+  let nowMs = 0;
+  let timer = { atMs: 0, run: (): void => {} };
+  let ticks = 0;
+  const raftNode = {
+    commit: 0,
+    isSteady: true,
+    driver: {},
+    hibernation: { wake: () => {} },
+    tickRaft: (count: number) => {
+      ticks += count;
+    },
   };
-  const hibernation = { isAsleep: false, wake: (): void => setAsleep(false) };
-  const member = { isBusy: false, raftNode: { hibernation, driver: {}, isSteady: true, tickRaft: () => {} } };
-  const duties = { ms: 0, run: () => {} };
-  const ticker: Ticker = new Ticker({
-    env,
-    timers: env,
-    scope: new Scope(env, (cause) => world.fail(cause as Error)),
-    member,
+  const member = { raftNode, isBusy: true, isChanging: false };
+  const after = (ms: number, run: () => void) => {
+    timer = { atMs: nowMs + ms, run };
+    return { cancel: () => {} };
+  };
+  const ticker = new Ticker({
+    env: { clock: { monotonicUs: () => nowMs * 1_000 } },
+    scope: { after },
     groupCount: () => 1,
     timing: { heartbeatIntervalMs: 150 },
-    onDuties: (count: number) => {
-      duties.ms += count * TICK_MS;
-      duties.run();
-    },
+    member,
+    onDuties: () => {},
   } as unknown as TickerOptions);
-  await world.run(async () => {
-    ticker.restart();
-    await sleep(3_000);
-    setAsleep(true);
-    await sleep(17_000);
-    await play({ ticker, member, duties, sleep });
-  });
+  ticker.restart();
+  /** @returns the ticks that Raft got in each turn */
+  const turns = (count: number, commits = 1): number[] =>
+    Array.from({ length: count }, () => {
+      raftNode.commit += commits;
+      [nowMs, ticks] = [timer.atMs, 0];
+      timer.run();
+      return ticks;
+    });
+  return { ticker, member, turns };
 }
 
-test("`wake` makes the duties catch up even right after a `stir`, so that no new timeout is charged with the sleep", () =>
-  hibernating(async ({ ticker, duties }) => {
-    ticker.markActive();
-    ticker.wake();
-    ok(duties.ms >= 20_000, `the duties last ran at ${duties.ms} ms`);
-  }));
+test("a member takes long turns only while its group keeps committing", () => {
+  const { turns } = busyMember();
+  deepEqual(turns(10), [1, 1, 1, 1, 1, 1, 1, 1, 3, 3]);
+  deepEqual(turns(3, 0), [3, 1, 1]);
+  deepEqual(turns(2), [1, 1]);
+});
 
-test("a hibernating member ticks again if its duties make it busy", () =>
-  hibernating(async ({ member, duties, sleep }) => {
-    duties.run = () => {
-      member.isBusy = true;
-    };
-    await sleep(11_000);
-    ok(duties.ms >= 31_000 - TICK_MS, `the duties last ran at ${duties.ms} ms`);
-  }));
+test("a change ends a long turn, and a member that is changing takes none", () => {
+  const { ticker, member, turns } = busyMember();
+  turns(10);
+  ticker.markChanged();
+  deepEqual(turns(2), [1, 3]);
+  member.isChanging = true;
+  deepEqual(turns(3), [3, 1, 1]);
+  member.isChanging = false;
+  member.raftNode.isSteady = false;
+  deepEqual(turns(2), [1, 1]);
+});

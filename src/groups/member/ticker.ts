@@ -5,6 +5,8 @@ import type { GroupMember } from "./group-member.ts";
 
 /** A group counts as idle after this time without an event. */
 const IDLE_TICKS = 1_000 / TICK_MS;
+/** Once a steady group has committed in this many turns in a row, a member counts several ticks in one turn, but no more than a heartbeat interval. */
+const LONG_TURN = { afterTurns: 8, ticks: 3 } as const;
 /** What an event started, such as a comparison of replicas, is over after this time. */
 const SETTLED_TICKS = 5_000 / TICK_MS;
 /** How often an idle member runs its duties while it watches something, once it has nothing to watch, and if it also hibernates. */
@@ -29,7 +31,7 @@ interface Deadlines {
 export interface TickerOptions
   extends Pick<MemberOptions, "env" | "timers" | "groupCount" | "timing" | "compareEveryMs"> {
   readonly scope: Scope;
-  readonly member: Pick<GroupMember, "raftNode" | "conditions" | "isBusy" | "isWatching">;
+  readonly member: Pick<GroupMember, "raftNode" | "conditions" | "isBusy" | "isChanging" | "isWatching">;
   /**
    * Runs the duties.
    *
@@ -41,8 +43,9 @@ export interface TickerOptions
 }
 
 /**
- * A member's only timer. An active member runs on every tick. An idle one sleeps until the earliest of its `Deadlines`, and counts the elapsed ticks when it
- * wakes. Time past the deadline is never counted, so a process that was blocked or frozen reads its pending input before any timeout expires.
+ * A member's only timer. An active member runs on every tick, or on every few while commits are its only events. An idle one sleeps until the earliest of its
+ * `Deadlines`, and counts the elapsed ticks when it wakes. Time past the deadline is never counted, so a process that was blocked or frozen reads its
+ * pending input before any timeout expires.
  */
 export class Ticker implements Activity {
   readonly #o: TickerOptions;
@@ -52,6 +55,10 @@ export class Ticker implements Activity {
   /** The time up to which ticks have been counted. */
   #countedMs = 0;
   #isAsleep = false;
+  #isTurnLong = false;
+  /** The commit index at the last turn. */
+  #commit = 0;
+  #turnsWithCommit = 0;
   /** Ticks since the last event. */
   #quietTicks = 0;
   /** Ticks that Raft has received, and the duties have not. */
@@ -79,16 +86,27 @@ export class Ticker implements Activity {
     this.#quietTicks = 0;
     this.#dutyTicks = 0;
     this.#isAsleep = false;
+    this.#isTurnLong = false;
     this.#countedMs = this.#nowMs;
     this.#setTimer(this.#countedMs + TICK_MS);
   }
 
-  /** Marks the group as active, because something has changed. The duties catch up on the next tick. */
+  /** Like `markActive`, for any change other than a longer log. It also ends a long turn. */
+  markChanged(): void {
+    this.markActive();
+    if (this.#isTurnLong) this.#resumeTicks();
+  }
+
+  /** Marks the group as active. The duties catch up on the next turn. */
   markActive(): void {
     this.#o.member.raftNode?.hibernation.wake();
     this.#quietTicks = 0;
-    if (!this.#isAsleep) return;
+    if (this.#isAsleep) this.#resumeTicks();
+  }
+
+  #resumeTicks(): void {
     this.#isAsleep = false;
+    this.#isTurnLong = false;
     // Raft must count the sleep before the event, or it would shorten the random delay of an election, and followers would split the vote.
     const count = this.#takeElapsedTicks();
     if (count > 0) this.#tickRaft(count);
@@ -149,7 +167,8 @@ export class Ticker implements Activity {
 
   /** The time between two turns of an active member. */
   get #activeIntervalMs(): number {
-    return TICK_MS * turnTicks(this.#o.groupCount(), this.#o.timing.heartbeatIntervalMs);
+    const ticksMin = this.#isTurnLong ? Math.min(LONG_TURN.ticks, this.#heartbeatTicks) : 1;
+    return TICK_MS * Math.max(ticksMin, turnTicks(this.#o.groupCount(), this.#o.timing.heartbeatIntervalMs));
   }
 
   get #nowMs(): number {
@@ -219,11 +238,23 @@ export class Ticker implements Activity {
   #onTimer(): void {
     const count = Math.max(1, Math.round((this.#dueMs - this.#countedMs) / TICK_MS));
     this.#timer = undefined;
+    this.#isTurnLong = false;
     // A timer may fire slightly early.
     this.#countedMs = Math.max(this.#nowMs, this.#dueMs);
     const isDue = this.#countedMs >= this.#nextDutiesMs || this.#o.member.raftNode?.hasSilentFollower === true;
     this.#runTicksAndDuties(count, !this.#isAsleep || isDue);
+    this.#chooseTurnLength();
     this.#scheduleTick();
+  }
+
+  /** A turn without a commit is followed by single ticks, so an election after a stall keeps its random delay. */
+  #chooseTurnLength(): void {
+    const { member } = this.#o;
+    const { raftNode } = member;
+    if (raftNode === undefined) return;
+    this.#turnsWithCommit = raftNode.commit > this.#commit ? this.#turnsWithCommit + 1 : 0;
+    this.#commit = raftNode.commit;
+    this.#isTurnLong = this.#turnsWithCommit >= LONG_TURN.afterTurns && !member.isChanging && raftNode.isSteady;
   }
 
   /** Counts the whole ticks that have elapsed between two turns. */
