@@ -332,6 +332,7 @@ export class RaftDriver {
 
   /** Resolves when all writes so far are durable. @throws `storage-full` if the disk is full; `closed` if the driver stopped */
   async written(): Promise<void> {
+    this.#writer.flush();
     const write = this.#lastWrite;
     if (write !== undefined && this.refusal === undefined) {
       await new Promise<void>((resolve) => {
@@ -400,7 +401,7 @@ export class RaftDriver {
 
   #persistChanges(persist: Persist, fetched: FetchedSnapshot | undefined): void {
     this.#probe?.onWrite(this.#source, persist);
-    const { hardState, all } = this.#writer.write(persist, fetched?.writer);
+    const { hardState, all } = this.#writer.write(persist, fetched?.writer, this.raft.commit);
     if (persist.hardState !== undefined) {
       this.#lastHardState = this.#trackWrite(this.#lastHardState, hardState, persist, (write) => {
         if (this.#lastHardState === write) this.#lastHardState = undefined;

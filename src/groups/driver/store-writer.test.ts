@@ -69,9 +69,9 @@ class Bench {
     return all;
   }
 
-  begin(change: Partial<Persist>, install?: SnapshotWriter): WriteSteps {
+  begin(change: Partial<Persist>, install?: SnapshotWriter, commit = 0): WriteSteps {
     const step = { hardState: undefined, snapshot: undefined, truncateFrom: undefined, entries: [], ...change };
-    return this.writer.write({ writeId: ++this.#writeId, ...step }, install);
+    return this.writer.write({ writeId: ++this.#writeId, ...step }, install, commit);
   }
 
   snapshot(name: string): SnapshotWriter {
@@ -333,3 +333,27 @@ test("an idle store is looked at, again and again; one that refuses is tried unt
   await bench.look();
   equal(bench.done.length, 3);
 });
+
+const ENDS_OF_POSTPONING: Record<string, (bench: Bench) => void> = {
+  "50 ms": ({ writer }) => writer.countTime(25),
+  "an entry that is not committed": (bench) => bench.begin({ entries: entries(1, 3) }, undefined, 2),
+  "a new term": (bench) => bench.begin({ hardState: term(2) }, undefined, 2),
+  "a large entry": (bench) =>
+    bench.begin({ entries: [{ index: 3, term: 1, kind: 1, data: new Uint8Array(256 * 1024) }] }, undefined, 3),
+  "a stop": ({ writer }) => writer.stop(),
+};
+
+for (const [name, end] of Object.entries(ENDS_OF_POSTPONING)) {
+  test(`committed entries share one write, which starts after ${name}`, async () => {
+    const bench = new Bench();
+    bench.begin({ entries: entries(1, 1) }, undefined, 1);
+    bench.writer.countTime(25);
+    bench.begin({ entries: entries(1, 2) }, undefined, 2).all.then(() => bench.news.push("durable"));
+    await settled();
+    deepEqual([bench.done, bench.news], [[], []]);
+    end(bench);
+    await settled();
+    equal(bench.done.at(-1)?.startsWith("entries 1/1 2/1"), true);
+    deepEqual(bench.news, ["durable"]);
+  });
+}

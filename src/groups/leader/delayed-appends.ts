@@ -1,76 +1,87 @@
 import type { Env, Timer } from "../../env/index.ts";
 import {
+  type AppendRequest,
   bytesOf,
   type Entry,
   type Envelope,
+  type Index,
   type MemberId,
   majority,
-  type ProgressStatus,
   type Raft,
 } from "../../raft/index.ts";
 import { sessionOf } from "../log/entry-codec.ts";
 import type { Replica } from "../replica/replica.ts";
+import { CommitPace } from "./commit-pace.ts";
 
-/** The longest time by which a follower gets an append late. */
+/** The longest time by which a follower learns of a commit late. */
 const DELAY_MS = 5;
-/** If commits are further apart than this, the next entry rarely comes in time, and a delay would only add a timer. */
-const BUSY_GAP_US = 2_000 * DELAY_MS;
+/** If commits are further apart than this, the next one rarely comes in time, and delaying the notice of a commit would only add a timer. */
+const FREQUENT_GAP_MS = 2 * DELAY_MS;
+/** If they are further apart than this, followers have no syncs to share, and every follower gets an entry immediately. */
+const BUSY_GAP_MS = 50;
 /** A delay saves nothing once this much is due to one follower. */
 const DELAYED_BYTES_MAX = 64 * 1024;
 const DELAYED_APPENDS_MAX = 64;
 
 export interface DelayedAppendsOptions {
   readonly env: Pick<Env, "clock" | "after">;
-  readonly raft: Pick<Raft, "role" | "voters" | "commit" | "durable" | "progress" | "isHandingOver">;
+  readonly raft: Pick<Raft, "role" | "term" | "voters" | "commit" | "durable" | "progress" | "isHandingOver">;
   readonly replica: Pick<Replica, "index" | "position" | "awaitedPosition" | "sessions">;
   readonly send: (envelopes: readonly Envelope[]) => void;
 }
 
-interface Delayed {
-  readonly envelopes: Envelope[];
-  bytes: number;
+interface DelayedAppend {
+  readonly to: MemberId;
+  readonly message: AppendRequest;
+  readonly sinceMs: number;
+  readonly bytes: number;
 }
 
 /**
  * In a busy group, collects the appends to followers that no write waits for. A write needs only its author and a majority, so each other follower gets
- * several entries and their commit at the cost of one wake-up and one sync. To Raft these messages are delayed or lost, so safety does not depend on it.
+ * several entries at the cost of one wake-up. It gets them once they are committed, so it can postpone their sync too. To Raft these messages are delayed
+ * or lost, so safety does not depend on it.
  */
 export class DelayedAppends {
+  readonly pace: CommitPace;
   readonly #o: DelayedAppendsOptions;
-  readonly #delayed = new Map<MemberId, Delayed>();
+  readonly #delayed = new Map<MemberId, DelayedAppend[]>();
   #timer: Timer | undefined;
+  /** The timer counts from a commit that a follower has not learned of. */
+  #isCommitDelayed = false;
   /** The authors of what this step committed. */
   #waiting: readonly MemberId[] = [];
-  /** Appends may be delayed until then. */
-  #busyUntilUs = Number.NEGATIVE_INFINITY;
+  /** When the last commit was, if it concerned only its authors. */
+  #committedMs = Number.NEGATIVE_INFINITY;
   /** Every follower learns of this step's commit immediately. */
   #isCommitUrgent = false;
   /** The round of the last append. An empty append with a later round is a heartbeat, and needs a reply. */
   #round = 0;
   #position = 0;
-  /** The followers that a commit overtook although they got its entries in time, and that have been part of no majority since. */
-  readonly #slow = new Set<MemberId>();
-  #isOwnDiskSlow = false;
 
   constructor(options: DelayedAppendsOptions) {
     this.#o = options;
+    this.pace = new CommitPace(options.env.clock, options.raft);
   }
 
   /** Called after the entries were passed to the replica, and before the messages of their step are sent. */
   onCommitted(entries: readonly Entry[]): void {
     const { env, raft, replica } = this.#o;
     if (raft.role !== "leader") return;
-    const nowUs = env.clock.monotonicUs();
+    const nowMs = env.clock.monotonicMs();
     const authors: MemberId[] = [];
     const isPrivate =
       replica.index === entries.at(-1)?.index &&
       replica.awaitedPosition <= this.#position &&
       this.#addAuthors(entries, authors);
     this.#waiting = authors;
-    this.#isCommitUrgent = !isPrivate || nowUs > this.#busyUntilUs;
-    this.#busyUntilUs = isPrivate ? nowUs + BUSY_GAP_US : Number.NEGATIVE_INFINITY;
+    this.#isCommitUrgent = !isPrivate || nowMs - this.#committedMs > FREQUENT_GAP_MS;
+    this.#committedMs = isPrivate ? nowMs : Number.NEGATIVE_INFINITY;
     this.#position = replica.position;
-    if (isPrivate) this.#updateSlowMembers();
+    if (isPrivate) this.pace.onCommitted(nowMs);
+    if (this.#isCommitDelayed) return;
+    this.#cancelTimer();
+    this.#isCommitDelayed = true;
   }
 
   /** Sends the messages of a step, except for the appends that can wait. */
@@ -86,63 +97,85 @@ export class DelayedAppends {
       if (needed?.includes(to) === false && this.#tryDelayAppend(envelope)) continue;
       due.push(...this.#takeDelayedFor(to), envelope);
     }
-    if (due.length > 0) this.#o.send(due);
-    if (this.#delayed.size > 0) this.#timer ??= this.#o.env.after(DELAY_MS, () => this.#releaseAll());
-    else this.stop();
+    this.#sendNow(due);
+    this.#releaseAfter(this.#isCommitDelayed ? DELAY_MS : this.pace.overdueMs);
   }
 
   /** Sends the delayed appends to a member, because it now waits for the commit index. */
   release(member: MemberId): void {
-    const envelopes = this.#takeDelayedFor(member);
-    if (envelopes.length > 0) this.#o.send(envelopes);
+    this.#sendNow(this.#takeDelayedFor(member));
     if (this.#delayed.size === 0) this.stop();
   }
 
   /** Drops the delayed appends, and cancels the timer. */
   stop(): void {
-    if (this.#timer === undefined) return;
-    this.#delayed.clear();
-    this.#timer.cancel();
-    this.#timer = undefined;
+    if (this.#delayed.size > 0) this.#delayed.clear();
+    this.#cancelTimer();
   }
 
-  #updateSlowMembers(): void {
-    const { raft } = this.#o;
-    this.#isOwnDiskSlow = raft.durable < raft.commit;
-    for (const member of this.#slow) if (!raft.voters.includes(member)) this.#slow.delete(member);
-    for (const { member, match } of raft.progress()) {
-      if (match >= raft.commit) this.#slow.delete(member);
-      else if (!this.#delayed.has(member)) this.#slow.add(member);
-    }
+  #cancelTimer(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#isCommitDelayed = false;
+  }
+
+  #releaseAfter(delayMs: number): void {
+    if (this.#delayed.size === 0) this.#cancelTimer();
+    else this.#timer ??= this.#o.env.after(delayMs, () => this.#releaseDue());
+  }
+
+  #sendNow(envelopes: readonly Envelope[]): void {
+    if (envelopes.length === 0) return;
+    for (const { to, message } of envelopes) if (message.type === "append") this.pace.onSent(to, lastOf(message));
+    this.#o.send(envelopes);
   }
 
   /** @returns false if the message must be sent now */
-  #tryDelayAppend(envelope: Envelope): boolean {
-    const { to, message } = envelope;
+  #tryDelayAppend({ to, message }: Envelope): boolean {
     if (message.type !== "append") return false;
-    const delayed = this.#delayed.get(to) ?? { envelopes: [], bytes: 0 };
-    for (const entry of message.entries) delayed.bytes += bytesOf(entry);
-    if (delayed.bytes > DELAYED_BYTES_MAX || delayed.envelopes.length >= DELAYED_APPENDS_MAX) return false;
-    delayed.envelopes.push(envelope);
+    const delayed = this.#delayed.get(to) ?? [];
+    let bytes = 0;
+    for (const entry of message.entries) bytes += bytesOf(entry);
+    const totalBytes = delayed.reduce((sum, append) => sum + append.bytes, bytes);
+    if (totalBytes > DELAYED_BYTES_MAX || delayed.length >= DELAYED_APPENDS_MAX) return false;
+    delayed.push({ to, message, sinceMs: this.#o.env.clock.monotonicMs(), bytes });
     this.#delayed.set(to, delayed);
     return true;
   }
 
   #takeDelayedFor(member: MemberId): readonly Envelope[] {
-    const envelopes = this.#delayed.get(member)?.envelopes ?? [];
+    const envelopes = this.#delayed.get(member) ?? [];
     this.#delayed.delete(member);
     return envelopes;
   }
 
-  #releaseAll(): void {
-    for (const member of [...this.#delayed.keys()]) this.release(member);
+  /** Sends the entries that are committed. The others follow only if their commit is overdue, because a member of the chosen majority may be slow. */
+  #releaseDue(): void {
+    const { env, raft } = this.#o;
+    const { overdueMs } = this.pace;
+    this.#cancelTimer();
+    let nextMs = overdueMs;
+    for (const [member, delayed] of [...this.#delayed]) {
+      const count = delayed.findIndex(({ message }) => lastOf(message) > raft.commit);
+      const kept = delayed[count];
+      const leftMs = kept === undefined ? 0 : kept.sinceMs + overdueMs - env.clock.monotonicMs();
+      // The commit index of a later term could cover different entries.
+      if (leftMs < 1 || raft.role !== "leader" || kept?.message.term !== raft.term) {
+        this.#sendNow(this.#takeDelayedFor(member));
+        continue;
+      }
+      nextMs = Math.min(nextMs, leftMs);
+      const notice = { to: member, message: { ...kept.message, entries: [], commit: raft.commit } };
+      this.#sendNow([...delayed.splice(0, count), notice]);
+    }
+    this.#releaseAfter(nextMs);
   }
 
   /** The members that must get this step's appends now. Undefined if all must. */
   #urgentRecipients(envelopes: readonly Envelope[]): readonly MemberId[] | undefined {
     const { env, raft } = this.#o;
     if (this.#isCommitUrgent || raft.role !== "leader" || raft.isHandingOver) return undefined;
-    if (env.clock.monotonicUs() > this.#busyUntilUs) return undefined;
+    if (env.clock.monotonicMs() - this.#committedMs > BUSY_GAP_MS) return undefined;
     const needed = [...this.#waiting];
     let needsMajority = false;
     for (const { message } of envelopes) {
@@ -166,21 +199,26 @@ export class DelayedAppends {
   }
 
   /**
-   * Adds followers until the members can commit with the leader. Only those count that are not slow, and have stored all that is committed.
+   * Adds followers until the members can commit with the leader. Only those count that keep up.
    *
    * @returns false if there are too few of them
    */
   #addMajority(members: MemberId[]): boolean {
-    const { voters, commit } = this.#o.raft;
+    const { voters } = this.#o.raft;
     const followers = this.#o.raft.progress();
     const isVoter = followers.length < voters.length;
-    let missing = majority(voters.length) - (isVoter && !this.#isOwnDiskSlow ? 1 : 0);
-    const counts = ({ member, match }: ProgressStatus): boolean => match >= commit && !this.#slow.has(member);
-    for (const follower of followers) if (counts(follower) && members.includes(follower.member)) missing--;
+    let missing = majority(voters.length) - (isVoter && !this.pace.isOwnDiskSlow ? 1 : 0);
+    for (const follower of followers) if (this.pace.keepsUp(follower) && members.includes(follower.member)) missing--;
     for (const follower of followers) {
       if (members.includes(follower.member)) continue;
-      if (follower.state !== "replicate" || (counts(follower) && missing-- > 0)) members.push(follower.member);
+      if (follower.state !== "replicate" || (this.pace.keepsUp(follower) && missing-- > 0))
+        members.push(follower.member);
     }
     return missing <= 0;
   }
+}
+
+/** The index of the last entry. 0 for an append without entries. */
+function lastOf({ entries }: AppendRequest): Index {
+  return entries[entries.length - 1]?.index ?? 0;
 }

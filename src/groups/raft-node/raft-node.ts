@@ -650,6 +650,8 @@ export class RaftNode {
         this.#onlineAt = { term: message.term, index: message.commit };
       }
       if (message.type === "timeout-now") this.duties.chosen.onHandedOver(bond, message.term);
+      if (message.type === "append-reply" && message.conflict === undefined)
+        this.#delayedAppends.pace.onStored(bond.member, message.index);
       // The message is dropped, as if the network had lost it. The leader sends it again.
       if (message.type === "append" && message.entries.length > 0 && this.driver.isOverfull) continue;
       this.driver.enqueue({ type: "message", from: bond.member, message });

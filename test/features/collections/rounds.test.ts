@@ -75,7 +75,24 @@ scenario("in a busy group, a follower that no write waits for stores several ent
   equal(await lateWrites(nodes, writer, 200), 0);
   await nodes.sleep(6);
   equal(other.group.collection(Counts).get("a"), 199);
-  ok(writer.syncs >= 200 && other.syncs < 100, `${writer.syncs} and ${other.syncs} syncs`);
+  ok(writer.syncs >= 200 && other.syncs < 20, `${writer.syncs} and ${other.syncs} syncs`);
+});
+
+scenario("that follower shares syncs between writes that are 20 ms apart", async (nodes) => {
+  const [, writer, other] = await onDisks(nodes);
+  for (let count = 0; count < 60; count++) {
+    await nodes.sleep(20);
+    equal(await lateWrites(nodes, writer, 1), 0);
+    ok((await msOf(nodes, other.group.when.reaches(writer.group.position))) < 1, "its reads stay fresh");
+  }
+  ok(other.syncs < 30, `${other.syncs} syncs`);
+});
+
+scenario("members that write in turn are not delayed by the syncs that they have postponed", async (nodes) => {
+  const members = await onDisks(nodes);
+  for (let count = 0; count < 90; count++) equal(await lateWrites(nodes, members[count % 3] as OnDisk, 2), 0);
+  const syncs = members.reduce((sum, member) => sum + member.syncs, 0);
+  ok(syncs < 2.3 * 180, `${syncs} syncs for 180 writes`);
 });
 
 for (const [writer, slow] of [0, 1].flatMap((writer) => [0, 1, 2].map((slow) => [writer, slow] as const))) {
