@@ -35,7 +35,7 @@ export type GatewayClientOptions = Readonly<{
     timeoutMs: number;
     /** `weak` reads need no quorum and may lag, but include all that this client has seen. Default: `strong`. */
     consistency: "strong" | "weak";
-    /** Default: a built-in HTTP/1.1 client on Node, and the global `fetch` elsewhere. */
+    /** Default: `node:http` on Node, and the global `fetch` elsewhere. */
     fetch: typeof fetch;
   }>;
 

@@ -1,4 +1,4 @@
-/** `mosaik/client` under the export condition `node`. It speaks HTTP/1.1 itself, which takes far less time than `fetch` to load and to run. */
+/** `mosaik/client` under the export condition `node`. It uses `node:http`, which loads faster than `fetch` and takes less CPU time. */
 import { openClient } from "../client.ts";
 import type { connect as portableConnect } from "../index.ts";
 import { webEnv } from "../web-platform.ts";

@@ -10,7 +10,7 @@ import { gateway } from "../../../src/gateway/index.ts";
 import { Network } from "../../../src/index.ts";
 import { Log, take, token } from "./setup.ts";
 
-for (const [name, connect] of Object.entries({ fetch: withFetch, "the client for Node": withHttp })) {
+for (const [name, connect] of Object.entries({ fetch: withFetch, "node:http": withHttp })) {
   test(`${name} follows no redirect, survives a broken reply, and streams a watch`, async (context) => {
     const network = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
     const served = gateway({ group: network.collections.join("shop", { expect: 1 }), collections: [Log], token });
