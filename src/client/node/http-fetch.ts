@@ -1,4 +1,5 @@
 import type { Agent, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { Fetch, HttpResponse } from "../gateways.ts";
 
 /** Below the five seconds after which a Node server closes an idle connection. */
@@ -6,6 +7,8 @@ const IDLE_MS = 4_000;
 
 /** Shared by all clients. Their idle sockets do not keep the process alive. */
 const agents: Record<string, Agent> = {};
+/** When each socket last completed a response. */
+const usedMs = new WeakMap<Socket, number>();
 
 export const httpFetch: Fetch = async (url, { method, headers, body, signal }) => {
   const isSecure = /^https/i.test(url);
@@ -14,6 +17,7 @@ export const httpFetch: Fetch = async (url, { method, headers, body, signal }) =
   const http =
     process.getBuiltinModule?.(name as "node:http") ?? (await (isSecure ? import("node:https") : import("node:http")));
   agents[name] ??= new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+  dropStaleSockets(agents[name]);
   return new Promise((resolve, reject) => {
     const request = http.request(url, { method, headers, agent: agents[name] }, (message) =>
       resolve(responseOf(message)),
@@ -23,7 +27,21 @@ export const httpFetch: Fetch = async (url, { method, headers, body, signal }) =
   });
 };
 
+/** A process that was blocked or suspended has seen neither a socket's timeout nor its end yet. The agent skips destroyed sockets. */
+function dropStaleSockets({ freeSockets }: Agent): void {
+  const staleMs = Date.now() - IDLE_MS;
+  for (const sockets of Object.values(freeSockets)) {
+    // The oldest come first.
+    for (const socket of sockets ?? []) {
+      if ((usedMs.get(socket) ?? 0) > staleMs) break;
+      socket.destroy();
+    }
+  }
+}
+
 function responseOf(message: IncomingMessage): HttpResponse {
+  const { socket } = message;
+  message.once("end", () => usedMs.set(socket, Date.now()));
   return {
     status: message.statusCode as number,
     headers: { get: (name) => (message.headers[name] as string | undefined) ?? null },

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { connect as withFetch } from "../../../src/client/index.ts";
 import { connect as withHttp } from "../../../src/client/node/index.ts";
 import { gateway } from "../../../src/gateway/index.ts";
@@ -39,3 +40,18 @@ for (const [name, connect] of Object.entries({ fetch: withFetch, "node:http": wi
     deepEqual([...paths], ["/"]);
   });
 }
+
+test("node:http reuses a connection, but not after the process was blocked for seconds", async (context) => {
+  let connections = 0;
+  const server = createServer((_request, response) => response.end('{"answers":[{"position":1,"result":0}]}'));
+  server.on("connection", () => connections++).listen(0, "127.0.0.1");
+  context.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const log = withHttp(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`, { token }).collection(Log);
+  for (let count = 0; count < 3; count++, await setImmediate()) await log.length();
+  equal(connections, 1);
+  const laterMs = Date.now() + 5_000;
+  context.mock.method(Date, "now", () => laterMs);
+  await log.length();
+  equal(connections, 2);
+});

@@ -100,7 +100,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/client\/web-platform\.ts$/,
     names: names("Date Math performance crypto fetch setTimeout clearTimeout"),
   },
-  { path: /^src\/client\/node\/http-fetch\.ts$/, names: names("node:http node:https process") },
+  { path: /^src\/client\/node\/http-fetch\.ts$/, names: names("node:http node:https node:net process Date") },
   { path: /^src\/client\/gateways\.ts$/, names: names("Date") },
   { path: /^src\/client\/types\.ts$/, names: names("fetch") },
   // Only the types of requests, which the program's own server takes.
