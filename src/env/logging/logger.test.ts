@@ -177,7 +177,7 @@ describe("a logger that fails", () => {
 });
 
 describe("the logger of stderr", () => {
-  const run = (code: string) =>
+  const run = (code: string, MOSAIK_LOG?: string) =>
     spawn(
       process.execPath,
       [
@@ -187,7 +187,7 @@ describe("the logger of stderr", () => {
         "-e",
         `import { stderrLogger } from "./src/env/index.ts"; const logger = stderrLogger(); ${code}`,
       ],
-      { stdio: "pipe" },
+      { stdio: "pipe", env: { ...process.env, MOSAIK_LOG } },
     );
 
   it("writes a line of JSON, whose own fields win, with the causes of an error as text", async () => {
@@ -198,6 +198,11 @@ describe("the logger of stderr", () => {
     const line = JSON.parse(text);
     deepEqual([line.level, line.message], ["warn", "this"]);
     match(line.cause, /outer.*inner.*EACCES/s);
+  });
+
+  it("takes its level from MOSAIK_LOG, in any case", async () => {
+    const child = run('logger.debug({}, "a detail");', "DEBUG ");
+    match((await child.stderr.setEncoding("utf8").toArray()).join(""), /a detail/);
   });
 
   it("does not crash the process when the reader of stderr is gone", async () => {

@@ -11,7 +11,7 @@ const nothing = (): void => {};
  * @param source - fields for every line. They are read each time, because a node learns its port only once it listens
  */
 export function stderrLogger(source: object = {}): Logger {
-  const wanted = process.env["MOSAIK_LOG"] ?? "warn";
+  const wanted = process.env["MOSAIK_LOG"]?.trim().toLowerCase() ?? "warn";
   const from = wanted === "silent" ? LEVELS.length : LEVELS.indexOf(wanted as (typeof LEVELS)[number]);
   const write = (level: (typeof LEVELS)[number]) => (fields: object, message: string) => {
     if (LEVELS.indexOf(level) < (from === -1 ? LEVELS.indexOf("warn") : from)) return;
