@@ -67,9 +67,8 @@ export class Gateways {
     ) {
       throw badOption("url", "must be one or more http or https URLs without credentials");
     }
-    if (typeof token !== "function") checkToken(token);
+    this.#token = typeof token === "function" ? token : checkToken(token);
     this.#env = env;
-    this.#token = token;
     this.#fetch = send;
   }
 
@@ -149,6 +148,7 @@ export class Gateways {
 }
 
 function checkToken(token: unknown): string {
-  if (typeof token === "string" && /^[ -~]+$/.test(token)) return token;
+  // A token from a file usually ends with a line break.
+  if (typeof token === "string" && /^[ -~]+$/.test(token.trim())) return token.trim();
   throw badOption("token", token ? "must be a string of printable ASCII characters" : "is empty: is its variable set?");
 }

@@ -218,7 +218,7 @@ withClient("no error contains the token", async (client, shop) => {
   );
   await rejects(
     shop
-      .connect({ token: () => `${token}\n` })
+      .connect({ token: () => `${token}\nx` })
       .collection(Stock)
       .size(),
     isClean,
@@ -226,6 +226,11 @@ withClient("no error contains the token", async (client, shop) => {
   shop.route = () => Promise.reject(new Error(`cannot send Bearer ${token}`));
   await rejects(client.collection(Stock).size(), isClean);
   throws(() => connect(`http://user:${token}@127.0.0.1/`, { token }), isClean);
+});
+
+withClient("a token may end with the line break of its file", async (_client, shop) => {
+  for (const given of [`${token}\r\n`, () => `${token}\n`])
+    equal(await shop.connect({ token: given }).collection(Stock).size(), 0);
 });
 
 test("`connect` rejects bad options", () => {
