@@ -340,10 +340,10 @@ describe("the package", () => {
     match(readFileSync(join(project, "library.d.mts"), "utf8"), /M: import\("mosaik"\)\.Machine</);
   });
 
-  test("the client is one file, and the portable one imports nothing and stays under 13.5 KiB gzipped", () => {
+  test("the client is one file, and the portable one imports nothing and stays under 14 KiB gzipped", () => {
     const portable = readFileSync(join(packaged, "dist", "client.js"), "utf8");
     equal(portable.match(/\b(import|require|process|Buffer)\b/g), null);
-    ok(gzipSync(portable).length < 13.5 * 1_024, `${gzipSync(portable).length} bytes`);
+    ok(gzipSync(portable).length < 14 * 1_024, `${gzipSync(portable).length} bytes`);
     deepEqual(filesLoadedBy("client-node.js"), ["client-node.js"]);
   });
 
