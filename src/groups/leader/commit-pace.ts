@@ -3,6 +3,8 @@ import type { Index, MemberId, ProgressStatus, Raft } from "../../raft/index.ts"
 
 /** A commit is overdue once it takes this many times as long as usual, within these bounds. */
 const OVERDUE = { factor: 2, msMin: 5, msMax: 20 } as const;
+/** A follower that postpones its syncs has acknowledged an entry this long after its commit. One that has not is catching up. */
+const POSTPONED_MS_MAX = 150;
 /** The weight of the latest commit in the moving average. */
 const LATEST_WEIGHT = 1 / 8;
 
@@ -25,6 +27,9 @@ export class CommitPace {
   /** The entry whose commit is being timed. */
   #timed: TimedIndex | undefined;
   #usualMs = 0;
+  /** Two samples of the commit index, `POSTPONED_MS_MAX` apart. */
+  #sampled: TimedIndex = { index: 0, sinceMs: Number.NEGATIVE_INFINITY };
+  #earlierCommit: Index = 0;
 
   constructor(clock: Clock, raft: PacedRaft) {
     this.#clock = clock;
@@ -43,7 +48,8 @@ export class CommitPace {
   /** True if the follower is not slow, and has stored all committed entries except those that it may postpone. */
   keepsUp({ member, match }: ProgressStatus): boolean {
     const { commit } = this.#raft;
-    return match >= Math.min(commit, this.#urgentUpTo.get(member) ?? commit) && !this.#slow.has(member);
+    const urgent = Math.min(commit, this.#urgentUpTo.get(member) ?? commit);
+    return match >= Math.max(urgent, this.#takeEarlierCommit()) && !this.#slow.has(member);
   }
 
   /** Called when entries up to this index are sent to a follower. */
@@ -76,5 +82,17 @@ export class CommitPace {
       if (match >= commit) this.#slow.delete(member);
       else if ((this.#urgentUpTo.get(member) ?? 0) >= commit) this.#slow.set(member, { index: commit, sinceMs: nowMs });
     }
+  }
+
+  /** The commit index of a moment ago, or the current one if there is no sample from that time. */
+  #takeEarlierCommit(): Index {
+    const nowMs = this.#clock.monotonicMs();
+    const ageMs = nowMs - this.#sampled.sinceMs;
+    if (ageMs >= POSTPONED_MS_MAX) {
+      const { commit } = this.#raft;
+      this.#earlierCommit = ageMs < 2 * POSTPONED_MS_MAX ? this.#sampled.index : commit;
+      this.#sampled = { index: commit, sinceMs: nowMs };
+    }
+    return this.#earlierCommit;
   }
 }

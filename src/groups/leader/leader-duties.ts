@@ -13,6 +13,7 @@ import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
 import type { Replica } from "../replica/replica.ts";
 import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
+import type { CommitPace } from "./commit-pace.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { LivenessCheck } from "./liveness-check.ts";
@@ -34,6 +35,7 @@ export interface LeaderDutiesOptions {
   readonly driver: RaftDriver;
   readonly replica: Replica;
   readonly clock: GroupClock;
+  readonly pace: Pick<CommitPace, "keepsUp">;
   readonly incarnation: IncarnationId;
   readonly self: MemberId;
   /** The replica can answer queries. */
@@ -576,13 +578,15 @@ export class LeaderDuties {
     return candidates.map(({ member }) => member);
   }
 
-  /** True if no transfer is in flight, and the voter has the committed log and the connections to win an election. */
+  /** True if no transfer is in flight, and the voter keeps up with the log and has the connections to win an election. */
   #canTakeOver({ member, status, isSlow }: Bond): boolean {
     const { raft } = this.#o.driver;
     if (raft.isHandingOver || isSlow) return false;
     // While a voter is down, no member reaches all voters, so the flag says nothing about this one.
     if (!status.reachesVoters && raft.progress().every((one) => this.#bondOf(one.member) !== undefined)) return false;
-    return raft.progress().some((follower) => follower.member === member && follower.match >= raft.commit);
+    const follower = raft.progress().find((one) => one.member === member);
+    // In a busy group, a follower that postpones its syncs is always slightly behind.
+    return follower !== undefined && (follower.match >= raft.commit || this.#o.pace.keepsUp(follower));
   }
 
   #reluctanceToLead(member: MemberId): number {

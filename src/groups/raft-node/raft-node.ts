@@ -122,6 +122,7 @@ export class RaftNode {
       driver: this.driver,
       replica: this.replica,
       clock: this.#clock,
+      pace: this.#delayedAppends.pace,
       incarnation: this.incarnation,
       self: this.self,
       isSound: () => this.isSound,

@@ -1,4 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
+import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
 import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import type { OpenOptions } from "../../../src/groups/index.ts";
 import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
@@ -292,4 +293,21 @@ scenario("`spreadLeaders: false` turns spreading off", async (nodes) => {
   throws(() => nodes.network("ada").groups.join("other", { expect: 1, tuning: { spreadLeaders: "no" as never } }), {
     message: /tuning.spreadLeaders.* must be true or false/,
   });
+});
+
+scenario("a busy group moves to a follower that postpones its syncs", async (nodes) => {
+  const Counts = defineMap<string, number>("counts");
+  const members: CollectionGroup[][] = [];
+  for (const [at, name] of NAMES.entries()) {
+    const { collections } = await nodes.start(name, { identitySeed: SEEDS[at] as Uint8Array });
+    members.push(["a", "b", "c"].map((group) => collections.join(group, { expect: 3 })));
+  }
+  await Promise.all(members.flat().map((group) => group.when.online()));
+  const loads = (): string => members.map((groups) => groups.filter(({ isLeader }) => isLeader).length).join();
+  await nodes.sleep(28_000);
+  equal(loads(), "3,0,0");
+  const writing = members[1]?.map(async (group) => {
+    for (; loads() !== "1,1,1"; await nodes.sleep(3)) await group.collection(Counts).increment("a");
+  });
+  await nodes.within(15_000, Promise.all(writing ?? []));
 });
