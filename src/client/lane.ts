@@ -3,7 +3,7 @@ import type { Deadline, Options } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { type GatewayReply, noReply } from "./gateways.ts";
 import { type CallAnswer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
-import { nowMs, retryDelayMs, wait } from "./waits.ts";
+import { nowMs, retryDelayMs, wait, within } from "./waits.ts";
 
 const CALLS_MAX = 1_024;
 /** In characters, which take up to three bytes of a request's 2 MiB. A longer call travels alone. */
@@ -13,6 +13,8 @@ const RESEND_MS_MAX = 60_000;
 const REPLY_MS = 3_000;
 /** A large request or reply gets more time, as if the link had this speed. */
 const BYTES_PER_MS = 200;
+/** A timer that is this late shows that the event loop was blocked. */
+const LATE_MS = 50;
 /** How often a waiting call checks that the lane is still moving. */
 const CHECK_MS = 1_000;
 /** Replaces a call that was reported as not applied, so that the others of its request keep their numbers. */
@@ -249,13 +251,16 @@ export class CallLane {
     this.#wakeFirst();
   }
 
-  #waitForReply(posted: Promise<GatewayReply>, ms: number): Promise<GatewayReply | undefined> {
+  async #waitForReply(posted: Promise<GatewayReply>, ms: number): Promise<GatewayReply | undefined> {
     const { env } = this.#connection;
-    this.#busyUntilMs = nowMs(env) + ms + CHECK_MS;
-    return wait<GatewayReply>(env, ms, undefined, (resolve) => {
+    const dueMs = nowMs(env) + ms;
+    this.#busyUntilMs = dueMs + CHECK_MS;
+    const reply = await wait<GatewayReply>(env, ms, undefined, (resolve) => {
       this.#abandon = resolve;
       posted.then(resolve);
     });
+    // After a block, timers run before sockets are read, so the reply may have arrived already.
+    return reply ?? (nowMs(env) > dueMs + LATE_MS ? within(env, LATE_MS, undefined, posted) : undefined);
   }
 
   /** Leaves the calls of a rejected request to smaller ones, unless an earlier attempt may have applied them. */

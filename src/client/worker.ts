@@ -14,6 +14,8 @@ const HAND_BACK_MS = 1_000;
 const LEAVE_MS = 2_000;
 /** Once handlers have blocked the event loop for this long, the next one waits for a renewal of the lease. */
 const SLICE_MS = 100;
+/** It also waits for this share of their time, in which the client's other workers and locks send their reports and renewals. */
+const PAUSE_SHARE = 1 / 20;
 
 type Handler = (job: Job<unknown, unknown>) => unknown;
 
@@ -61,7 +63,8 @@ class RemoteWorker implements WorkerParts {
   #confirmed: ClockReading | undefined;
   #expiry: Timer | undefined;
   #isClosing = false;
-  #needsRenewal = false;
+  /** How long the last handlers blocked the event loop. 0 once the lease has been renewed after them. */
+  #blockedMs = 0;
   #failure: MosaikError | undefined;
   #take: AbortController | undefined;
 
@@ -88,6 +91,7 @@ class RemoteWorker implements WorkerParts {
     const { concurrency, attempts } = this.options;
     let [worker, after, failures] = ["", 0, 0];
     while (!this.ended.signal.aborted) {
+      if (this.#blockedMs) await wait(env, this.#blockedMs * PAUSE_SHARE, this.ended.signal);
       const { epoch } = session;
       if (epoch !== this.#epoch) {
         this.#loseJobs();
@@ -96,7 +100,7 @@ class RemoteWorker implements WorkerParts {
       const stop = this.#isClosing;
       const isLast = stop && this.#attempts.size === 0;
       // The lease must outlast three waits and a failover.
-      const waitMs = isLast || this.#needsRenewal ? 0 : Math.floor(leaseMs / 6);
+      const waitMs = isLast || this.#blockedMs ? 0 : Math.floor(leaseMs / 6);
       this.#take = new AbortController();
       const { signal } = this.#take;
       try {
@@ -106,7 +110,7 @@ class RemoteWorker implements WorkerParts {
         this.#record(sent);
         // The reply is too old to prove that the jobs are still this worker's.
         if (!this.isHeld) continue;
-        if (!waitMs) this.#needsRenewal = false;
+        if (!waitMs) this.#blockedMs = 0;
         for (const job of result.jobs) {
           after = Math.max(after, job.token);
           this.#accept(job);
@@ -177,8 +181,8 @@ class RemoteWorker implements WorkerParts {
 
   #startJobs(): void {
     const { env } = this.connection;
-    const untilMs = nowMs(env) + SLICE_MS;
-    while (this.#isClosing || (!this.#needsRenewal && this.#running < (this.options.concurrency ?? 1))) {
+    const startMs = nowMs(env);
+    while (this.#isClosing || (!this.#blockedMs && this.#running < (this.options.concurrency ?? 1))) {
       const attempt = this.#waiting.shift();
       if (!attempt) return;
       if (this.#isClosing || !this.isHeld) attempt.handBack();
@@ -188,8 +192,9 @@ class RemoteWorker implements WorkerParts {
         this.#running--;
         this.#startJobs();
       });
-      if (nowMs(env) < untilMs) continue;
-      this.#needsRenewal = true;
+      const tookMs = nowMs(env) - startMs;
+      if (tookMs < SLICE_MS) continue;
+      this.#blockedMs = tookMs;
       this.#take?.abort();
     }
   }

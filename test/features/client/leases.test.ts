@@ -127,8 +127,22 @@ withClient("handlers that block one after another do not lose their lease togeth
     wasHeld.push(job.isHeld);
   };
   jobs.work(handler, { concurrency: 5 });
-  await soon(shop.nodes, () => shop.group.collection(Jobs).counts.done === 5, 1_000);
+  await soon(shop.nodes, () => shop.group.collection(Jobs).counts.done === 5, 2_000);
   deepEqual(wasHeld, [true, true, true, true, true]);
+});
+
+withClient("between blocking handlers, the client's other calls get time too", async (client, shop) => {
+  const [jobs, stock, events] = [client.collection(Jobs), client.collection(Stock), [] as string[]];
+  await Promise.all(times(2, () => jobs.add("a")));
+  shop.route = (deliver, { body }) => shop.nodes.sleep(body.includes("stock") ? 100 : 0).then(deliver);
+  const handler = (): void => {
+    events.push("handler");
+    shop.blockedMs += 4_000;
+    void stock.get("n").then(() => events.push("read"));
+  };
+  jobs.work(handler, { concurrency: 2 });
+  await soon(shop.nodes, () => events.length === 4);
+  deepEqual(events, ["handler", "read", "handler", "read"]);
 });
 
 withClient("jobs run once and within `concurrency` while replies get lost", async (client, shop) => {
