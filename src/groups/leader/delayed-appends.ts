@@ -30,9 +30,7 @@ export interface DelayedAppendsOptions {
   readonly send: (envelopes: readonly Envelope[]) => void;
 }
 
-interface DelayedAppend {
-  readonly to: MemberId;
-  readonly message: AppendRequest;
+interface DelayedAppend extends Envelope<AppendRequest> {
   readonly sinceMs: number;
   readonly bytes: number;
 }
@@ -131,14 +129,14 @@ export class DelayedAppends {
   }
 
   /** @returns false if the message must be sent now */
-  #tryDelayAppend({ to, message }: Envelope): boolean {
+  #tryDelayAppend({ from, to, message }: Envelope): boolean {
     if (message.type !== "append") return false;
     const delayed = this.#delayed.get(to) ?? [];
     let bytes = 0;
     for (const entry of message.entries) bytes += bytesOf(entry);
     const totalBytes = delayed.reduce((sum, append) => sum + append.bytes, bytes);
     if (totalBytes > DELAYED_BYTES_MAX || delayed.length >= DELAYED_APPENDS_MAX) return false;
-    delayed.push({ to, message, sinceMs: this.#o.env.clock.monotonicMs(), bytes });
+    delayed.push({ from, to, message, sinceMs: this.#o.env.clock.monotonicMs(), bytes });
     this.#delayed.set(to, delayed);
     return true;
   }
@@ -165,7 +163,7 @@ export class DelayedAppends {
         continue;
       }
       nextMs = Math.min(nextMs, leftMs);
-      const notice = { to: member, message: { ...kept.message, entries: [], commit: raft.commit } };
+      const notice = { ...kept, message: { ...kept.message, entries: [], commit: raft.commit } };
       this.#sendNow([...delayed.splice(0, count), notice]);
     }
     this.#releaseAfter(nextMs);
