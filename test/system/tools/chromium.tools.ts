@@ -109,6 +109,10 @@ function rowsOf(name: string): Locator {
   return page.locator("section[aria-labelledby=nodes] tbody tr", { hasText: name });
 }
 
+function eventsWith(text: string | RegExp): Locator {
+  return page.locator("section[aria-labelledby=events] tr", { hasText: text }).first();
+}
+
 before(async () => {
   for (const name of ["ada", "bob", HOSTILE]) await start(name);
   await Promise.all(nodes.map(({ process: started }) => nextMessage(started)));
@@ -187,6 +191,7 @@ describe("the page of a group that loses its nodes", () => {
     );
     await problem.getByRole("button", { name: "Copy mosaik status jobs" }).waitFor();
     await page.locator("figure", { hasText: "stock" }).locator(".marks .silent").first().waitFor();
+    await eventsWith(`${HOSTILE} became unreachable`).waitFor();
     await examine(page, "degraded");
   });
 
@@ -195,13 +200,8 @@ describe("the page of a group that loses its nodes", () => {
     await headline("Healthy");
     equal(await rowsOf(HOSTILE).count(), 1);
     match((await rowsOf(HOSTILE).textContent()) ?? "", /voter/);
-    const events = page.locator("section[aria-labelledby=events] tr");
-    // The predecessor's name has a suffix for as long as a node knows both.
-    await events
-      .filter({ hasText: HOSTILE })
-      .filter({ hasText: />(#[0-9a-f]+)? became unreachable/ })
-      .first()
-      .waitFor();
+    // The predecessor gets a suffix, and is shown by its id once no group lists it any more.
+    await eventsWith(/(>#[0-9a-f]+|[0-9a-f]{10}) became unreachable/).waitFor();
   });
 
   it("works without a majority", async () => {
