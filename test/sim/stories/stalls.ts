@@ -56,6 +56,8 @@ async function flood(writer: Member, megabytes: number, stuck: readonly Member[]
 
 story("a leader and an observer with stuck disks hold a bounded queue, and catch up later", async (sim) => {
   const [ada, bob, , dan] = await sinks(sim, ["normal", "normal", "observer"]);
+  // `flood` would count the small entries whose sync is still postponed as megabytes.
+  await sim.sleep(100);
   for (const { node } of [ada, dan]) node.disk.stick();
   await flood(bob, 48, [ada, dan]);
   ok(!ada.group.isLeader);
