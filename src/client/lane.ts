@@ -53,10 +53,10 @@ interface Call {
   text: string;
   deadlineMs: number;
   readonly options: CallOptions;
-  batch?: Batch;
-  wake?: () => void;
-  answer?: CallAnswer | undefined;
-  error?: unknown;
+  readonly resolve: (answered: Answered) => void;
+  readonly reject: (error: unknown) => void;
+  batch: Batch | undefined;
+  wake: (() => void) | undefined;
 }
 
 interface Batch {
@@ -81,6 +81,8 @@ export class CallLane {
   readonly #hasEffects: boolean;
   /** The calls that are not settled, in order. */
   readonly #calls = new Set<Call>();
+  /** The calls of this tick that have neither a signal nor a timeout of their own. */
+  #plainCalls: Call[] = [];
   #batch: Batch | undefined;
   /** When the attempt in flight is overdue, or the delay after a failed one ends. */
   #busyUntilMs = 0;
@@ -103,41 +105,47 @@ export class CallLane {
     return this.#attempts > 0;
   }
 
-  /** Resolves with the result still tagged. */
-  async send(text: string, options: CallOptions): Promise<Answered> {
+  send(text: string, options: CallOptions): Promise<Answered> {
     const { env, timeoutMs } = this.#connection;
     const startMs = nowMs(env);
-    const call: Call = { text, options, deadlineMs: startMs + (options.timeoutMs ?? timeoutMs) };
-    this.#calls.add(call);
-    this.#connection.count(1);
-    options.later
-      ?.then(
-        (known) => {
-          if (!known) return this.#settle(call, {});
-          call.text = known[0];
-          call.deadlineMs = startMs + (known[1].timeoutMs ?? timeoutMs);
-        },
-        (error) => this.#settle(call, undefined, error),
-      )
-      .then(() => this.#wakeFirst());
+    const deadlineMs = startMs + (options.timeoutMs ?? timeoutMs);
+    return new Promise((resolve, reject) => {
+      const call: Call = { text, options, deadlineMs, resolve, reject, batch: undefined, wake: undefined };
+      this.#calls.add(call);
+      this.#connection.count(1);
+      options.later
+        ?.then(
+          (known) => {
+            if (!known) return this.#settle(call, {});
+            call.text = known[0];
+            call.deadlineMs = startMs + (known[1].timeoutMs ?? timeoutMs);
+          },
+          (error) => this.#settle(call, undefined, error),
+        )
+        .then(() => this.#wakeFirst());
+      const isPlain = !(options.signal ?? options.later) && options.timeoutMs === undefined;
+      const calls = isPlain ? this.#plainCalls : [];
+      if (calls.push(call) === 1) void this.#watch(calls);
+    });
+  }
+
+  /** Makes attempts until these calls are settled. They are in the order of their deadlines, so one timer serves them all. */
+  async #watch(calls: Call[]): Promise<void> {
+    const { env } = this.#connection;
     // Lets the other calls of this tick join.
     await undefined;
-    for (let atMs = startMs; this.#isWanted(call, atMs); atMs = nowMs(env)) {
-      if (atMs >= this.#busyUntilMs) void this.#attempt();
-      if (!this.#calls.has(call)) break;
-      const untilMs = Math.min(call.deadlineMs, this.#busyUntilMs > atMs ? this.#busyUntilMs : Infinity);
-      await wait(env, Math.min(untilMs - atMs, CHECK_MS), options.signal, (wake) => {
-        call.wake = wake;
-      });
+    if (calls === this.#plainCalls) this.#plainCalls = [];
+    for (const call of calls) {
+      while (this.#calls.has(call)) {
+        const atMs = nowMs(env);
+        if (this.#isWanted(call, atMs) && atMs >= this.#busyUntilMs) void this.#attempt();
+        if (!this.#calls.has(call)) break;
+        const untilMs = Math.min(call.deadlineMs, this.#busyUntilMs > atMs ? this.#busyUntilMs : Infinity);
+        await wait(env, Math.min(untilMs - atMs, CHECK_MS), call.options.signal, (wake) => {
+          call.wake = wake;
+        });
+      }
     }
-    const { answer, batch } = call;
-    if (!answer) throw call.error;
-    return {
-      position: answer.position,
-      result: answer.result,
-      sent: batch?.sent,
-      session: batch?.fields.session,
-    } as Answered;
   }
 
   /** Fails a call that has timed out or was aborted. */
@@ -175,9 +183,12 @@ export class CallLane {
 
   #settle(call: Call, answer: CallAnswer | undefined, error?: unknown): void {
     if (!this.#calls.delete(call)) return;
-    if (call.batch) call.batch.open--;
-    call.answer = answer;
-    call.error = error;
+    const { batch } = call;
+    if (batch) batch.open--;
+    if (answer) {
+      const { position, result } = answer;
+      call.resolve({ position, result, sent: batch?.sent, session: batch?.fields.session } as Answered);
+    } else call.reject(error);
     call.wake?.();
     this.#connection.count(-1);
   }
