@@ -4,7 +4,7 @@
 import "./broken-pipe.mjs";
 import { ensureDependencies } from "./ensure-dependencies.mjs";
 import { runMutations } from "./mutations.mjs";
-import { buildPackage, exitOnSignals, runCompiled, runTypeScript } from "./run.mjs";
+import { BUSY_V8_OPTIONS, buildPackage, exitOnSignals, runCompiled, runTypeScript } from "./run.mjs";
 
 const COMMANDS = {
   abuse: (args) => runCompiled("test/system/abuse/main.ts", args),
@@ -36,7 +36,7 @@ function demo(args) {
 
 async function sim(args) {
   if (!args.some((argument) => /^--mutations?(=|$)/.test(argument)))
-    return runCompiled("test/sim/random/main.ts", args);
+    return runCompiled("test/sim/random/main.ts", args, BUSY_V8_OPTIONS);
   ensureDependencies();
   exitOnSignals();
   process.exit(await runMutations(args));

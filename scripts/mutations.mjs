@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { Compiled } from "./compile.mjs";
 import { ROOT } from "./ensure-dependencies.mjs";
 import { MutationError, mutatedFiles, mutationNames, pinMutation, readMutation } from "./mutation-files.mjs";
+import { BUSY_V8_OPTIONS } from "./run.mjs";
 
 const SIMULATOR = join(ROOT, "test", "sim", "random", "main.ts");
 /** Unexpected errors. They break no promise of the system, so they do not count as catching a mutation. */
@@ -115,7 +116,7 @@ function findRun(compiled, { name, story }, base, seeds, matches) {
   const args = [`--seed=${base}`, `--seeds=${seeds}`, ...(story === undefined ? [] : [`--story=${story}`])];
   // See test/sim/random/processes.ts: the process runs all these seeds itself, and sends a message for each.
   const env = { ...process.env, MOSAIK_SIM_SHARE: "0/1" };
-  const child = fork(compiled.pathOf(SIMULATOR), args, { env, serialization: "advanced" });
+  const child = fork(compiled.pathOf(SIMULATOR), args, { env, execArgv: BUSY_V8_OPTIONS, serialization: "advanced" });
   const stop = () => child.kill("SIGKILL");
   const timer = setTimeout(stop, SEED_MS_MAX);
   process.on("exit", stop);

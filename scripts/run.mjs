@@ -5,6 +5,14 @@ import { Compiled } from "./compile.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"];
+/**
+ * Tests and simulations keep all cores busy, so V8's background threads compete with them: collect garbage on the main thread, and optimize only
+ * very hot functions. Later versions of Node do not have the option for that.
+ */
+export const BUSY_V8_OPTIONS = [
+  ...["--single-threaded-gc", "--min-semi-space-size=32", "--max-semi-space-size=32"],
+  ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=500000"] : []),
+];
 
 /**
  * @param args - the arguments after `node --import tsx`: options, a file, its arguments
@@ -34,7 +42,7 @@ export function runTypeScript(file, args) {
 }
 
 /** Like `runTypeScript`, but faster. The program must start other TypeScript files with `program()` of test/support/program.ts. */
-export async function runCompiled(file, args) {
+export async function runCompiled(file, args, nodeOptions = []) {
   ensureDependencies();
   const source = join(ROOT, file);
   const compiled = await compile([source]).catch((error) => {
@@ -43,7 +51,7 @@ export async function runCompiled(file, args) {
     process.exit(3);
   });
   const env = { MOSAIK_COMPILED: compiled.folder };
-  runNode(["--enable-source-maps", compiled.pathOf(source), ...args], { typeScript: false, env });
+  runNode(["--enable-source-maps", ...nodeOptions, compiled.pathOf(source), ...args], { typeScript: false, env });
 }
 
 /** Compiles files and the programs that they start. After a signal it exits only when esbuild is done, so that no file is left behind. */

@@ -11,7 +11,7 @@ import { availableParallelism } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
-import { compile, runNode } from "./run.mjs";
+import { BUSY_V8_OPTIONS, compile, runNode } from "./run.mjs";
 import { filesAt, filesOfTier, tierOf, unsupportedFiles } from "./test-files.mjs";
 import { SLOW_FILES, UNTIMED_BATCHES } from "./test-schedule.mjs";
 
@@ -19,14 +19,6 @@ const TIER_FLAGS = ["--lint", "--long", "--full"];
 const OWN_FLAGS = [...TIER_FLAGS, "--timed", "--untimed", "--isolate", "--update"];
 const UNTIMED = UNTIMED_BATCHES.map((batch) => batch.map((name) => join(ROOT, name)));
 const SLOW = SLOW_FILES.map((name) => join(ROOT, name));
-/**
- * The tests keep all cores busy, so V8's background threads compete with them: collect garbage on the main thread, and optimize only very hot
- * functions. Later versions of Node do not have the option for that.
- */
-const V8_OPTIONS = [
-  ...["--single-threaded-gc", "--min-semi-space-size=32", "--max-semi-space-size=32"],
-  ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=500000"] : []),
-];
 
 const given = process.argv.slice(2);
 const options = given.filter((one) => one.startsWith("-") && !OWN_FLAGS.includes(one));
@@ -57,7 +49,7 @@ const sourceMaps = settings.some((one) => one.endsWith("test-reporter.mjs")) ? [
 runNode(
   [
     "--test",
-    ...V8_OPTIONS,
+    ...BUSY_V8_OPTIONS,
     ...sourceMaps,
     ...settings,
     ...options,
