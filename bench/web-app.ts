@@ -19,7 +19,7 @@ const READY_MS_MAX = 60_000;
 interface Visits {
   readonly name: string;
   readonly workers: number;
-  /** Requests that are sent before the measurement, so that V8 has compiled the code. */
+  /** Requests that are sent before the first sample, so that V8 has compiled the code. Without them, each sample has new workers. */
   readonly warmUp?: number;
   readonly send: (port: number, number: number, cookie: string | undefined) => Promise<unknown>;
 }
@@ -38,51 +38,91 @@ export async function* webApp(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const { otherBuild } = plan;
   if (otherBuild === undefined) throw new MissingPeer("this benchmark compares two builds: add `--against FOLDER`");
   const requests = plan.isQuick ? 30 : 600;
-  for (const chosen of CASES.filter((one) => isChosen(plan, one.name))) {
-    const visits = plan.isQuick ? { ...chosen, warmUp: 0 } : chosen;
+  for (const visits of CASES.filter((one) => isChosen(plan, one.name))) {
     const what = { bench: "web-app", case: visits.name, metric: "cpu", unit: "us", better: "lower" } as const;
-    const ours = (): Promise<number> => sample(hosts.dist, visits, requests);
-    const peer = (): Promise<number> => sample(otherBuild.hosts.dist, visits, requests);
+    const apps = [hosts.dist, otherBuild.hosts.dist].map((dist) => new App(dist, visits, plan)) as [App, App];
+    const sides = { ours: () => apps[0].sample(requests), peer: () => apps[1].sample(requests) };
     const peerName = otherBuild.name;
-    yield await measure({ ...what, peerName, layout: "processes", target: undefined, ours, peer }, plan.repeats);
+    try {
+      if (visits.warmUp !== undefined) await Promise.all(apps.map((app) => app.start()));
+      yield await measure({ ...what, ...sides, peerName, layout: "processes", target: undefined }, plan.repeats);
+    } finally {
+      await Promise.all(apps.map((app) => app.stop()));
+    }
   }
 }
 
-/** Starts new workers on disk, as a deploy does, and sends them requests in turn. @returns their CPU time per request, in microseconds */
-async function sample(dist: string, visits: Visits, requests: number): Promise<number> {
-  const { workers: count, warmUp = 0, send } = visits;
-  const project = projectWith(dist);
-  const data = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
-  const ports = await freePorts(2 * count);
-  const addresses = ports.slice(count).map((port) => `127.0.0.1:${port}`);
-  const workers = ports.slice(0, count).map((port, at) => {
-    const env = {
-      ...{ PORT: `${port}`, RATE_LIMIT: "1000000", MOSAIK_EXPECT: "3", MOSAIK_DATA_DIR: join(data, `${at}`) },
-      ...{ MOSAIK_LISTEN: addresses[at], MOSAIK_BOOTSTRAP: addresses.join(","), MOSAIK_SECRET: `secret of ${data}` },
-    };
-    return fork(join(project, "app.mjs"), { execArgv: [], env: { ...process.env, ...env }, stdio: "ignore" });
-  });
-  try {
-    const portOf = (number: number): number => ports[number % count] as number;
-    const cookies: string[] = [];
-    for (let number = 0; number < SESSIONS; number++) cookies.push(await logIn(portOf(number), workers));
-    const visit = (number: number): Promise<unknown> => send(portOf(number), number, cookies[number % SESSIONS]);
-    for (let number = 0; number < warmUp; number += 2) await Promise.all([visit(number), visit(number + 1)]);
+/** The workers of the example on one build. */
+class App {
+  readonly #dist: string;
+  readonly #visits: Visits;
+  readonly #warmUp: number;
+  #folders: string[] = [];
+  #ports: number[] = [];
+  #workers: ChildProcess[] = [];
+  #cookies: string[] = [];
+  #sent = 0;
+
+  constructor(dist: string, visits: Visits, plan: Plan) {
+    this.#dist = dist;
+    this.#visits = visits;
+    this.#warmUp = plan.isQuick ? 0 : (visits.warmUp ?? 0);
+  }
+
+  /** Starts new workers on disk, as a deploy does. */
+  async start(): Promise<void> {
+    const count = this.#visits.workers;
+    const project = projectWith(this.#dist);
+    const data = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
+    this.#folders = [project, data];
+    const ports = await freePorts(2 * count);
+    const addresses = ports.slice(count).map((port) => `127.0.0.1:${port}`);
+    this.#ports = ports.slice(0, count);
+    this.#workers = this.#ports.map((port, at) => {
+      const env = {
+        ...{ PORT: `${port}`, RATE_LIMIT: "1000000", MOSAIK_EXPECT: "3", MOSAIK_DATA_DIR: join(data, `${at}`) },
+        ...{ MOSAIK_LISTEN: addresses[at], MOSAIK_BOOTSTRAP: addresses.join(","), MOSAIK_SECRET: `secret of ${data}` },
+      };
+      return fork(join(project, "app.mjs"), { execArgv: [], env: { ...process.env, ...env }, stdio: "ignore" });
+    });
+    this.#cookies = [];
+    while (this.#cookies.length < SESSIONS)
+      this.#cookies.push(await logIn(this.#portOf(this.#cookies.length), this.#workers));
+    for (let number = 0; number < this.#warmUp; number += 2) await Promise.all([this.#visit(), this.#visit()]);
     // Joining and the promotion of voters end first.
     await sleep(2_000);
-    const usedUs = (): number => sumOf(workers.map((worker) => processorUsOf(worker) ?? Number.NaN));
+  }
+
+  /** Sends requests to the workers in turn, and starts new ones for that if none run. @returns their CPU time per request, in microseconds */
+  async sample(requests: number): Promise<number> {
+    const isNew = this.#workers.length === 0;
+    if (isNew) await this.start();
+    const usedUs = (): number => sumOf(this.#workers.map((worker) => processorUsOf(worker) ?? Number.NaN));
     const [beforeUs, startMs, sent] = [usedUs(), performance.now(), [] as Promise<unknown>[]];
     for (let number = 0; number < requests; number++) {
       await sleep(startMs + (number * 1_000) / PER_SECOND - performance.now());
-      sent.push(visit(number));
+      sent.push(this.#visit());
       // A failure is reported below.
       sent.at(-1)?.catch(() => undefined);
     }
     await Promise.all(sent);
-    return (usedUs() - beforeUs) / requests;
-  } finally {
-    await Promise.all(workers.map((worker) => kill(worker)));
-    for (const folder of [project, data]) rmSync(folder, { recursive: true, force: true });
+    const figure = (usedUs() - beforeUs) / requests;
+    if (isNew) await this.stop();
+    return figure;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#workers.splice(0).map((worker) => kill(worker)));
+    for (const folder of this.#folders.splice(0)) rmSync(folder, { recursive: true, force: true });
+  }
+
+  #visit(): Promise<unknown> {
+    const number = this.#sent++;
+    return this.#visits.send(this.#portOf(number), number, this.#cookies[number % SESSIONS]);
+  }
+
+  #portOf(number: number): number {
+    return this.#ports[number % this.#ports.length] as number;
   }
 }
 
