@@ -5,7 +5,7 @@ import {
   kindOf,
   LIMITS,
   type Logger,
-  MosaikError,
+  type MosaikError,
   mosaikError,
   type Options,
   type Problems,
@@ -20,7 +20,8 @@ import type { MemberOptions } from "../driver/member-context.ts";
 import { LeaderSpreader } from "../leader/leader-spreader.ts";
 import { LOG_FORMAT } from "../log/version-agreement.ts";
 import { noMachine } from "../machine/define.ts";
-import { type MachineRuntime, runtimeOf } from "../machine/runtime.ts";
+import { checkFirstState } from "../machine/first-state.ts";
+import { runtimeOf } from "../machine/runtime.ts";
 import type { AnyMachine, NoMachine } from "../machine/types.ts";
 import { GroupMember, type JoinOptions } from "../member/group-member.ts";
 import { inspectMember } from "../member/inspect.ts";
@@ -189,10 +190,12 @@ export class GroupRegistry implements Groups {
         hidden: { rejected: [name] },
       });
     }
-    checkState(memberOptions.runtime);
+    const machine = options.machine ?? noMachine;
+    for (const text of checkFirstState(machine, memberOptions.runtime))
+      this.#context.logger.warn({ group: name, machine: machine.name }, text);
     const joined: Joined = {
       member: new GroupMember({ ...memberOptions, after: known?.member.shutdown.released }),
-      machine: options.machine ?? noMachine,
+      machine,
       options: memberOptions,
       handles: 0,
       closing: undefined,
@@ -449,18 +452,6 @@ function without(names: readonly string[], others: readonly string[]): string {
     .filter((name) => !others.includes(name))
     .map((name) => `\`${name}\``)
     .join(", ");
-}
-
-/**
- * Checks early that the state machine can create a state, because a member only finds out after opening its store. An
- * error thrown by `state` itself may be transient, so it is left to the member.
- */
-function checkState(runtime: MachineRuntime): void {
-  try {
-    runtime.create();
-  } catch (cause) {
-    if (MosaikError.is(cause, "bad-option") && cause.cause === undefined) throw cause;
-  }
 }
 
 function conflict(name: string, open: string): MosaikError {

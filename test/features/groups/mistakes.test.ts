@@ -1,5 +1,5 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
-import { defineMachine, type Group, type RoleOptions } from "../../../src/groups/index.ts";
+import { defineMachine, defineStateMachine, type Group, type RoleOptions } from "../../../src/groups/index.ts";
 import { Counter, expectErrors, scenario } from "../../support/groups/nodes.ts";
 
 type Loose = Readonly<Record<string, (...values: unknown[]) => Promise<unknown>>>;
@@ -193,6 +193,34 @@ scenario(
     const edited = network.groups.join("steps", { machine: load(2), expect: 1 });
     equal((await edited.execute("go")).result, 3);
     equal(warnings(), 1);
+  },
+  [1],
+);
+
+scenario(
+  "`join` warns of a state that is shared, or that cannot be restored",
+  async (nodes) => {
+    const network = await nodes.start("ada");
+    const object = { apply: () => 0, query: () => 0 };
+    const rows = [
+      [stateless(() => ({})), []],
+      [defineStateMachine("m", { create: () => ({ ...object, state: object }) }), []],
+      [stateless(() => object), ["`state` returns the same object each time"]],
+      [defineStateMachine("m", { create: () => object }), ["`create` returns the same object each time"]],
+      [
+        defineStateMachine("m", { create: () => ({ ...object, snapshot: () => [] }) }),
+        ["the state machine has `snapshot` but no `restore`"],
+      ],
+    ] as const;
+    for (const [at, [machine, expected]] of rows.entries()) {
+      const name = `group-${at}`;
+      await network.groups.join(name, { machine, expect: 1 }).when.online();
+      const warnings = nodes.log.filter(({ level, fields }) => level === "warn" && fields.group === name);
+      deepEqual(
+        warnings.map(({ message }) => message.split(",")[0]),
+        expected,
+      );
+    }
   },
   [1],
 );
