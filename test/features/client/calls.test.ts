@@ -308,3 +308,17 @@ withClient("a transaction that waits behind an `update` keeps its place in cells
   ]);
   deepEqual([await mode.get(), await log.values()], ["new", ["a", "b", "b", "c"]]);
 });
+
+withClient("the calls of one tick share a timer, but each has its own deadline", async (client, shop) => {
+  const stock = client.collection(Stock);
+  shop.next.push(frozen);
+  const calls = times(100, () => stock.increment("n"));
+  shop.blockedMs += 9_000;
+  const late = stock.increment("n");
+  const failures = Promise.all(calls.map((call) => call.catch(codeOf)));
+  await shop.nodes.sleep(100);
+  // The other one is that of the request.
+  equal(shop.timers.size, 2);
+  deepEqual(new Set(await failures), new Set(["outcome-unknown"]));
+  equal(await resultOf(late), 101);
+});
