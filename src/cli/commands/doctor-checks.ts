@@ -1,7 +1,9 @@
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Survey } from "../../inspection/index.ts";
 import { ticketSources, ticketValidators } from "../../settings/index.ts";
+import { lockDirectory } from "../../storage/index.ts";
 import type { Settings } from "../settings.ts";
 import { endText } from "./status-text.ts";
 import { ownTickets, verdictOn } from "./ticket-checks.ts";
@@ -91,6 +93,21 @@ function syncTimes(dataDir: string): readonly number[] {
     }
   } finally {
     rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** Locks a new folder in the data directory, as a node would lock the directory itself. Reports only a file system that cannot hold a lock. */
+export async function lockChecks(dataDir: string, lock = lockDirectory): Promise<readonly Check[]> {
+  let folder: string | undefined;
+  try {
+    folder = mkdtempSync(join(dataDir, ".mosaik-doctor-"));
+    await (await lock(realEnv(), folder)).release();
+    return [];
+  } catch (error) {
+    // `diskChecks` reports a directory that is missing, read-only or full.
+    return MosaikError.is(error, "storage-failed") ? [{ name: "Disk lock", isGood: false, text: error.message }] : [];
+  } finally {
+    if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
   }
 }
 

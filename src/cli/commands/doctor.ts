@@ -1,7 +1,7 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { oneLine } from "../output.ts";
-import { type Check, diskChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
+import { type Check, diskChecks, lockChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const GRACE_MS = 3_000;
@@ -25,7 +25,8 @@ where the service runs. Exit codes: 0 all checks passed, 1 a check failed.`,
     const dataDir = values["data-dir"];
     try {
       const nodes = nodeChecks(await survey.surveyor.poll(), survey.adviceIfRefused);
-      const checks = [...machineChecks(), ...(dataDir === undefined ? [] : diskChecks(dataDir)), ...tickets, ...nodes];
+      const disk = dataDir === undefined ? [] : [...diskChecks(dataDir), ...(await lockChecks(dataDir))];
+      const checks = [...machineChecks(), ...disk, ...tickets, ...nodes];
       output.print({ checks }, textOf(checks));
       return checks.every(({ isGood }) => isGood) ? EXIT.done : EXIT.no;
     } finally {

@@ -1,5 +1,5 @@
 // `mosaik doctor` beside a real node, with faults that people make.
-import { equal, match } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:http";
@@ -7,7 +7,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { lockChecks } from "../../../src/cli/commands/doctor-checks.ts";
 import { Network } from "../../../src/index.ts";
+import { lockDirectory } from "../../../src/storage/index.ts";
 import { mosaik } from "./mosaik.ts";
 
 const SECRET = "a secret for the tests of doctor";
@@ -43,6 +45,15 @@ describe("mosaik doctor", () => {
     match(stdout, new RegExp(`^✓ ${address} +ada answers$`, "m"));
     match(stdout, /^. Disk sync +\d+\.\d ms median, p99 \d+\.\d ms/m);
     equal(readdirSync(folder).length, 0);
+  });
+
+  it("finds a disk without Unix sockets", async () => {
+    const listen = () => Promise.reject(Object.assign(new Error("no"), { code: "EOPNOTSUPP", syscall: "listen" }));
+    deepEqual(await lockChecks(folder), []);
+    const [check] = await lockChecks(folder, (env, path) => lockDirectory(env, path, listen));
+    equal(check?.isGood, false);
+    match(check.text, /Unix sockets cannot be created/);
+    deepEqual(readdirSync(folder), []);
   });
 
   it("names each address where no node answers, and ends with 1", async () => {
