@@ -6,6 +6,7 @@ import {
   type Deadline,
   type Handle,
   kindOf,
+  MosaikError,
   type Options,
   type Subscription,
   showAs,
@@ -117,6 +118,7 @@ const WRITES = writeMethods<Queue<unknown>>({
 
 type ClearOptions = NonNullable<Parameters<Queue<unknown>["clear"]>[0]>;
 
+const NO_NAME = "jobs have no name: write `add(value, options)`";
 const FIELDS = {
   add: [...JOB_FIELDS, ...DEADLINE],
   item: [...JOB_FIELDS, "value"],
@@ -128,6 +130,16 @@ const FIELDS = {
 /** Queues are new, so unlike other collections they reject every unknown option. @throws `bad-option` */
 function checkStrictly(options: unknown, known: readonly string[]): void {
   if (options !== NO_OPTIONS) checkOptions(options, known, { elsewhere: ELSEWHERE });
+}
+
+/** In BullMQ, the first argument is a name and the second is the value, whose fields would seem to be misspelled options. */
+function checkAddOptions(value: unknown, options: unknown): void {
+  try {
+    checkStrictly(options, FIELDS.add);
+  } catch (error) {
+    if (typeof value !== "string" || !MosaikError.is(error, "bad-option")) throw error;
+    throw wrongCall(error.details.option, `${error.message.replace(" (bad-option)", "")}; note that ${NO_NAME}`);
+  }
 }
 
 class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, In> {
@@ -205,8 +217,8 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     ...more: unknown[]
   ): Written<JobName & { readonly isNew: boolean }> {
     const request = (): Request<JobName & { readonly isNew: boolean }> => {
-      if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
-      checkStrictly(options, FIELDS.add);
+      if (more.length > 0) throw wrongCall("add", NO_NAME);
+      checkAddOptions(value, options);
       const operation = this.#makeAddOperation(traceAdd(this.name)(this.#newJob(value, options)), "");
       const { collection: queue, job } = operation;
       return {

@@ -95,5 +95,6 @@ local("the options of BullMQ are rejected with their names here", async (shop) =
   await rejects(queue.add("x", { delay: 5 } as never), /`delay` is unknown; .*`delayMs`/);
   await rejects(queue.add("x", { backoff: 5 } as never), /`backoff` is unknown; .*`backoffMs`/);
   await rejects(Reflect.apply(queue.add, queue, ["name", { id: "7" }, { delay: 5 }]), /jobs have no name/);
+  await rejects(queue.add("welcome", { to: "ada" } as never), /`to` is unknown.*jobs have no name/);
   throws(() => queue.work(() => {}, { limiter: {} } as never), /pass `limit` to `defineQueue`/);
 });
