@@ -82,7 +82,7 @@ export class CallLane {
   /** The calls that are not settled, in order. */
   readonly #calls = new Set<Call>();
   /** The calls of this tick that have neither a signal nor a timeout of their own. */
-  #plainCalls: Call[] = [];
+  readonly #plainCalls: Call[] = [];
   #batch: Batch | undefined;
   /** When the attempt in flight is overdue, or the delay after a failed one ends. */
   #busyUntilMs = 0;
@@ -125,17 +125,20 @@ export class CallLane {
         .then(() => this.#wakeFirst());
       const isPlain = !(options.signal ?? options.later) && options.timeoutMs === undefined;
       const calls = isPlain ? this.#plainCalls : [];
-      if (calls.push(call) === 1) void this.#watch(calls);
+      calls.push(call);
+      void this.#watch(calls);
     });
   }
 
-  /** Makes attempts until these calls are settled. They are in the order of their deadlines, so one timer serves them all. */
+  /**
+   * Takes the calls, unless an earlier run has, and makes attempts until they are settled. They are in the order of their deadlines, so one timer
+   * serves them all. Each call starts a run, because a request that workerd terminates loses its microtasks.
+   */
   async #watch(calls: Call[]): Promise<void> {
     const { env } = this.#connection;
     // Lets the other calls of this tick join.
     await undefined;
-    if (calls === this.#plainCalls) this.#plainCalls = [];
-    for (const call of calls) {
+    for (const call of calls.splice(0)) {
       while (this.#calls.has(call)) {
         const atMs = nowMs(env);
         if (this.#isWanted(call, atMs) && atMs >= this.#busyUntilMs) void this.#attempt();
@@ -143,7 +146,7 @@ export class CallLane {
         const untilMs = Math.min(call.deadlineMs, this.#busyUntilMs > atMs ? this.#busyUntilMs : Infinity);
         await wait(env, Math.min(untilMs - atMs, CHECK_MS), call.options.signal, (wake) => {
           call.wake = wake;
-        });
+        }).catch((error) => this.#giveUp(call, error));
       }
     }
   }
