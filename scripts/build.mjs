@@ -319,7 +319,7 @@ async function writeTypes() {
     await bundle.close();
     for (const { fileName, code } of output) {
       writeFileSync(join(DIST, fileName), code);
-      const text = code.replaceAll(/from '(\.\/[\w-]+)\.js'/g, "from '$1.cjs'");
+      const text = code.replaceAll(/\b(from|import) '(\.\/[\w-]+)\.js'/g, "$1 '$2.cjs'");
       writeFileSync(join(DIST, fileName.replace(/\.d\.ts$/, ".d.cts")), text);
     }
   } finally {

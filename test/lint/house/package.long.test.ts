@@ -1,7 +1,16 @@
 // The package as users get it: built, packed, installed into an empty project, compiled against and run.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { type SpawnSyncReturns, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -325,6 +334,16 @@ describe("the package", () => {
     const names = Object.keys(exports).flatMap((path) => /^\.\/([\w-]+)$/.exec(path)?.[1] ?? []);
     ok(names.length >= 2);
     deepEqual(typesVersions, { "*": Object.fromEntries(names.map((name) => [name, [`./dist/${name}.d.cts`]])) });
+  });
+
+  test("the types for CommonJS import no ES module", () => {
+    const dist = join(packaged, "dist");
+    const names = readdirSync(dist).filter((name) => name.endsWith(".d.cts"));
+    ok(names.includes("sim.d.cts"));
+    deepEqual(
+      names.filter((name) => /['"]\.\/[\w-]+\.js['"]/.test(readFileSync(join(dist, name), "utf8"))),
+      [],
+    );
   });
 
   test("brings no install script and no native part", () => {
