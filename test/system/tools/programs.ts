@@ -166,5 +166,6 @@ function install(...packages: readonly string[]): void {
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
   const aptGet = (...args: string[]) => spawnSync("apt-get", ["-q", ...args], { stdio: ["ignore", 2, 2], env });
   if (!hasPackageLists) hasPackageLists = aptGet("update").status === 0;
-  aptGet("install", "-y", "--no-install-recommends", ...packages);
+  // Another test file may be installing its own packages.
+  aptGet("install", "-o", "DPkg::Lock::Timeout=300", "-y", "--no-install-recommends", ...packages);
 }
