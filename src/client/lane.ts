@@ -61,7 +61,7 @@ interface Call {
 
 interface Batch {
   readonly calls: readonly Call[];
-  readonly fields: Options<{ session: string; history: string }>;
+  readonly fields: Options<{ session: string; history: string; seq: number }> & { sentAt?: number };
   readonly sent: ClockReading;
   /** How many of its calls are not settled. */
   open: number;
@@ -295,7 +295,7 @@ export class CallLane {
 
   /** Settles the calls that the reply decides. @returns whether the attempt has failed */
   #receive(batch: Batch, reply: GatewayReply): boolean {
-    const { session } = this.#connection;
+    const { session, gateways } = this.#connection;
     const { calls, fields } = batch;
     const answers: readonly CallAnswer[] = reply.answers ?? calls.map(() => reply);
     const isInDoubt = this.#hasEffects && batch.arrivals > 1;
@@ -305,10 +305,13 @@ export class CallLane {
     if (!hasFinal && answers.every(({ error }) => (error?.outcome ?? "not-applied") === "not-applied"))
       batch.arrivals--;
     if (reply.answers) session.adopt(fields.history, reply.history);
-    if (isExpired && fields.session) session.end(fields.session);
-    // Calls that have had no effect start again in a new session.
+    // A proxy's copy of a request with a wrong `sentAt` may pass later, or at another gateway, so its calls must keep their numbers.
+    const isMistimed = isExpired && fields.seq === 1 && fields.session === session.id && !batch.arrivals;
+    if (isMistimed) fields.sentAt = Math.floor(batch.sent.wallMs + gateways.skewMs);
+    else if (isExpired && fields.session) session.end(fields.session);
+    // Other calls that have had no effect start again in a new session.
     const startsAgain = isExpired && !(this.#hasEffects && batch.arrivals);
-    if (startsAgain) this.#batch = undefined;
+    if (startsAgain && !isMistimed) this.#batch = undefined;
     const mayRetry = (answer: CallAnswer): boolean => {
       const code = !isFinal(answer) && answer.error?.code;
       if (code === "session-expired") return startsAgain;

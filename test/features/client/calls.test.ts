@@ -322,3 +322,20 @@ withClient("the calls of one tick share a timer, but each has its own deadline",
   deepEqual(new Set(await failures), new Set(["outcome-unknown"]));
   equal(await resultOf(late), 101);
 });
+
+withClient(
+  "a request that was rejected for its clock is applied once, even if a copy passes later",
+  async (client, shop) => {
+    const log = client.collection(Log);
+    shop.skewMs = 15_000;
+    let copy: Promise<unknown> | undefined;
+    shop.next.push((deliver) => {
+      copy = shop.nodes.sleep(10_000).then(async () => (await deliver()).text());
+      return deliver();
+    });
+    await log.push("once");
+    equal(shop.requests.length, 2);
+    await copy;
+    deepEqual(await log.values(), ["once"]);
+  },
+);
