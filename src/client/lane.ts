@@ -81,7 +81,7 @@ export class CallLane {
   readonly #hasEffects: boolean;
   /** The calls that are not settled, in order. */
   readonly #calls = new Set<Call>();
-  /** The calls of this tick that have neither a signal nor a timeout of their own. */
+  /** The calls of this tick that have neither a signal nor a custom timeout. */
   readonly #plainCalls: Call[] = [];
   #batch: Batch | undefined;
   /** When the attempt in flight is overdue, or the delay after a failed one ends. */

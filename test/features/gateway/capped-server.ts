@@ -1,4 +1,4 @@
-// A gateway in a process of its own. It sends its port, and answers each message by overwriting that many large values as a member.
+// A gateway in a separate process. It sends its port, and answers each message by overwriting that many large values as a member.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
