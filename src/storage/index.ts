@@ -11,7 +11,6 @@
 
 export { customStorageFactory } from "./custom-storage.ts";
 export { CustomStoreCalls } from "./custom-store-calls.ts";
-export { lockDirectory } from "./file/directory-lock.ts";
 export { isIdentityFile } from "./file/identity-file.ts";
 export {
   type DataDirectory,

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Survey } from "../../inspection/index.ts";
 import { ticketSources, ticketValidators } from "../../settings/index.ts";
-import { lockDirectory } from "../../storage/index.ts";
+import type { lockDirectory } from "../../storage/file/index.ts";
 import type { Settings } from "../settings.ts";
 import { endText } from "./status-text.ts";
 import { ownTickets, verdictOn } from "./ticket-checks.ts";
@@ -97,7 +97,8 @@ function syncTimes(dataDir: string): readonly number[] {
 }
 
 /** Locks a new folder in the data directory, as a node would lock the directory itself. Reports only a file system that cannot hold a lock. */
-export async function lockChecks(dataDir: string, lock = lockDirectory): Promise<readonly Check[]> {
+export async function lockChecks(dataDir: string, given?: typeof lockDirectory): Promise<readonly Check[]> {
+  const lock = given ?? (await import("../../storage/file/index.ts")).lockDirectory;
   let folder: string | undefined;
   try {
     folder = mkdtempSync(join(dataDir, ".mosaik-doctor-"));

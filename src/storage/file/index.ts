@@ -9,7 +9,9 @@
  * After a crash, a torn last frame is truncated. Any other defect is corruption: the store is quarantined and never used again.
  * See docs/internals/storage.md.
  */
+
 export { type DataDirectory, type DiskStats, fileStorageFactory, openDataDirectory } from "./data-directory.ts";
+export { lockDirectory } from "./directory-lock.ts";
 export { type FileLocation, type FileSystem, isNoRoom, type OpenFile, type OpenMode } from "./file-system.ts";
 export { groupsIn, hasBegun } from "./list-stored-groups.ts";
 export { isSameFile, realFileSystem } from "./real-file-system.ts";

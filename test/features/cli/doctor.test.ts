@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { lockChecks } from "../../../src/cli/commands/doctor-checks.ts";
 import { Network } from "../../../src/index.ts";
-import { lockDirectory } from "../../../src/storage/index.ts";
+import { lockDirectory } from "../../../src/storage/file/index.ts";
 import { mosaik } from "./mosaik.ts";
 
 const SECRET = "a secret for the tests of doctor";
