@@ -84,7 +84,7 @@ export class ClientConnection {
     const { history, id, position } = this.session;
     return {
       history,
-      ...(kind === "write" && this.session.next(this.gateways.skewMs)),
+      ...(kind === "write" && this.session.next(this.gateways.timeAgo(0))),
       ...(kind === "renew" && { session: id }),
       // Not a query, which could miss this client's commands, because `atLeast` applies only to collections.
       ...(this.#isWeak && kind === "read" && { consistency: "weak", atLeast: position }),

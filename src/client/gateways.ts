@@ -52,7 +52,7 @@ export function noReply(reason: string, mayHaveArrived?: boolean, cause?: unknow
 export class Gateways {
   readonly urls: readonly string[];
   /** How far the gateways' clocks are ahead of this host's, to within a second. */
-  skewMs = 0;
+  #skewMs = 0;
   readonly #env: ClientEnv;
   readonly #token: GatewayClientOptions["token"];
   readonly #fetch: Fetch;
@@ -80,6 +80,11 @@ export class Gateways {
 
   get isFailing(): boolean {
     return this.#warnAtMs !== undefined;
+  }
+
+  /** What the gateways' clocks showed this long ago, in whole milliseconds. */
+  timeAgo(ms: number): number {
+    return Math.floor(this.#env.clock.wallMs() + this.#skewMs - ms);
   }
 
   /** Moves to the next URL, once for all the requests that failed in this turn. */
@@ -123,7 +128,7 @@ export class Gateways {
       if (status === 200) onReply?.(Number(response.headers.get("content-length") ?? REPLY_BYTES_MAX));
       const reply = await response.text().then(JSON.parse).catch(ignore);
       if (status === 200 && reply?.answers?.length === count && reply.answers.every(Boolean)) {
-        this.skewMs = Date.parse(response.headers.get("date") ?? "") - this.#env.clock.wallMs() || 0;
+        this.#skewMs = Date.parse(response.headers.get("date") ?? "") - this.#env.clock.wallMs() || 0;
         return reply;
       }
       // A proxy's error may look like ours, but only ours proves that the request had no effect.

@@ -2,6 +2,7 @@ import { type ClockReading, readClocks } from "../collections/index.ts";
 import type { Deadline, Options } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { type GatewayReply, noReply } from "./gateways.ts";
+import { msSince } from "./lease-time.ts";
 import { type CallAnswer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
 import { nowMs, retryDelayMs, wait, within } from "./waits.ts";
 
@@ -206,7 +207,7 @@ export class CallLane {
     const { env, session } = this.#connection;
     const [sent, atMs, last] = [readClocks(env), nowMs(env), this.#batch];
     if (last?.open && this.#hasEffects) {
-      const isRecent = this.#kind === "write" && sent.wallMs - last.sent.wallMs < RESEND_MS_MAX;
+      const isRecent = this.#kind === "write" && msSince(env, last.sent) < RESEND_MS_MAX;
       // Even a rejected request keeps its number, because a proxy may have sent a copy to another gateway.
       if (isRecent) return last;
       if (last.arrivals) for (const call of last.calls) this.#giveUp(call);
@@ -295,26 +296,28 @@ export class CallLane {
 
   /** Settles the calls that the reply decides. @returns whether the attempt has failed */
   #receive(batch: Batch, reply: GatewayReply): boolean {
-    const { session, gateways } = this.#connection;
+    const { env, session, gateways } = this.#connection;
     const { calls, fields } = batch;
     const answers: readonly CallAnswer[] = reply.answers ?? calls.map(() => reply);
     const isInDoubt = this.#hasEffects && batch.arrivals > 1;
     const isFinal = ({ position, error }: CallAnswer): boolean => !error || position !== undefined;
     const hasFinal = answers.some(isFinal);
     const isExpired = answers.some(({ error }) => error?.code === "session-expired");
-    if (!hasFinal && answers.every(({ error }) => (error?.outcome ?? "not-applied") === "not-applied"))
-      batch.arrivals--;
     if (reply.answers) session.adopt(fields.history, reply.history);
-    // A proxy's copy of a request with a wrong `sentAt` may pass later, or at another gateway, so its calls must keep their numbers.
-    const isMistimed = isExpired && fields.seq === 1 && fields.session === session.id && !batch.arrivals;
-    if (isMistimed) fields.sentAt = Math.floor(batch.sent.wallMs + gateways.skewMs);
-    else if (isExpired && fields.session) session.end(fields.session);
+    // A proxy's copy of a request with a wrong `sentAt` may pass later, or at another gateway. So it counts as arrived, and keeps its number.
+    const isMistimed = isExpired && fields.seq === 1 && fields.session === session.id;
+    if (isMistimed) fields.sentAt = gateways.timeAgo(msSince(env, batch.sent));
+    else {
+      if (!hasFinal && answers.every(({ error }) => (error?.outcome ?? "not-applied") === "not-applied"))
+        batch.arrivals--;
+      if (isExpired && fields.session) session.end(fields.session);
+    }
     // Other calls that have had no effect start again in a new session.
     const startsAgain = isExpired && !(this.#hasEffects && batch.arrivals);
-    if (startsAgain && !isMistimed) this.#batch = undefined;
+    if (startsAgain) this.#batch = undefined;
     const mayRetry = (answer: CallAnswer): boolean => {
       const code = !isFinal(answer) && answer.error?.code;
-      if (code === "session-expired") return startsAgain;
+      if (code === "session-expired") return startsAgain || isMistimed;
       return (
         reply.mayRetry || code === "group-offline" || code === "outcome-unknown" || (code === "overloaded" && isInDoubt)
       );

@@ -22,13 +22,13 @@ export class ClientSession {
   }
 
   /** Numbers a request. It avoids a session that the group may not know, where one lost reply would make the outcome unknown. */
-  next(skewMs: number): object {
+  next(sentAt: number): object {
     const wallMs = this.#env.clock.wallMs();
     if (!this.id || (wallMs >= this.#usableUntilMs && this.claims.size === 0)) {
       this.id = randomName(this.#env);
       this.#seq = this.#usableUntilMs = 0;
     }
-    return { session: this.id, seq: ++this.#seq, sentAt: Math.floor(wallMs + skewMs) };
+    return { session: this.id, seq: ++this.#seq, sentAt };
   }
 
   /** A request may still arrive, and only a later one of the same session prevents it from overtaking newer writes. */

@@ -339,3 +339,40 @@ withClient(
     deepEqual(await log.values(), ["once"]);
   },
 );
+
+withClient("a request with a wrong clock succeeds if that is corrected before the reply", async (client, shop) => {
+  shop.skewMs = 3_600_000;
+  shop.next.push((deliver) => {
+    shop.skewMs = 0;
+    return deliver();
+  });
+  equal(await resultOf(client.collection(Stock).increment("n")), 1);
+  equal(shop.requests.length, 2);
+});
+
+withClient("a request with a wrong clock succeeds if its first rejection is lost", async (client, shop) => {
+  shop.skewMs = 3_600_000;
+  shop.next.push(replyLost);
+  equal(await resultOf(client.collection(Stock).increment("n")), 1);
+});
+
+for (const trouble of ["a suspension", "an outage"]) {
+  withClient(
+    `a request that was rejected for its clock has an unknown outcome after ${trouble}`,
+    async (client, shop) => {
+      const log = client.collection(Log);
+      shop.skewMs = 11_000;
+      shop.next.push(async (deliver) => {
+        const rejection = await deliver();
+        await shop.nodes.sleep(2_000);
+        await (await deliver()).text();
+        if (trouble === "a suspension") shop.skewMs += 61_000;
+        else shop.route = refused;
+        return rejection;
+      });
+      await rejects(log.push("once"), { code: "outcome-unknown" });
+      shop.route = (deliver) => deliver();
+      deepEqual(await log.values(), ["once"]);
+    },
+  );
+}
