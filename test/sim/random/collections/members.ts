@@ -84,6 +84,8 @@ export class Members {
       const build = fixed[this.#plan.founders.indexOf(node.name)] ?? random.pick(fixed);
       simulation.trace.add(node.name, `runs ${build.version}`);
       this.#builds.set(node, build);
+      if (build === release) this.cast.released.add(node);
+      else this.cast.released.delete(node);
       return build.createNode;
     };
   }

@@ -16,6 +16,8 @@ const LOSS_SETTLES_US = 1_000_000;
  * nothing.
  */
 export class GroupMembers {
+  /** The nodes that run the code of a release since their last start. */
+  readonly released = new Set<SimulatedNode>();
   readonly #simulation: Simulation;
   readonly #expect: number;
   readonly #observers: ReadonlySet<string>;

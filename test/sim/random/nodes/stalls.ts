@@ -70,7 +70,8 @@ export const STALL_EPISODES: Partial<Record<FaultKind, Episode<GroupEpisodeConte
     const lastsMs = random.pick([random.between(200, 3_500), random.between(3_500, 8_000)]);
     for (let ms = 0; ms < lastsMs; ms += CHECK_EVERY_MS) {
       await simulation.sleep(CHECK_EVERY_MS);
-      watch.check();
+      // 0.3.0 does not notice a stuck disk.
+      if (!scene.cast.released.has(node)) watch.check();
     }
     simulation.faults.count("stuck-disk", disk.unstick());
     scene.release(node);
