@@ -85,6 +85,8 @@ for (const [at, { place, program }] of replicatedExamples().entries()) {
       const env = {
         ...{ MOSAIK_LISTEN: address, MOSAIK_BOOTSTRAP: addresses.join(), MOSAIK_SECRET: "a secret of this test only" },
         ...{ PORT: "0", HOST: "127.0.0.1", MOSAIK_HTTP_TOKEN: "a-token-of-this-test-only" },
+        // Observers need a voter.
+        ROLE: copy === 0 ? "voter" : "app",
         ...{ MOSAIK_LOG: "error", NODE_IDENTITY: String(copy + 1).repeat(64) },
       };
       return spawn(process.execPath, [main], { cwd, env, stdio: ["ignore", "ignore", "inherit", "ipc"] });
