@@ -86,7 +86,7 @@ app.get("/mails/:id", async ({ params, session }, response) => {
 app.get("/stats", async ({ session: { user } }, response) => {
   let stats = await cache.get(user);
   if (stats === undefined) {
-    stats = { notes: [...notes.values()].filter((note) => note.user === user).length };
+    stats = { user, notes: notes.size }; // your slow query goes here
     await cache.set(user, stats, 5_000);
   }
   response.json(stats);
