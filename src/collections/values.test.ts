@@ -1,4 +1,4 @@
-import { equal, throws } from "node:assert/strict";
+import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import fc from "../../test/support/property.ts";
 import { decodeMessagePack, encodeMessagePackText } from "../wire/index.ts";
@@ -49,4 +49,23 @@ test("any bytes that pass for a small integer mean the same to the codec", () =>
     }
   }
   equal(smallIntegerIn("\xcd\x01\x02"), 258);
+});
+
+test("a decoded value is not changed by later reads, whatever its size", () => {
+  const thingOf = (length: number) => ({
+    bytes: new Uint8Array(length).fill(length),
+    floats: new Float64Array([length]),
+    text: `é${length}`,
+  });
+  const lengths = [0, 1, 100, ...Array.from({ length: 100 }, (_, at) => 4_000 + at), 5_000];
+  const decoded = lengths.map((length) => values.decode(values.encode(thingOf(length))));
+  deepEqual(decoded, lengths.map(thingOf));
+});
+
+test("a truncated object is rejected, even right after the whole one was read", () => {
+  const stored = values.encode({ id: "first", tags: ["a", 1.5] });
+  for (let length = 0; length < stored.length; length++) {
+    values.decode(stored);
+    throws(() => values.decode(stored.slice(0, length)), { name: "DecodeError" });
+  }
 });

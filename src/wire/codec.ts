@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { badOption, checkName } from "../env/index.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
@@ -111,7 +112,23 @@ function written<T>(value: unknown, formMax: ValueForm, name: string | undefined
  * @throws DecodeError, also for a higher form
  */
 export function decodeMessagePack(bytes: Uint8Array, formMax: ValueForm): unknown {
-  const reader = new ByteReader(bytes);
+  return readLastValue(new ByteReader(bytes), formMax);
+}
+
+/** Shared by all short texts, because allocating their bytes would take a third of the time. Decoded values keep no view of it. */
+const textBytes = Buffer.alloc(4 * 1024);
+const textReader = new ByteReader(textBytes);
+
+/** Like `decodeMessagePack`, for a string with one character per byte. */
+export function decodeMessagePackText(text: string, formMax: ValueForm): unknown {
+  // At the end of the buffer, a truncated value cannot continue in the bytes of an earlier one.
+  const start = textBytes.length - text.length;
+  if (start < 0) return decodeMessagePack(Buffer.from(text, "latin1"), formMax);
+  textBytes.write(text, start, "latin1");
+  return readLastValue(textReader.seek(start), formMax);
+}
+
+function readLastValue(reader: ByteReader, formMax: ValueForm): unknown {
   reader.valueForm = formMax;
   const value = readValue(reader);
   reader.end();

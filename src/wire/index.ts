@@ -44,6 +44,7 @@ export {
   type Codec,
   checkCodec,
   decodeMessagePack,
+  decodeMessagePackText,
   encodeMessagePack,
   encodeMessagePackPooled,
   encodeMessagePackText,

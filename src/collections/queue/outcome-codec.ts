@@ -1,8 +1,8 @@
 import { inspect } from "node:util";
 import { isError, isRejection, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
-import { decodeMessagePack } from "../../wire/index.ts";
+import { decodeMessagePackText } from "../../wire/index.ts";
 import type { StoredFailure } from "../state/queue/index.ts";
-import { bytesOf, textOfValue } from "../values.ts";
+import { textOfValue } from "../values.ts";
 import type { JobFailure } from "./types.ts";
 
 // The stored forms of results, progress and failures.
@@ -32,7 +32,7 @@ export function storedResult(what: "result" | "progress", value: unknown): strin
 }
 
 export function resultOf(text: string): unknown {
-  return text === "" ? undefined : decodeMessagePack(bytesOf(text), 2);
+  return text === "" ? undefined : decodeMessagePackText(text, 2);
 }
 
 /**
