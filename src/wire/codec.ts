@@ -115,7 +115,7 @@ export function decodeMessagePack(bytes: Uint8Array, formMax: ValueForm): unknow
   return readLastValue(new ByteReader(bytes), formMax);
 }
 
-/** Shared by all short texts, because allocating their bytes would take a third of the time. Decoded values keep no view of it. */
+/** Shared by all short texts, because allocating their bytes would add a quarter to the time. Decoded values keep no view of it. */
 const textBytes = Buffer.alloc(4 * 1024);
 const textReader = new ByteReader(textBytes);
 
