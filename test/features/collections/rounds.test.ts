@@ -60,7 +60,7 @@ async function onDisks(nodes: Nodes): Promise<[OnDisk, OnDisk, OnDisk]> {
   await Promise.all(members.map(({ group }) => group.collection(Counts).set("first", 0)));
   await nodes.sleep(500);
   for (const member of members) member.syncs = 0;
-  return members.sort((a, b) => Number(b.group.isLeader) - Number(a.group.isLeader)) as [OnDisk, OnDisk, OnDisk];
+  return members.toSorted((a, b) => Number(b.group.isLeader) - Number(a.group.isLeader)) as [OnDisk, OnDisk, OnDisk];
 }
 
 /** Writes one value after another. @returns the number of writes that were not prompt */
