@@ -365,7 +365,9 @@ scenario(
     await all.look(30_000, ada);
     match(ada.problem ?? "", /^too few DHT nodes answer/);
     all.dht.setAll("honest");
-    await all.look(20_000 + SLOW_SETTLE_MS, ada);
+    await all.look(35_000, ada);
+    equal(ada.problem, undefined);
+    await all.look(SLOW_SETTLE_MS, ada);
     deepEqual([ada.isSettled, ada.problem], [true, undefined]);
   },
   (index) => (index % 5 === 0 ? "honest" : "silent"),
