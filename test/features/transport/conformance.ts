@@ -222,15 +222,21 @@ function byteTests(check: Check): void {
       reader.connection.write(reader.bytes);
       reader.connection.end();
     };
-    const ask = async (i: number): Promise<string> => {
-      const reader = new Reader(await a.dial(b));
+    const ask = async (reader: Reader, i: number): Promise<string> => {
       reader.connection.write(Buffer.from(`number ${i}`));
       reader.connection.end();
       await reader.closed();
       return reader.text;
     };
+    const dial = async (): Promise<Reader> => new Reader(await a.dial(b));
+    const askAll = async (): Promise<string[]> => {
+      // Ten dials at a time, because both ends of all handshakes share this thread, and each dial has a time limit.
+      const readers: Reader[] = [];
+      while (readers.length < numbers.length) readers.push(...(await Promise.all(Array.from({ length: 10 }, dial))));
+      return Promise.all(readers.map(ask));
+    };
     const numbers = Array.from({ length: 100 }, (_, i) => i);
-    const [answers] = await Promise.all([Promise.all(numbers.map(ask)), Promise.all(numbers.map(serve))]);
+    const [answers] = await Promise.all([askAll(), Promise.all(numbers.map(serve))]);
     assert.deepEqual(
       answers,
       numbers.map((i) => `number ${i}`),
