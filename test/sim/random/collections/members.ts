@@ -47,8 +47,6 @@ export class Members {
   readonly #startPrograms: (home: Home) => void;
   readonly #joiners: string[];
   readonly #homes = new Map<SimulatedNode, Home>();
-  /** The code of each node since its last start. */
-  readonly #builds = new Map<SimulatedNode, Build>();
   #clients: Client[] = [];
   #clientIds = 0;
   #stores = 0;
@@ -83,19 +81,17 @@ export class Members {
     simulation.creatorOf = (node) => {
       const build = fixed[this.#plan.founders.indexOf(node.name)] ?? random.pick(fixed);
       simulation.trace.add(node.name, `runs ${build.version}`);
-      this.#builds.set(node, build);
-      if (build === release) this.cast.released.add(node);
-      else this.cast.released.delete(node);
+      this.cast.builds.set(node, build);
       return build.createNode;
     };
   }
 
   #buildOf(node: SimulatedNode): Build {
-    return this.#builds.get(node) ?? CURRENT;
+    return this.cast.builds.get(node) ?? CURRENT;
   }
 
   async #leadWithEachVersion(): Promise<void> {
-    if (this.#builds.size === 0) return;
+    if (this.cast.builds.size === 0) return;
     for (const { node, group } of this.homes.slice(0, 2)) {
       await group.transferLeadership(node.peerId);
       await this.expect(`${node.name} leads`, FORM_MS, () => group.isLeader);

@@ -4,6 +4,7 @@ import type { UniqueId } from "../../../../src/identity/index.ts";
 import type { MemberId } from "../../../../src/raft/index.ts";
 import type { SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
 import type { IncarnationId } from "../../../../src/storage/index.ts";
+import type { Build } from "../../../compat/builds/builds.ts";
 import { WORKLOAD_GROUP, type WorkloadGroup } from "./workload.ts";
 
 /** A leader that heard a voter just before it died may count on it for this long. */
@@ -16,8 +17,8 @@ const LOSS_SETTLES_US = 1_000_000;
  * nothing.
  */
 export class GroupMembers {
-  /** The nodes that run the code of a release since their last start. */
-  readonly released = new Set<SimulatedNode>();
+  /** The code of each node since its last start. Empty unless the run has members of a release. */
+  readonly builds = new Map<SimulatedNode, Build>();
   readonly #simulation: Simulation;
   readonly #expect: number;
   readonly #observers: ReadonlySet<string>;

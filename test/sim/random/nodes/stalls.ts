@@ -71,7 +71,7 @@ export const STALL_EPISODES: Partial<Record<FaultKind, Episode<GroupEpisodeConte
     for (let ms = 0; ms < lastsMs; ms += CHECK_EVERY_MS) {
       await simulation.sleep(CHECK_EVERY_MS);
       // 0.3.0 does not notice a stuck disk.
-      if (!scene.cast.released.has(node)) watch.check();
+      if (scene.cast.builds.get(node)?.version !== "0.3.0") watch.check();
     }
     simulation.faults.count("stuck-disk", disk.unstick());
     scene.release(node);
