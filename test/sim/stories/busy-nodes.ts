@@ -6,6 +6,7 @@ export interface InspectedGroup {
   readonly name: string;
   readonly isFull: boolean;
   readonly voters: readonly string[];
+  readonly isHibernating: boolean;
   readonly isWritingSnapshot: boolean;
   readonly raft?: RaftStatus;
   readonly last: { readonly index: number };

@@ -1,4 +1,6 @@
 import { equal, notEqual, ok, rejects } from "node:assert/strict";
+import { RunViolation } from "../invariants/index.ts";
+import { inspectGroup } from "./busy-nodes.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
 
@@ -48,6 +50,21 @@ story("a strong read at a leader that was replaced behind its back is not answer
   sim.heal();
   equal((await late).result, 2);
   await read.catch(() => {});
+});
+
+story("a hibernating leader that is cut off ends its work before the next leader begins", async (sim) => {
+  const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
+  await sim.elect(ada);
+  const works: AbortSignal[] = [];
+  const work = (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+  for (const { group } of [ada, bob, cyd])
+    group.whileLeader(({ signal }) => works.push(signal) && work(signal)).catch(() => {});
+  await sim.until(() => inspectGroup(ada, "counter")?.isHibernating === true, { withinMs: 20_000 });
+
+  // No call wakes ada, so only the silence of the others can.
+  sim.cut(ada, [bob, cyd]);
+  await sim.until(() => works.length === 2, { withinMs: 20_000 });
+  if (works[0]?.aborted !== true) throw new RunViolation("one-lease", "ada still works, and so does the next leader");
 });
 
 story("a leader that can speak but not hear gives way, and the terms stay few", async (sim) => {

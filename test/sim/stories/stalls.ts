@@ -69,6 +69,18 @@ story("a leader and an observer with stuck disks hold a bounded queue, and catch
   }
 });
 
+story("a leader with a stuck disk hands over, although the others commit without it", async (sim) => {
+  const [ada, bob] = await sinks(sim, ["normal", "normal"]);
+  ada.node.disk.stick();
+  // Three seconds make a disk stuck. The commands are too small to fill its queue.
+  for (let count = 0; count < 24; count++)
+    await Promise.all([bob.group.execute({ put: new Uint8Array(1) }), sim.sleep(250)]);
+  if (ada.group.isLeader) throw new RunViolation("stuck-disk", "ada has led for 6 s without her disk");
+  ada.node.disk.unstick();
+  await sim.until(() => ada.group.state === "online", { withinMs: 20_000 });
+  equal((await ada.group.query("count", { consistency: "strong" })).result, 27);
+});
+
 story("a leader with a stuck disk and no successor rejects writes until the disk responds", async (sim) => {
   const [ada, bob] = await sinks(sim, ["never", "never"]);
   ada.node.disk.stick();
