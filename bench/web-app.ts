@@ -11,7 +11,6 @@ import { isChosen, MissingPeer, measure, type Plan, type Row } from "./harness.t
 import type { Hosts } from "./hosts.ts";
 import { processorUsOf, sumOf } from "./processor.ts";
 
-const PER_SECOND = 100;
 /** A prime, so that each session moves between the workers. */
 const SESSIONS = 61;
 const READY_MS_MAX = 60_000;
@@ -19,7 +18,7 @@ const READY_MS_MAX = 60_000;
 interface Visits {
   readonly name: string;
   readonly workers: number;
-  /** Requests that are sent before the first sample, so that V8 has compiled the code. Without them, each sample has new workers. */
+  /** Requests that are sent before the first sample, so that V8 has compiled the code. */
   readonly warmUp?: number;
   readonly send: (port: number, number: number, cookie: string | undefined) => Promise<unknown>;
 }
@@ -37,14 +36,14 @@ const CASES: readonly Visits[] = [
 export async function* webApp(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const { otherBuild } = plan;
   if (otherBuild === undefined) throw new MissingPeer("this benchmark compares two builds: add `--against FOLDER`");
-  const requests = plan.isQuick ? 30 : 600;
+  const requests = plan.isQuick ? 30 : 200;
   for (const visits of CASES.filter((one) => isChosen(plan, one.name))) {
     const what = { bench: "web-app", case: visits.name, metric: "cpu", unit: "us", better: "lower" } as const;
     const apps = [hosts.dist, otherBuild.hosts.dist].map((dist) => new App(dist, visits, plan)) as [App, App];
     const sides = { ours: () => apps[0].sample(requests), peer: () => apps[1].sample(requests) };
     const peerName = otherBuild.name;
     try {
-      if (visits.warmUp !== undefined) await Promise.all(apps.map((app) => app.start()));
+      await Promise.all(apps.map((app) => app.start()));
       yield await measure({ ...what, ...sides, peerName, layout: "processes", target: undefined }, plan.repeats);
     } finally {
       await Promise.all(apps.map((app) => app.stop()));
@@ -60,7 +59,7 @@ class App {
   #folders: string[] = [];
   #ports: number[] = [];
   #workers: ChildProcess[] = [];
-  #cookies: string[] = [];
+  readonly #cookies: string[] = [];
   #sent = 0;
 
   constructor(dist: string, visits: Visits, plan: Plan) {
@@ -85,7 +84,6 @@ class App {
       };
       return fork(join(project, "app.mjs"), { execArgv: [], env: { ...process.env, ...env }, stdio: "ignore" });
     });
-    this.#cookies = [];
     while (this.#cookies.length < SESSIONS)
       this.#cookies.push(await logIn(this.#portOf(this.#cookies.length), this.#workers));
     for (let number = 0; number < this.#warmUp; number += 2) await Promise.all([this.#visit(), this.#visit()]);
@@ -93,22 +91,16 @@ class App {
     await sleep(2_000);
   }
 
-  /** Sends requests to the workers in turn, and starts new ones for that if none run. @returns their CPU time per request, in microseconds */
+  /**
+   * Sends requests to the workers in turn, one at a time. A fixed rate could saturate the host, which would cap the figure of any build.
+   *
+   * @returns the workers' CPU time per request, in microseconds
+   */
   async sample(requests: number): Promise<number> {
-    const isNew = this.#workers.length === 0;
-    if (isNew) await this.start();
     const usedUs = (): number => sumOf(this.#workers.map((worker) => processorUsOf(worker) ?? Number.NaN));
-    const [beforeUs, startMs, sent] = [usedUs(), performance.now(), [] as Promise<unknown>[]];
-    for (let number = 0; number < requests; number++) {
-      await sleep(startMs + (number * 1_000) / PER_SECOND - performance.now());
-      sent.push(this.#visit());
-      // A failure is reported below.
-      sent.at(-1)?.catch(() => undefined);
-    }
-    await Promise.all(sent);
-    const figure = (usedUs() - beforeUs) / requests;
-    if (isNew) await this.stop();
-    return figure;
+    const beforeUs = usedUs();
+    for (let number = 0; number < requests; number++) await this.#visit();
+    return (usedUs() - beforeUs) / requests;
   }
 
   async stop(): Promise<void> {
