@@ -3,9 +3,9 @@ import { MosaikError, onceAborted } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { turnBefore } from "./key-order.ts";
 import type { Answered } from "./lane.ts";
-import { leaseLeftMs, msSince } from "./lease-time.ts";
+import { leaseLeftMs } from "./lease-time.ts";
 import { closedError, encode, leaseLost } from "./protocol.ts";
-import { ignore, nowMs, wait, within } from "./waits.ts";
+import { ignore, msSince, nowMs, wait, within } from "./waits.ts";
 
 /** No client makes this many claims, so a write that names it has no effect. */
 const NO_CLAIM = 2 ** 40;

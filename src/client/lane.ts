@@ -2,9 +2,8 @@ import { type ClockReading, readClocks } from "../collections/index.ts";
 import type { Deadline, Options } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { type GatewayReply, noReply } from "./gateways.ts";
-import { msSince } from "./lease-time.ts";
 import { type CallAnswer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
-import { nowMs, retryDelayMs, wait, within } from "./waits.ts";
+import { msSince, nowMs, retryDelayMs, wait, within } from "./waits.ts";
 
 const CALLS_MAX = 1_024;
 /** In characters, which take up to three bytes of a request's 2 MiB. A longer call travels alone. */
@@ -304,9 +303,12 @@ export class CallLane {
     const hasFinal = answers.some(isFinal);
     const isExpired = answers.some(({ error }) => error?.code === "session-expired");
     if (reply.answers) session.adopt(fields.history, reply.history);
+    const sentAt = gateways.timeAgo(msSince(env, batch.sent));
+    // A clock that is behind may have stopped with its host, for so long that the group has forgotten an earlier attempt.
+    const mayBeForgotten = isInDoubt && sentAt > (fields.sentAt as number);
     // A proxy's copy of a request with a wrong `sentAt` may pass later, or at another gateway. So it counts as arrived, and keeps its number.
-    const isMistimed = isExpired && fields.seq === 1 && fields.session === session.id;
-    if (isMistimed) fields.sentAt = gateways.timeAgo(msSince(env, batch.sent));
+    const isMistimed = isExpired && fields.seq === 1 && fields.session === session.id && !mayBeForgotten;
+    if (isMistimed) fields.sentAt = sentAt;
     else {
       if (!hasFinal && answers.every(({ error }) => (error?.outcome ?? "not-applied") === "not-applied"))
         batch.arrivals--;

@@ -1,14 +1,8 @@
-import { type ClockReading, readClocks } from "../collections/index.ts";
-import type { ClientEnv } from "./waits.ts";
+import type { ClockReading } from "../collections/index.ts";
+import { type ClientEnv, msSince } from "./waits.ts";
 
 /** As on a member, a lease counts as lost after this share of its duration, because this host's clock may be slower than the leader's. */
 const SAFE_PART = 0.9;
-
-/** The time since a reading, by the clock that has advanced more. The monotonic one may stop while the host is suspended. */
-export function msSince(env: ClientEnv, reading: ClockReading): number {
-  const { us, wallMs } = readClocks(env);
-  return Math.max((us - reading.us) / 1_000, wallMs - reading.wallMs);
-}
 
 /**
  * The minimum time for which the group keeps a lease. The group measures from when it applied a request, which a client cannot know.

@@ -1,4 +1,4 @@
-import type { LeaseEnv } from "../collections/index.ts";
+import { type ClockReading, type LeaseEnv, readClocks } from "../collections/index.ts";
 import { onceAborted, type Random } from "../env/index.ts";
 
 /** The part of `Env` that a client needs. */
@@ -11,6 +11,12 @@ export function ignore(): undefined {}
 
 export function nowMs(env: ClientEnv): number {
   return env.clock.monotonicUs() / 1_000;
+}
+
+/** The time since a reading, by the clock that has advanced more. The monotonic one may stop while the host is suspended. */
+export function msSince(env: ClientEnv, reading: ClockReading): number {
+  const { us, wallMs } = readClocks(env);
+  return Math.max((us - reading.us) / 1_000, wallMs - reading.wallMs);
 }
 
 /** A random delay that doubles with each failure, up to half a second. */

@@ -350,7 +350,7 @@ withClient("a request with a wrong clock succeeds if that is corrected before th
   equal(shop.requests.length, 2);
 });
 
-withClient("a request with a wrong clock succeeds if its first rejection is lost", async (client, shop) => {
+withClient("a request from a clock that is ahead succeeds if its first rejection is lost", async (client, shop) => {
   shop.skewMs = 3_600_000;
   shop.next.push(replyLost);
   equal(await resultOf(client.collection(Stock).increment("n")), 1);
@@ -376,3 +376,22 @@ for (const trouble of ["a suspension", "an outage"]) {
     },
   );
 }
+
+withClient(
+  "a first write is not applied again after a pause that stopped the client's clocks",
+  async (client, shop) => {
+    const log = client.collection(Log);
+    const host = shop.nodes.world.node("client");
+    shop.next.push(async (deliver) => {
+      await (await deliver()).text();
+      host.pause();
+      await shop.nodes.sleep(180_000);
+      shop.blockedMs -= 180_000;
+      host.resume();
+      throw new TypeError("the connection was reset");
+    });
+    await rejects(log.push("once"), { outcome: "unknown" });
+    ok(shop.requests.length > 1, "the client has sent the request again");
+    deepEqual(await log.values(), ["once"]);
+  },
+);
