@@ -56,9 +56,11 @@ story("a hibernating leader that is cut off ends its work before the next leader
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   await sim.elect(ada);
   const works: AbortSignal[] = [];
-  const work = (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener("abort", resolve));
-  for (const { group } of [ada, bob, cyd])
-    group.whileLeader(({ signal }) => works.push(signal) && work(signal)).catch(() => {});
+  const work = async ({ signal }: { signal: AbortSignal }): Promise<void> => {
+    works.push(signal);
+    await new Promise((resolve) => signal.addEventListener("abort", resolve));
+  };
+  for (const { group } of [ada, bob, cyd]) group.whileLeader(work).catch(() => {});
   await sim.until(() => inspectGroup(ada, "counter")?.isHibernating === true, { withinMs: 20_000 });
 
   // No call wakes ada, so only the silence of the others can.
