@@ -1,15 +1,15 @@
 // The name of a test file decides which command runs it.
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./ensure-dependencies.mjs";
 
 /**
  * | File                 | Tier    | Command             |
  * | -------------------- | ------- | ------------------- |
- * | `NAME.test.ts`       | `quick` | `npm test`          |
+ * | `NAME.test.ts`       | `quick` | `npm test -- --all` |
  * | `NAME.lint.test.ts`  | `lint`  | `npm run lint`      |
  * | `NAME.long.test.ts`  | `long`  | `npm run test:long` |
- * | `NAME.full.test.ts`  | `full`  | `npm run test:full` |
+ * | `NAME.full.test.ts`  | `full`  | `npm run test:full` or `test:release` |
  * | `NAME.tools.ts`      | `tools` | `npm run test:tools` |
  *
  * @returns undefined for any other name, including one with a misspelled suffix
@@ -30,10 +30,13 @@ const NEEDS_UNIX = {
   "test/features/cli/completion.test.ts": "bash",
 };
 const NEEDS_LINUX = { "test/features/tdx/image.test.ts": "Linux" };
+/** On macOS, only 127.0.0.1 is a loopback address. */
+const NEEDS_LOOPBACK_RANGE = { "test/system/torture/net.test.ts": "all of 127.0.0.0/8" };
 
 /** The test files that cannot run on a platform, and what each of them needs. */
 export function unsupportedFiles(platform) {
-  return { ...(platform === "win32" && NEEDS_UNIX), ...(platform !== "linux" && NEEDS_LINUX) };
+  if (platform === "linux") return {};
+  return { ...NEEDS_LINUX, ...(platform === "win32" ? NEEDS_UNIX : NEEDS_LOOPBACK_RANGE) };
 }
 
 /** All files of a tier, sorted. */
@@ -41,12 +44,8 @@ export function filesOfTier(tier) {
   return ["src", "test"].flatMap((folder) => filesIn(join(ROOT, folder))).filter((file) => tierOf(file) === tier);
 }
 
-/** A file itself, or the `*.test.ts` files of every tier in a folder. */
-export function filesAt(path) {
-  return statSync(path).isDirectory() ? filesIn(path).filter((file) => file.endsWith(".test.ts")) : [path];
-}
-
-function filesIn(folder) {
+/** All files in a folder and its subfolders, sorted. */
+export function filesIn(folder) {
   return readdirSync(folder, { withFileTypes: true })
     .filter(({ name }) => name !== "node_modules" && name !== "dist")
     .flatMap((entry) => (entry.isDirectory() ? filesIn(join(folder, entry.name)) : [join(folder, entry.name)]))

@@ -1,9 +1,9 @@
 import { deepEqual, equal, match, notEqual } from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, watch, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { ROOT } from "../../support/root.ts";
 
@@ -44,7 +44,16 @@ test("a test in the same process", () => equal(process.title, "first"));
 `,
   "scripts/test-schedule.mjs": `export const UNTIMED_BATCHES = [["src/first.long.test.ts", "src/after.long.test.ts"]];
 export const SLOW_FILES = ["src/slow.long.test.ts"];
+export const HEAVY_FILES = ["src/raft/heavy.test.ts", "test/features/queues/heavy.test.ts"];
 `,
+  "src/raft/heavy.test.ts": "",
+  "src/raft/slow.long.test.ts": "",
+  "src/raft/log.ts": "",
+  "src/collections/queue/worker.ts": "",
+  "test/features/queues/heavy.test.ts": "",
+  "test/features/queues/seeded.test.ts": 'import "./kit.ts";\n',
+  "test/features/queues/kit.ts": 'import "../../support/seeds.ts";\n',
+  "test/support/seeds.ts": "",
   "src/quick.long.test.ts": `import { test } from "node:test";
 test("another long test", () => {});
 `,
@@ -72,6 +81,8 @@ interface RunOptions {
   readonly temporaryFolder?: string;
   /** Default: the folder `src`. */
   readonly args?: readonly string[];
+  /** Makes the folder a Git repository. Its last commit adds these files, and the one before it all others. */
+  readonly lastCommit?: readonly (keyof typeof FILES)[];
   /** Interrupts the run once its temporary folder has a file whose name begins with `at`. */
   readonly interrupt?: { readonly signal: NodeJS.Signals; readonly at: string };
 }
@@ -84,7 +95,12 @@ async function run(names: readonly (keyof typeof FILES)[], options: RunOptions =
     for (const name of ["scripts", "package.json", "package-lock.json", "tsconfig.json"]) {
       cpSync(join(ROOT, name), join(folder, name), { recursive: true });
     }
-    for (const name of ["src/place.ts", ...names] as const) writeFileSync(join(folder, name), FILES[name]);
+    write(folder, ["src/place.ts", ...names]);
+    if (options.lastCommit !== undefined) {
+      commit(folder);
+      write(folder, options.lastCommit);
+      commit(folder);
+    }
     symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
     const { NODE_TEST_CONTEXT: _, ...env } = process.env;
     const temporary = join(folder, "temporary");
@@ -108,7 +124,21 @@ async function run(names: readonly (keyof typeof FILES)[], options: RunOptions =
   }
 }
 
-const ran = ({ output }: Outcome): string[] => output.match(/(?<=^▶ )src\/\S+/gm) ?? [];
+function write(folder: string, names: readonly (keyof typeof FILES)[]): void {
+  for (const name of names) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), FILES[name]);
+  }
+}
+
+function commit(cwd: string): void {
+  const author = ["-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgSign=false"];
+  for (const args of [["init"], ["add", "."], [...author, "commit", "-m", "a change"]])
+    execFileSync("git", args, { cwd, stdio: "pipe" });
+}
+
+/** A file without tests has no heading, only a result. */
+const ran = ({ output }: Outcome): string[] => [...new Set(output.match(/(?<=^[▶✔] )(src|test)\/\S+/gm))];
 
 test("failures name the lines of the sources", async () => {
   const { status, output } = await run(["src/passes.test.ts", "src/fails.test.ts", "src/throws.test.ts"]);
@@ -126,10 +156,40 @@ test("the suffix of a file decides its tier, and the slowest files are listed be
   const [quick, long, both] = await Promise.all([
     run(files, { args: [] }),
     run(files, { args: ["--long"] }),
-    run(files),
+    run(files, { args: ["--all", "--long"] }),
   ]);
   deepEqual([quick, long, both].map(ran), [[files[0]], [files[1]], files]);
   match(both.output, /^Slowest files:\n( +\d+\.\d s {2}src\/\S+\n){2}\nℹ tests 2$/m);
+});
+
+test("heavy files run with --all, in their folder, or if their area has changed", async () => {
+  const [light, raft, queues] = [
+    "src/passes.test.ts",
+    "src/raft/heavy.test.ts",
+    "test/features/queues/heavy.test.ts",
+  ] as const;
+  const long = "src/raft/slow.long.test.ts";
+  const cases: readonly [RunOptions, readonly string[]][] = [
+    [{ args: [] }, [light]],
+    [{ args: ["--all"] }, [light, raft, queues]],
+    [{ args: ["src/raft"] }, [raft]],
+    [{ args: ["--long", "src/raft"] }, [long]],
+    [{ args: ["--changed"], lastCommit: ["src/raft/log.ts"] }, [light]],
+    [{ args: ["--changed", "HEAD~"], lastCommit: ["src/raft/log.ts"] }, [light, raft]],
+    [{ args: ["--changed=HEAD~", "--long"], lastCommit: ["src/raft/log.ts"] }, [long]],
+    [{ args: ["--changed", "HEAD~"], lastCommit: ["src/collections/queue/worker.ts"] }, [light, queues]],
+    [{ args: ["--changed", "unknown"], lastCommit: ["src/raft/log.ts"] }, []],
+  ];
+  for (const [options, wanted] of cases) {
+    const outcome = await run([light, raft, queues, long, "scripts/test-schedule.mjs"], options);
+    deepEqual([outcome.status, ran(outcome).sort()], [wanted.length > 0 ? 0 : 2, wanted], `${options.args}`);
+  }
+});
+
+test("--seeded runs the files that import the seeds, even through a helper", async () => {
+  const seeded = "test/features/queues/seeded.test.ts";
+  const files = ["src/passes.test.ts", seeded, "test/features/queues/kit.ts", "test/support/seeds.ts"] as const;
+  deepEqual(ran(await run(files, { args: ["--seeded"] })), [seeded]);
 });
 
 test("the schedule starts slow files first, and divides the long tests into timed ones and batches", async () => {

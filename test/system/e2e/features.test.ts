@@ -1,6 +1,6 @@
 // Every public feature once, through the public API, on three nodes with real TLS and real disks. The tests share one cluster and run in order. The
-// details of each feature are tested in the simulator. `test/features/adapters`, `test/features/http` and `test/features/groups/roles-tls.test.ts`
-// cover the other entry points and roles over TLS, and the `*.long.test.ts` files add real processes.
+// details of each feature are tested in the simulator. `test/features/adapters`, `test/features/http`, `services/tls.test.ts` and
+// `groups/roles-tls.test.ts` cover the other entry points, services and roles over TLS, and the `*.long.test.ts` files add real processes.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { createReadStream, mkdtempSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -15,6 +15,7 @@ import {
   defineMap,
   defineOnce,
   definePriorityQueue,
+  defineQueue,
   defineSet,
   defineStream,
   Network,
@@ -141,6 +142,14 @@ test("distributed locks: one holder at a time, with a growing fencing token", as
   const second = await waiting;
   deepEqual([first.isHeld, second.isHeld, second.token > first.token], [false, true, true]);
   await second.release();
+});
+
+test("job queues: a worker on another node runs a job, and its caller gets the result", async () => {
+  const [ada, bob] = three();
+  const Doubles = defineQueue<number, number>("doubles");
+  const worker = bob.shop.collection(Doubles).work((job) => 2 * job.value);
+  equal(await ada.shop.collection(Doubles).run(21, within()), 42);
+  await worker.close();
 });
 
 test("streams: a consumer on another node receives the values in order", async () => {
