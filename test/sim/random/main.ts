@@ -1,35 +1,16 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import "../stories/all.ts";
 import { writeTraceEvents } from "../../../src/sim/trace-events.ts";
-import { stories } from "../stories/story.ts";
 import { RUN_STYLES } from "./nodes/plan.ts";
 import { ownShare, resultsOfProcesses, type SeedResult, tellResult } from "./processes.ts";
-import {
-  runSeed,
-  runSeedAccess,
-  runSeedCollections,
-  runSeedCore,
-  runSeedGateway,
-  runSeedGossip,
-  runSeedHistories,
-  runSeedHostile,
-  runSeedJobs,
-  runSeedMixed,
-  runSeedNodes,
-  runSeedOutage,
-  runSeedScaling,
-  runSeedServices,
-  runSeedStreams,
-  runStory,
-  type SeedReport,
-  type SeedRunner,
-} from "./seed-run.ts";
+import { findRunner, runnerNames } from "./runners.ts";
+import type { SeedReport, SeedRunner } from "./seed-run.ts";
 
 /** The options of the command line. */
 interface Wanted {
   readonly base: number;
   readonly count: number;
+  readonly minutes: number;
   readonly story: string | undefined;
   readonly trace: string | undefined;
   readonly traceEvents: string | undefined;
@@ -39,7 +20,7 @@ interface Wanted {
 
 class UsageError extends Error {}
 
-const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--trace-events FILE] [--json] [--help]
+const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--minutes N] [--story NAME] [--mutation NAME | --mutations] [--trace FILE] [--trace-events FILE] [--json] [--help]
 
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
@@ -50,25 +31,9 @@ streams, which no seed has otherwise, or hostile, the same with hostile peers;
 gateway, with remote clients whose requests are lost, delayed and duplicated;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --trace-events writes a timeline for Perfetto or Chrome: that of the first run that failed, or else of the last seed.
---mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
-With --pin it also writes the seed that caught each into the mutation's file.`;
-
-const PARTS = [
-  "core",
-  "gossip",
-  "nodes",
-  "collections",
-  "histories",
-  "jobs",
-  "outage",
-  "scaling",
-  "mixed",
-  "streams",
-  "hostile",
-  "services",
-  "access",
-  "gateway",
-];
+--minutes stops at the first seed that ends after that time. Without --seeds, it is the only limit.
+--mutations puts known bugs back, one at a time, and fails unless the test that each names catches it.
+With --seed, --seeds or --minutes, random runs search for each bug instead, by default for five minutes.`;
 
 /** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
 async function main(): Promise<0 | 1 | 2 | 3> {
@@ -89,7 +54,8 @@ function parse(args: string[]): Wanted {
       args,
       options: {
         seed: { type: "string", default: "1" },
-        seeds: { type: "string", default: "1" },
+        seeds: { type: "string" },
+        minutes: { type: "string" },
         story: { type: "string" },
         trace: { type: "string" },
         "trace-events": { type: "string" },
@@ -98,11 +64,14 @@ function parse(args: string[]): Wanted {
       },
     });
     const { seed, seeds, story, trace, json, help } = values;
-    const count = wholeNumber("--seeds", seeds);
+    const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY);
+    if (!(minutes > 0)) throw new UsageError("--minutes must be a number above 0");
+    const defaultCount = values.minutes === undefined ? 1 : Number.POSITIVE_INFINITY;
+    const count = seeds === undefined ? defaultCount : wholeNumber("--seeds", seeds);
     const traceEvents = values["trace-events"];
     if (traceEvents === "") throw new UsageError("--trace-events needs the path of a file");
     if (count < 1) throw new UsageError("--seeds must be at least 1");
-    return { base: wholeNumber("--seed", seed), count, story, trace, traceEvents, isJson: json, isHelp: help };
+    return { base: wholeNumber("--seed", seed), count, minutes, story, trace, traceEvents, isJson: json, isHelp: help };
   } catch (error) {
     throw error instanceof UsageError ? error : new UsageError(error instanceof Error ? error.message : String(error));
   }
@@ -121,6 +90,7 @@ async function run(wanted: Wanted): Promise<0 | 1> {
   }
   const startMs = performance.now();
   const runner = findRunner(wanted.story);
+  if (runner === undefined) throw new UsageError(`there is no story "${wanted.story}". ${storyNames()}`);
   const share = ownShare();
   if (share !== undefined) {
     for await (const result of resultsOf(runner, wanted, share.number, share.of)) tellResult(result);
@@ -137,12 +107,14 @@ async function run(wanted: Wanted): Promise<0 | 1> {
     if (report.verdict !== "ok") failed++;
     for (const line of report.trace) traces.push(line);
     tell(wanted, seed++, report, wallMs);
+    if (performance.now() - startMs >= wanted.minutes * 60_000) break;
   }
+  const runs = seed - wanted.base;
   if (wanted.trace !== undefined) writeFileSync(wanted.trace, traces.join(""));
   if (wanted.traceEvents !== undefined) writeTraceEvents(wanted.traceEvents, timeline ?? []);
   const wallMs = Math.round(performance.now() - startMs);
-  if (wanted.isJson) print({ type: "summary", runs: wanted.count, failed, wallMs });
-  else process.stdout.write(`${wanted.count} seeds, ${failed} failed, ${(wallMs / 1000).toFixed(1)} s\n`);
+  if (wanted.isJson) print({ type: "summary", runs, failed, wallMs });
+  else process.stdout.write(`${runs} seeds, ${failed} failed, ${(wallMs / 1000).toFixed(1)} s\n`);
   return failed === 0 ? 0 : 1;
 }
 
@@ -156,33 +128,10 @@ async function* resultsOf(runner: SeedRunner, wanted: Wanted, first = 0, step = 
   }
 }
 
-function findRunner(name: string | undefined): SeedRunner {
-  if (name === undefined) return runSeed;
-  if (name === "core") return runSeedCore;
-  if (name === "gossip") return runSeedGossip;
-  if (name === "collections") return runSeedCollections;
-  if (name === "histories") return runSeedHistories;
-  if (name === "jobs") return runSeedJobs;
-  if (name === "outage") return runSeedOutage;
-  if (name === "scaling") return runSeedScaling;
-  if (name === "mixed") return runSeedMixed;
-  if (name === "streams") return runSeedStreams;
-  if (name === "hostile") return runSeedHostile;
-  if (name === "services") return runSeedServices;
-  if (name === "access") return runSeedAccess;
-  if (name === "gateway") return runSeedGateway;
-  if (name === "nodes") return runSeedNodes();
-  const style = RUN_STYLES.find((one) => one === name);
-  if (style !== undefined) return runSeedNodes(style);
-  const story = stories().find((one) => one.name === name);
-  if (story !== undefined) return runStory(story);
-  throw new UsageError(`there is no story "${name}". ${storyNames()}`);
-}
-
-/** The names that `--story` accepts. */
 function storyNames(): string {
-  const names = [...PARTS, ...RUN_STYLES, ...stories().map((one) => one.name)];
-  return `Stories:\n${names.map((one) => `  ${one}`).join("\n")}`;
+  return `Stories:\n${runnerNames()
+    .map((one) => `  ${one}`)
+    .join("\n")}`;
 }
 
 function tell(wanted: Wanted, seed: number, report: SeedReport, wallMs: number): void {
