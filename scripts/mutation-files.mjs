@@ -1,10 +1,10 @@
 // Reads and applies the files test/mutations/NAME.patch. Each puts one known bug back into the source.
 //
-// A file starts with a `#` comment that describes the bug, and with optional settings:
+// A file starts with a `#` comment that describes the bug, and with these settings:
 //
-//     story: NAME     the `--story` that catches the bug soonest; default: a whole seed
-//     seed: SEED      a seed that catches it, as `--pin` writes it
-//     seeds: COUNT    how many seeds to search if that one does not; default: 200
+//     test: FILE      the test file that fails with the patch and passes without it
+//     case: TEXT      optional: runs only the tests of that file whose names contain this text
+//     story: NAME     optional: the `--story` with which random runs search for the bug; default: a whole seed
 //
 // Then each change has its file, the old text and the new text:
 //
@@ -16,12 +16,11 @@
 //     >>>>>>>
 //
 // The old text must occur exactly once in the file. A patch therefore survives changes elsewhere, and reports an error when it no longer applies.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./ensure-dependencies.mjs";
 
 const FOLDER = join(ROOT, "test", "mutations");
-const SEEDS = 200;
 
 export class MutationError extends Error {}
 
@@ -35,17 +34,6 @@ export function mutationNames() {
 
 export function readMutation(name) {
   return parseMutation(name, readFileSync(join(FOLDER, `${name}.patch`), "utf8"));
-}
-
-/** Writes the seed that catches a mutation into its file. */
-export function pinMutation(name, seed) {
-  const path = join(FOLDER, `${name}.patch`);
-  writeFileSync(path, withSeed(readFileSync(path, "utf8"), seed));
-}
-
-export function withSeed(text, seed) {
-  const changesAt = text.search(/^--- /m);
-  return `${text.slice(0, changesAt).replace(/^seed: .*\n/m, "")}seed: ${seed}\n${text.slice(changesAt)}`;
 }
 
 /** @throws MutationError if the text does not follow the format */
@@ -78,14 +66,10 @@ export function parseMutation(name, text) {
   }
   if (part !== "head") fail("a change does not end with a closing marker");
   if (changes.length === 0) fail("nothing is changed");
-  const unknown = [...settings.keys()].find((key) => !["story", "seed", "seeds"].includes(key));
+  const unknown = [...settings.keys()].find((key) => !["test", "case", "story"].includes(key));
   if (unknown !== undefined) fail(`there is no setting ${unknown}`);
-  const number = (key) => {
-    if (!settings.has(key)) return undefined;
-    if (!/^\d+$/.test(settings.get(key))) fail(`${key} must be a whole number, got "${settings.get(key)}"`);
-    return Number(settings.get(key));
-  };
-  return { name, changes, story: settings.get("story"), seed: number("seed"), seeds: number("seeds") ?? SEEDS };
+  if (!settings.has("test")) fail("the setting `test` is missing");
+  return { name, changes, test: settings.get("test"), testCase: settings.get("case"), story: settings.get("story") };
 }
 
 /**

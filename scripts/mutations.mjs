@@ -1,24 +1,14 @@
-// Runs the simulator on mutated copies of the source. A named invariant must catch each mutation, on a seed that passes without it.
-//
-// The pinned seed of a mutation runs first. A change to the code can shift what a seed does, so other seeds are searched if the pinned one no longer
-// catches the mutation. `--pin` writes the seed that did into the mutation's file.
-import { fork } from "node:child_process";
+// Puts known bugs back into copies of the source. Each must be caught by a check that passes without it: the test that the mutation names, or, with
+// `--seed`, `--seeds` or `--minutes`, a search by random runs.
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Compiled } from "./compile.mjs";
-import { ROOT } from "./ensure-dependencies.mjs";
-import { MutationError, mutatedFiles, mutationNames, pinMutation, readMutation } from "./mutation-files.mjs";
-import { BUSY_V8_OPTIONS } from "./run.mjs";
+import { MutationError, mutatedFiles, mutationNames, readMutation } from "./mutation-files.mjs";
+import { randomRuns } from "./mutation-search.mjs";
+import { namedTests } from "./mutation-tests.mjs";
 
-const SIMULATOR = join(ROOT, "test", "sim", "random", "main.ts");
-/** Unexpected errors. They break no promise of the system, so they do not count as catching a mutation. */
-const NAMELESS = new Set(["no-bug", "assertion"]);
-/** A mutation can cause an endless loop, which the simulator's own limits cannot interrupt. */
-const SEED_MS_MAX = 600_000;
-
-const isCaught = ({ verdict, invariant }) => verdict === "violation" && !NAMELESS.has(invariant);
+const SEARCH_MINUTES = 5;
 
 /** @returns the exit code: 1 if a mutation escaped, or if its control failed */
 export async function runMutations(args) {
@@ -29,20 +19,20 @@ export async function runMutations(args) {
     process.stderr.write(`${error.message}\n`);
     return 2;
   }
+  const { names, check, isJson } = wanted;
   const startMs = Date.now();
-  const waiting = [...wanted.names];
   let failed = 0;
   try {
-    const passesUnchanged = await createControl();
+    const waiting = names.map(readMutation);
+    const unchanged = new Compiled();
+    await unchanged.add([...new Set(waiting.map(check.sourceOf))]);
     const work = async () => {
-      for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
-        const mutation = readMutation(name);
-        const result = await tryMutation(mutation, wanted, passesUnchanged);
+      for (let mutation = waiting.shift(); mutation !== undefined; mutation = waiting.shift()) {
+        const result = await tryMutation(mutation, check, unchanged);
         if (!result.caught || !result.controlOk) failed++;
-        else if (wanted.pin) pinMutation(name, result.seed);
         // The process exits with this code if its output is closed early.
         if (failed > 0) process.exitCode = 1;
-        console.log(wanted.json ? JSON.stringify(result) : describe(result, mutation, wanted));
+        console.log(isJson ? JSON.stringify(result) : describe(result));
       }
     };
     await Promise.all(Array.from({ length: availableParallelism() }, work));
@@ -50,8 +40,8 @@ export async function runMutations(args) {
     process.stderr.write(`${error instanceof MutationError ? error.message : error.stack}\n`);
     return 3;
   }
-  const summary = { type: "summary", runs: wanted.names.length, failed, wallMs: Date.now() - startMs };
-  if (wanted.json) console.log(JSON.stringify(summary));
+  const summary = { type: "summary", runs: names.length, failed, wallMs: Date.now() - startMs };
+  if (isJson) console.log(JSON.stringify(summary));
   else console.log(`${summary.runs} mutations, ${failed} failed, ${(summary.wallMs / 1000).toFixed(1)} s`);
   return failed === 0 ? 0 : 1;
 }
@@ -62,9 +52,9 @@ function parse(args) {
     options: {
       seed: { type: "string" },
       seeds: { type: "string" },
+      minutes: { type: "string" },
       mutation: { type: "string" },
       mutations: { type: "boolean", default: false },
-      pin: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
     },
   });
@@ -72,79 +62,47 @@ function parse(args) {
   if (values.mutation !== undefined && !all.includes(values.mutation)) {
     throw new Error(`there is no mutation "${values.mutation}"; there are: ${all.join(", ")}`);
   }
-  const base = Number(values.seed ?? 1);
-  const seeds = values.seeds === undefined ? undefined : Number(values.seeds);
-  if (!Number.isSafeInteger(base) || (seeds !== undefined && !(Number.isSafeInteger(seeds) && seeds > 0))) {
-    throw new Error("--seed and --seeds must be whole numbers");
-  }
-  const names = values.mutation === undefined ? all : [values.mutation];
-  const usesPins = values.seed === undefined && seeds === undefined;
-  return { names, base, seeds, usesPins, pin: values.pin, json: values.json };
-}
-
-/** Returns a function that checks a seed on the unchanged source. Many mutations pin the same seed, so each seed runs only once. */
-async function createControl() {
-  const compiled = new Compiled();
-  await compiled.add([SIMULATOR]);
-  const runs = new Map();
-  return async (story, seed) => {
-    const key = `${seed} ${story}`;
-    const isFailure = ({ verdict }) => verdict !== "ok";
-    if (!runs.has(key)) runs.set(key, findRun(compiled, { name: "control", story }, seed, 1, isFailure));
-    return (await runs.get(key)) === undefined;
+  const isSearch = (values.seed ?? values.seeds ?? values.minutes) !== undefined;
+  return {
+    names: values.mutation === undefined ? all : [values.mutation],
+    check: isSearch ? randomRuns(parseSearch(values)) : namedTests(),
+    isJson: values.json,
   };
 }
 
-async function tryMutation(mutation, { base, seeds = mutation.seeds, usesPins }, passesUnchanged) {
-  const { name, story, seed: pinned } = mutation;
+function parseSearch({ seed = 1, seeds = Number.MAX_SAFE_INTEGER, minutes = SEARCH_MINUTES }) {
+  const search = { base: Number(seed), seeds: Number(seeds), minutes: Number(minutes) };
+  if (!Number.isSafeInteger(search.base)) throw new Error("--seed must be a whole number");
+  if (!Number.isSafeInteger(search.seeds) || search.seeds < 1)
+    throw new Error("--seeds must be a whole number above 0");
+  if (!(search.minutes > 0)) throw new Error("--minutes must be a number above 0");
+  return search;
+}
+
+/**
+ * @param check.sourceOf - returns the file to compile for a mutation
+ * @param check.find - runs the mutated file, and returns the `seed` and `invariant` that caught the bug, if any
+ * @param check.passes - repeats that run with the unchanged file
+ */
+async function tryMutation(mutation, check, unchanged) {
+  const { name } = mutation;
+  const source = check.sourceOf(mutation);
   const texts = mutatedFiles(mutation);
   const compiled = new Compiled();
   try {
-    await compiled.add([SIMULATOR], (path) => texts.get(path) ?? readFileSync(path, "utf8"));
-    let caught = usesPins && pinned !== undefined ? await findRun(compiled, mutation, pinned, 1, isCaught) : undefined;
-    caught ??= await findRun(compiled, mutation, base, seeds, isCaught);
-    if (caught === undefined)
+    await compiled.add([source], (path) => texts.get(path) ?? readFileSync(path, "utf8"));
+    const found = await check.find(compiled.pathOf(source), mutation);
+    if (found === undefined)
       return { type: "mutation", name, caught: false, seed: null, invariant: null, controlOk: true };
-    return { type: "mutation", name, caught: true, ...caught, controlOk: await passesUnchanged(story, caught.seed) };
+    const controlOk = await check.passes(unchanged.pathOf(source), mutation, found);
+    return { type: "mutation", name, caught: true, ...found, controlOk };
   } finally {
     compiled.remove();
   }
 }
 
-/** Runs seeds in order, in one process, and returns the first whose report matches. */
-function findRun(compiled, { name, story }, base, seeds, matches) {
-  const args = [`--seed=${base}`, `--seeds=${seeds}`, ...(story === undefined ? [] : [`--story=${story}`])];
-  // See test/sim/random/processes.ts: the process runs all these seeds itself, and sends a message for each.
-  const env = { ...process.env, MOSAIK_SIM_SHARE: "0/1" };
-  const child = fork(compiled.pathOf(SIMULATOR), args, { env, execArgv: BUSY_V8_OPTIONS, serialization: "advanced" });
-  const stop = () => child.kill("SIGKILL");
-  const timer = setTimeout(stop, SEED_MS_MAX);
-  process.on("exit", stop);
-  return new Promise((resolve, reject) => {
-    let seed = base;
-    let found;
-    child.on("message", ({ report }) => {
-      if (found !== undefined) return;
-      timer.refresh();
-      if (matches(report)) found = { seed, invariant: report.invariant };
-      if (++seed === base + seeds || found !== undefined) stop();
-    });
-    child.on("error", reject);
-    child.on("close", (code, signal) => {
-      if (found !== undefined || seed === base + seeds) resolve(found);
-      else reject(new MutationError(`${name}: the simulator exited with ${signal ?? code} at seed ${seed}`));
-    });
-  }).finally(() => {
-    clearTimeout(timer);
-    process.off("exit", stop);
-  });
-}
-
-function describe({ name, caught, seed, invariant, controlOk }, mutation, { usesPins, pin }) {
+function describe({ name, caught, seed, invariant, controlOk }) {
   if (!caught) return `${name}: ESCAPED`;
-  const text = `${name}: caught by ${invariant} on seed ${seed}`;
-  if (!controlOk) return `${text}, but the CONTROL failed`;
-  return usesPins && !pin && seed !== mutation.seed
-    ? `${text}, which is not its pinned seed (update it with --pin)`
-    : text;
+  const text = `${name}: caught by ${seed === null ? `"${invariant}"` : `${invariant} on seed ${seed}`}`;
+  return controlOk ? text : `${text}, but the CONTROL failed`;
 }
