@@ -10,13 +10,9 @@ permissions:
 
 jobs:
   full:
-    name: test:full (shard ${{ matrix.shard }})
-    strategy:
-      fail-fast: false
-      matrix:
-        shard: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]
+    name: test:full
     runs-on: ubuntu-24.04
-    # A shard takes at most 20 minutes on two idle cores. The rest is for setup and slow runners.
+    # The run takes at most 45 minutes. The rest is for setup and slow runners.
     timeout-minutes: 65
     container:
       # The tests use Debian packages and run as root. On Ubuntu, `chromium` is only available as a snap.
@@ -41,4 +37,4 @@ jobs:
           apt-get install -q -y --no-install-recommends chromium iproute2 openssl prometheus strace
       - name: Install dependencies
         run: node scripts/ensure-dependencies.mjs
-      - run: npm run test:full -- --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - run: npm run test:full

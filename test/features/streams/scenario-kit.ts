@@ -8,13 +8,13 @@ import {
   type Producer,
 } from "../../../src/index.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
-import { SEEDS as ALL_SEEDS } from "../../support/seeds.ts";
+import { SEEDS as ALL_SEEDS, FIRST_SEED } from "../../support/seeds.ts";
 
 // For tests alone: whole nodes with streams, and helpers that observe them.
 
 export const Words = defineStream<string>("words");
 /** The options for scenarios under `simulate`. */
-export const SEEDS = { seeds: ALL_SEEDS.length };
+export const SEEDS = { seed: FIRST_SEED, seeds: ALL_SEEDS.length };
 
 /** Like `simulate`, for scenarios that need the internals of the simulation. */
 export async function underSeeds(scenario: (simulation: Simulation) => Promise<void>): Promise<void> {

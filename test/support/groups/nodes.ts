@@ -18,7 +18,7 @@ import type { NetworkOptions } from "../../../src/network/options.ts";
 import { GroupInvariants } from "../../../src/sim/group-invariants.ts";
 import { memoryStorageFactory, type NodeDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { MemoryNetwork } from "../../../src/transport/index.ts";
-import { SEEDS } from "../seeds.ts";
+import { seedsToRun } from "../seeds.ts";
 
 /** The machine of most scenarios. */
 export const Counter = defineMachine("counter", {
@@ -265,10 +265,10 @@ const QUIET_WITHIN_MS = 30_000;
  * A scenario of whole nodes. All that it started is closed at the end. Then no timer and no connection may be left, so that a real process could
  * exit.
  *
- * @param seeds - by default only the first runs; all of them run if `MOSAIK_TEST_SEEDS` is above 1
+ * @param seeds - see `seedsToRun`
  */
-export function scenario(title: string, play: (nodes: Nodes) => Promise<void>, seeds: readonly number[] = SEEDS): void {
-  for (const seed of SEEDS.length === 1 ? seeds.slice(0, 1) : seeds) {
+export function scenario(title: string, play: (nodes: Nodes) => Promise<void>, seeds?: readonly number[]): void {
+  for (const seed of seedsToRun(seeds)) {
     test(`${title} (seed ${seed})`, async () => {
       const nodes = new Nodes(seed);
       let endedMs = 0;
