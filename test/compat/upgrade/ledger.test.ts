@@ -1,20 +1,20 @@
 import { deepEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
 import * as mosaik from "../../../src/index.ts";
+import { Nodes } from "../../support/groups/nodes.ts";
 import { Tally } from "./counters.ts";
 import { ledgerOf, type Page } from "./ledger.ts";
 import { differences } from "./rolling.ts";
 
 /** Returns the pages of a group that got these numbers of one client. */
-async function pagesOf(numbers: readonly number[]): Promise<Record<string, Page>> {
-  const network = await mosaik.Network.create("ledger", { listen: "127.0.0.1:0", logger: false });
-  try {
+function pagesOf(numbers: readonly number[]): Promise<Record<string, Page>> {
+  const nodes = new Nodes(1);
+  return nodes.world.run(async () => {
+    await using network = await nodes.start("ada");
     const group = network.groups.join("ledger", { expect: 1, machine: ledgerOf(mosaik, false) });
     for (const number of numbers) await group.execute({ note: { client: "ada", number } });
     return (await group.query("pages")).result;
-  } finally {
-    await network.close();
-  }
+  });
 }
 
 describe("a check of upgrades", () => {
