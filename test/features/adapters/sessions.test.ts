@@ -83,7 +83,7 @@ describe("sessions", () => {
   it("live as long as their cookies, or else for `ttlMs`", async () => {
     await using pair = await Pair.open();
     const { group } = pair.first;
-    const store = sessionStore(session.Store, group, { ttlMs: 5_000 });
+    const store = sessionStore(session.Store, group, { ttlMs: 2_000 });
     const cookie = (maxAge: number | undefined) =>
       Object.assign(new session.Cookie(), { maxAge, originalMaxAge: null });
     const set = (id: string, maxAge: number | undefined): Promise<void> =>
@@ -91,12 +91,12 @@ describe("sessions", () => {
         const data = { cookie: cookie(maxAge), user: id, visits: 0 };
         store.set(id, data, (error) => (error ? reject(error) : resolve()));
       });
-    await Promise.all([set("short", 2_000), set("plain", undefined), set("over", -1)]);
+    await Promise.all([set("short", 1_000), set("plain", undefined), set("over", -1)]);
     const sessions = group.collection(defineMap("sessions"));
     const left = [...sessions.keys()].map((id) => [id, Math.ceil(sessions.entry(id)!.expiresInMs! / 1_000)]);
     deepEqual(left.sort(), [
-      ["plain", 5],
-      ["short", 2],
+      ["plain", 2],
+      ["short", 1],
     ]);
     await group.when.matches(() => sessions.size === 0);
   });
