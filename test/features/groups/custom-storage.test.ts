@@ -1,7 +1,7 @@
 // Groups with a storage that the program brings: a good one, and others that fail, hang or return nonsense.
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Env, MosaikError } from "../../../src/env/index.ts";
+import { type Env, type MosaikError, realEnv } from "../../../src/env/index.ts";
 import { Network, type Storage, type StorageFactory } from "../../../src/index.ts";
 import { memoryStorageFactory, SimDisk } from "../../../src/storage/index.ts";
 import { Counter, type Counters, type Nodes, scenario } from "../../support/groups/nodes.ts";
@@ -190,7 +190,8 @@ scenario("a store that has lost entries ends its member, which else would vote w
 
 describe("options of a custom store", () => {
   const durable: StorageFactory = { isDurable: true, open: never };
-  const volatile: StorageFactory = { isDurable: false, open: never };
+  // This one opens, because `close` would wait for a store that does not respond.
+  const volatile = factoryOf(memoryStorageFactory(realEnv()));
   const identity = Buffer.alloc(32, 7);
   const isOption =
     (option: string, message: RegExp) =>
