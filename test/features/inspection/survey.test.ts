@@ -273,7 +273,8 @@ describe("an inspection client", () => {
         async () => (await look()).groups.some(({ collections }) => collections?.waiting === 1),
         5_000,
       );
-      await simulation.sleep(60_000);
+      // Longer than the lease, whose renewals must not move `sinceMs`.
+      await simulation.sleep(20_000);
       const clusterStatus = await look();
       const collections = clusterStatus.groups.find(({ name }) => name === "stock")?.collections;
       deepEqual(collections?.listed, [
