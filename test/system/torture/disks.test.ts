@@ -1,5 +1,5 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -15,6 +15,12 @@ after(() => {
   for (const root of roots) rmSync(root, { recursive: true });
 });
 
+function emptyFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "mosaik-disks-"));
+  roots.push(folder);
+  return folder;
+}
+
 /** Opens the store in the folder, uses it, and closes it. */
 async function visit<T>(folder: string, use: (store: Storage) => Promise<T>): Promise<T> {
   const directory = await openDataDirectory(realEnv(), folder);
@@ -29,8 +35,7 @@ async function visit<T>(folder: string, use: (store: Storage) => Promise<T>): Pr
 
 /** Creates a store whose entries are all durable. */
 async function written(): Promise<{ folder: string; storeId: string }> {
-  const folder = mkdtempSync(join(tmpdir(), "mosaik-disks-"));
-  roots.push(folder);
+  const folder = emptyFolder();
   const storeId = await visit(folder, async (store) => {
     for (let index = 1; index <= ENTRIES; index++) {
       await store.append([{ kind: 0, index, term: 1, data: new SeededRandom(index).bytes(index * 40) }]);
@@ -57,8 +62,10 @@ describe("what the harness does to a disk", () => {
   });
 
   it("a damaged log is put aside, wherever the damage is", async () => {
+    const { folder: intact, storeId } = await written();
     for (let seed = 0; seed < 20; seed++) {
-      const { folder, storeId } = await written();
+      const folder = emptyFolder();
+      cpSync(intact, folder, { recursive: true });
       equal(damageLog(folder, new SeededRandom(seed)), true);
       await visit(folder, async (store) => {
         notEqual(store.storeId, storeId, `seed ${seed}`);
@@ -86,8 +93,7 @@ describe("what the harness does to a disk", () => {
   });
 
   it("nothing is torn or damaged where there is no log", () => {
-    const folder = mkdtempSync(join(tmpdir(), "mosaik-disks-"));
-    roots.push(folder);
+    const folder = emptyFolder();
     equal(tearTail(folder, new SeededRandom(1)), false);
     equal(damageLog(folder, new SeededRandom(1)), false);
   });
