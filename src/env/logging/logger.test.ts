@@ -185,7 +185,7 @@ describe("the logger of stderr", () => {
         "tsx",
         "--input-type=module",
         "-e",
-        `import { stderrLogger } from "./src/env/index.ts"; const logger = stderrLogger(); ${code}`,
+        `import { stderrLogger } from "./src/env/logging/stderr-logger.ts"; const logger = stderrLogger(); ${code}`,
       ],
       { stdio: "pipe", env: { ...process.env, MOSAIK_LOG } },
     );
