@@ -48,10 +48,11 @@ const Accounts = defineMachine("accounts", {
   queries: { all: (account) => account },
 });
 
+const [groupId, networkId] = [UniqueId.from("group"), UniqueId.from("network")];
+
 function contextOf(position: number): ApplyContext {
   let drawn = 0;
   const random = (): number => position + ++drawn / 100;
-  const [groupId, networkId] = [UniqueId.from("group"), UniqueId.from("network")];
   return { position, index: position, term: 1, timeMs: 5, version: 1, groupId, networkId, random };
 }
 
