@@ -1,5 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { decodeMessagePack, encodeMessagePackText } from "../wire/index.ts";
 import { bytesOf, smallIntegerIn, textOfValue, Values } from "./values.ts";
@@ -29,7 +30,7 @@ test("the fast paths write and read what the codec does", () => {
   const texts = ["a", "é", "\ud800", "\ufeff"].flatMap((one) =>
     lengths.map((length) => [one.repeat(length)] as [string]),
   );
-  const arbitrary = fc.oneof(fc.nat(2 ** 33), fc.double(), fc.string(), fc.string({ unit: "binary" }));
+  const arbitrary = fc.oneof(fc.nat(2 ** 33), fc.double(), fc.string(), fc.string({ unit: codePoint }));
   const isSame = (value: unknown) => {
     const stored = encodeMessagePackText(value, 2);
     equal(textOfValue(value), stored);

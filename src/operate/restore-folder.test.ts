@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { LIMITS } from "../env/index.ts";
 import { realFileSystem } from "../storage/index.ts";
@@ -12,7 +13,7 @@ describe("the name of a group as the name of a file", () => {
   it("is short and plain, and leads to no other folder", () => {
     equal(fileNameOf("orders-2_eu"), "orders-2_eu");
     equal(fileNameOf("../Orders"), "%2e%2e%2f%4frders");
-    const name = fc.string({ unit: "binary", minLength: 1, maxLength: LIMITS.nameBytesMax });
+    const name = fc.string({ unit: codePoint, minLength: 1, maxLength: LIMITS.nameBytesMax });
     fc.assert(fc.property(name, (group) => match(fileNameOf(group), /^[a-z0-9_%-]{1,200}$/)));
   });
 

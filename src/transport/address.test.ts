@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { addressBucket, formatAddress, parseAddress, parsePeerAddress } from "./address.ts";
 import { ConnectionLimits, transportLimits } from "./connection-limits.ts";
@@ -46,7 +47,7 @@ test("addresses with a peer's id", () => {
 
 test("any text gives an address or undefined", () => {
   fc.assert(
-    fc.property(fc.string({ unit: "binary", maxLength: 300 }), (text) => {
+    fc.property(fc.string({ unit: codePoint, maxLength: 300 }), (text) => {
       parsePeerAddress(text);
       addressBucket(text);
     }),

@@ -1,5 +1,6 @@
 import { deepEqual, equal, notEqual, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { AssertionError } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
@@ -39,7 +40,7 @@ const field: fc.Arbitrary<Field> = fc.oneof(
     read: (r: ByteReader) => r.fixed(value.length),
   })),
   fc
-    .string({ unit: "binary", maxLength: 90 })
+    .string({ unit: codePoint, maxLength: 90 })
     .map((value) => ({ value, write: (w: ByteWriter) => w.text(value), read: (r: ByteReader) => r.text(400) })),
   fc
     .string()

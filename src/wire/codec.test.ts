@@ -1,6 +1,7 @@
 import { deepStrictEqual, equal, notEqual, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Packr } from "msgpackr/pack";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
@@ -11,14 +12,14 @@ import { readNamed } from "./value-reader.ts";
 const { encode, decode } = messagePack;
 
 /** Long strings repeat a short one, because drawing each character is what makes these tests slow. */
-const repeated = (unit: "binary" | "grapheme", timesMax: number) =>
+const repeated = (unit: fc.Arbitrary<string> | "grapheme", timesMax: number) =>
   fc
     .tuple(fc.string({ unit, maxLength: 10 }), fc.integer({ min: 1, max: timesMax }))
     .map(([part, times]) => part.repeat(times));
 const text = fc.oneof(
-  fc.string({ unit: "binary" }),
+  fc.string({ unit: codePoint }),
   repeated("grapheme", 40),
-  repeated("binary", 18).map((rest) => `\ufeff${rest}`),
+  repeated(codePoint, 18).map((rest) => `\ufeff${rest}`),
 );
 const number = fc.oneof(
   fc.double({ noNaN: true }).filter((value) => !Object.is(value, -0)),

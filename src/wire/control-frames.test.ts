@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { AssertionError, LIMITS } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
@@ -160,7 +161,7 @@ describe("negotiateVersion", () => {
 });
 
 describe("the close frame", () => {
-  const notice = fc.record({ code: fc.nat(0xffffff), reason: fc.string({ unit: "binary", maxLength: 400 }) });
+  const notice = fc.record({ code: fc.nat(0xffffff), reason: fc.string({ unit: codePoint, maxLength: 400 }) });
 
   it("carries code and reason; a long reason is cut between characters", () => {
     fc.assert(

@@ -1,6 +1,7 @@
 import { deepStrictEqual, doesNotMatch, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
+import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { SEEDS } from "../../test/support/seeds.ts";
 import { LIMITS, MosaikError } from "../env/index.ts";
@@ -10,7 +11,7 @@ import { decodeMessagePack, encodeMessagePack, inlineMessagePack, messagePack } 
 import { readNamed } from "./value-reader.ts";
 
 const text = fc.oneof(
-  fc.string({ unit: "binary" }),
+  fc.string({ unit: codePoint }),
   // Random halves of surrogate pairs.
   fc.array(fc.integer({ min: 0, max: 0xffff }), { maxLength: 90 }).map((codes) => String.fromCharCode(...codes)),
   fc.constantFrom("\ud800", "a\udc00", "\ufeff\ud800", "\ufeffmarked"),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entryOf, identityOf, NETWORK, signedOf } from "../../../test/features/discovery/fixtures.ts";
+import { codePoint } from "../../../test/support/code-point.ts";
 import fc from "../../../test/support/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { hashBytes, type PeerId, UniqueId } from "../../identity/index.ts";
@@ -244,7 +245,7 @@ test("random and mutated bytes give a DecodeError and nothing else", () => {
 });
 
 const text = fc
-  .string({ unit: "binary", maxLength: 20 })
+  .string({ unit: codePoint, maxLength: 20 })
   .filter((value) => !/[\p{Cc}\p{Cs}]/u.test(value) && value !== "");
 
 test("whatever a peer may say of itself survives the way there and back", () => {

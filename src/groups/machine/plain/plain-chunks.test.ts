@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
+import { codePoint } from "../../../../test/support/code-point.ts";
 import fc from "../../../../test/support/property.ts";
 import { SEEDS } from "../../../../test/support/seeds.ts";
 import { MosaikError } from "../../../env/index.ts";
@@ -34,7 +35,7 @@ const refusal = (state: object, form?: ValueForm): string => {
 describe("a plain state in pieces", () => {
   it("comes back equal, with its order, however nested", () => {
     const leaf = fc.oneof(
-      fc.string({ unit: "binary" }),
+      fc.string({ unit: codePoint }),
       fc.double(),
       fc.constant(null),
       fc.constant(undefined),
