@@ -17,6 +17,8 @@ const unpack = (text: string): Uint8Array => gunzipSync(Buffer.from(text, "base6
 const machine = stockOf(mosaik);
 const { network: name, group: groupName, secret } = RECORDED;
 const BARE = { listen: "127.0.0.1:0", secret, logger: false } as const;
+/** A restarted voter waits for an election timeout before it campaigns, so that timeout is short. */
+const SOLE_VOTER = { expect: 1, tuning: { heartbeatIntervalMs: 25, electionTimeoutMs: 100 } } as const;
 
 async function assertWhole(group: mosaik.Group<typeof machine>, position = 30): Promise<void> {
   deepEqual(await group.query("stock"), { position, result: RECORDED_STATE.stock });
@@ -42,7 +44,7 @@ test("a data directory of 0.1.0 opens whole, with its identity, state and log", 
   withFiles(GROUP.files, async (dataDir) => {
     const network = await mosaik.Network.create(name, { ...BARE, dataDir });
     equal(network.peerId, GROUP.peerId);
-    await assertWhole(network.groups.join(groupName, { machine, expect: 1 }));
+    await assertWhole(network.groups.join(groupName, { machine, ...SOLE_VOTER }));
     await network.close();
   }));
 
@@ -52,7 +54,7 @@ test("a group that a command halted under 0.1.0 goes on without that command, al
     const names = [...before, ...together].flatMap(({ sell }) => ("guest" in sell ? [sell.guest?.name] : []));
     for (const isMended of [false, true]) {
       const network = await mosaik.Network.create(name, { ...BARE, dataDir });
-      const group = network.groups.join(groupName, { machine: ticketsOf(mosaik, isMended), expect: 1 });
+      const group = network.groups.join(groupName, { machine: ticketsOf(mosaik, isMended), ...SOLE_VOTER });
       deepEqual((await group.query("all")).result, { sold: names.length, guests: names });
       names.push("eve");
       equal((await group.execute({ sell: { seat: "2A", guest: { name: "eve" } } })).result, names.length);
@@ -66,7 +68,7 @@ test("a data directory of 0.1.0 adopts the first state machine that can apply it
     const renamed = mosaik.defineMachine("inventory", { state, commands, queries });
     const entriesWith = async (opener: typeof machine): Promise<number> => {
       const network = await mosaik.Network.create(name, { ...BARE, dataDir });
-      const group = network.groups.join(groupName, { machine: opener, expect: 1 });
+      const group = network.groups.join(groupName, { machine: opener, ...SOLE_VOTER });
       return (await group.query("entries").finally(() => network.close())).result;
     };
     const unrelated = mosaik.defineMachine("unrelated", { state, commands: {}, queries }) as never;
