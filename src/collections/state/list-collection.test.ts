@@ -94,8 +94,9 @@ test("values that were taken are kept for their callers, and the oldest are forg
   const replicas = new Replicas();
   const size = 1_000_000;
   for (let client = 1; client <= 20; client++) {
-    replicas.write([replicas.push("list", `${client}`.padStart(size))], { client: 1_000 });
-    equal((replicas.write([take(true)], { client }) as string).length, size + 5);
+    // One command does both, because each command costs a snapshot of all kept values.
+    const push = replicas.push("list", `${client}`.padStart(size));
+    equal((replicas.write([push, take(true)], { client }) as string).length, size + 5);
   }
   replicas.check();
   const { clients, bytes } = replicas.state;

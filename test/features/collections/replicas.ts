@@ -99,7 +99,7 @@ export class Replicas {
   /** Compares all copies. */
   check(): void {
     const [first, ...others] = this.#copies.map((copy) =>
-      snapshotOf(copy, this.version).map((part) => Buffer.from(part).toString("hex")),
+      snapshotOf(copy, this.version).map((part) => Buffer.from(part)),
     );
     for (const other of others) deepEqual(other, first);
     const states = this.#copies.map((copy) => copy.query("state") as CollectionsState);
