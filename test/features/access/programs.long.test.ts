@@ -8,9 +8,10 @@ import { after, it, type TestContext } from "node:test";
 import { build } from "esbuild";
 import { defineMap, Network, type NetworkOptions } from "../../../src/index.ts";
 import { certificateTicket, certificateValidator, jwtTicket, jwtValidator } from "../../../src/tickets/index.ts";
-import { ENTRY_POINTS, Reader, stepsOf, textOf } from "../../lint/docs/programs.ts";
+import { Reader, stepsOf, textOf } from "../../lint/docs/programs.ts";
 import { Certificate } from "../../support/access/authority.ts";
 import { kill, linesOf, spawnNode } from "../../support/children.ts";
+import { COMPILED_LIBRARY } from "../../support/library.ts";
 import { ROOT } from "../../support/root.ts";
 import { ACCOUNT_FOLDER, KubernetesApi } from "./kubernetes-api.ts";
 import { OpenIdServer } from "./openid-server.ts";
@@ -38,7 +39,7 @@ async function run(
     console.log("${DONE}");`;
   await build({
     stdin: { contents, resolveDir: ROOT, loader: "ts" },
-    ...{ outfile, alias: ENTRY_POINTS, bundle: true, platform: "node", format: "esm", target: "node20" },
+    ...{ outfile, plugins: [COMPILED_LIBRARY], bundle: true, platform: "node", format: "esm", target: "node20" },
   });
   const child = spawnNode([outfile], { MOSAIK_LOG: "error", ...env });
   t.after(() => kill(child));

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { linesOf } from "../../support/children.ts";
+import { COMPILED_LIBRARY } from "../../support/library.ts";
 import { ROOT } from "../../support/root.ts";
 
 const FOLDER = join(ROOT, "test/compat/types/programs/collections");
@@ -93,6 +94,7 @@ export class RunningPrograms implements AsyncDisposable {
       },
       outfile,
       tsconfig: join(ROOT, "tsconfig.json"),
+      plugins: [COMPILED_LIBRARY],
       bundle: true,
       platform: "node",
       format: "esm",

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 import { build } from "esbuild";
+import { COMPILED_LIBRARY } from "../../support/library.ts";
 import { ROOT } from "../../support/root.ts";
 
 /** What a reader types, and the lines that the page says it prints. Processes run side by side, so their lines may come in any order. */
@@ -100,7 +101,7 @@ export class Reader implements AsyncDisposable {
     await build({
       stdin: { contents: this.#withFreePorts(program), resolveDir: ROOT, sourcefile: file, loader: "ts" },
       outfile: join(this.#folder, file),
-      alias: ENTRY_POINTS,
+      plugins: [COMPILED_LIBRARY],
       bundle: true,
       platform: "node",
       ...(file.endsWith(".cjs") ? { format: "cjs" } : { format: "esm", banner: { js: REQUIRE } }),
