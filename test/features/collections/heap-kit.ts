@@ -60,13 +60,16 @@ export function compareWithHeap(shapes: Readonly<Record<string, Shape>>, compact
     states.push(state);
     return (heapBytes() - before) / state.bytes;
   };
-  // The heap occasionally varies by about 400 KB for unrelated reasons, so take the median of three, and make small states larger.
-  const ratios = Object.entries(shapes).map(([shape, operationOf]) => {
+  const wrong = Object.entries(shapes).flatMap(([shape, operationOf]) => {
+    const isWrong = (ratio: number): boolean => ratio > 1.5 || ratio < (compact.includes(shape) ? 0.45 : 1 / 1.5);
+    // The heap occasionally varies by about 400 KB for unrelated reasons, so take the median of three, and make small states larger.
     const count = filled(operationOf, COUNT).bytes < 1_500_000 ? 4 * COUNT : COUNT;
-    const [, ratio = 0] = [1, 2, 3].map(() => measure(operationOf, count)).sort((a, b) => a - b);
+    const ratios = [measure(operationOf, count), measure(operationOf, count)];
+    // If two ratios are within the bounds, so is the median, whatever the third is.
+    if (ratios.some(isWrong)) ratios.push(measure(operationOf, count));
     states.length = 0;
-    return { shape, ratio };
+    const [, ratio = 0] = ratios.sort((a, b) => a - b);
+    return isWrong(ratio) ? [{ shape, ratio }] : [];
   });
-  const wrong = ratios.filter(({ shape, ratio }) => ratio > 1.5 || ratio < (compact.includes(shape) ? 0.45 : 1 / 1.5));
   ok(wrong.length === 0, JSON.stringify(wrong));
 }
