@@ -71,7 +71,8 @@ async function examine(page: Page, scene: string, looks: readonly (typeof LOOKS)
       mkdirSync(PICTURES, { recursive: true });
       await page.screenshot({ path: join(PICTURES, `${where}.png`), fullPage: true });
     }
-    const { violations } = (await page.evaluate("axe.run()")) as axe.AxeResults;
+    // All rules still run, but axe does not describe each element that passes.
+    const { violations } = (await page.evaluate('axe.run({ resultTypes: ["violations"] })')) as axe.AxeResults;
     deepEqual(
       violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
       [],
