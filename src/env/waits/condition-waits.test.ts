@@ -1,6 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { describe, it } from "node:test";
+import { setImmediate as nextTick } from "node:timers/promises";
 import { mosaikError } from "../index.ts";
 import { ConditionWaits } from "./condition-waits.ts";
 
@@ -84,5 +85,12 @@ describe("conditions", () => {
     conditions.notify();
     await wait;
     equal(getEventListeners(signal, "abort").length, 0);
+  });
+
+  it("a close rejects a pending wait before the next tick", async () => {
+    const conditions = new ConditionWaits("the group");
+    const wait = conditions.until(() => undefined).catch(({ code }) => code);
+    conditions.close();
+    equal(await Promise.race([wait, nextTick("pending")]), "closed");
   });
 });

@@ -357,3 +357,13 @@ for (const [name, end] of Object.entries(ENDS_OF_POSTPONING)) {
     deepEqual(bench.news, ["durable"]);
   });
 }
+
+test("a step with a snapshot is durable only after the snapshot is installed", async () => {
+  const bench = new Bench();
+  bench.hold();
+  void bench.write({}, "durable", bench.snapshot("of 9"));
+  await settled();
+  deepEqual([bench.done, bench.news], [["install of 9"], []]);
+  await bench.release();
+  deepEqual(bench.news, ["durable"]);
+});

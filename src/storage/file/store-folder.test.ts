@@ -80,3 +80,15 @@ test("a last record that was torn is cut, and the store goes on as itself", asyn
     await store.close();
   });
 });
+
+test("the rest of a torn record is erased, so that it cannot follow a shorter record", async () => {
+  await withStore(async ({ factory, segment }) => {
+    const bytes = readFileSync(segment);
+    const sector = Math.ceil(bytes.indexOf(Buffer.alloc(BYTES, 3)) / 512) * 512;
+    writeFileSync(segment, bytes.fill(0, sector, sector + 512));
+    const hasRest = (): boolean => readFileSync(segment).includes(Buffer.alloc(512, 3));
+    equal(hasRest(), true);
+    await (await factory.open(GROUP)).close();
+    equal(hasRest(), false);
+  });
+});

@@ -1,0 +1,23 @@
+import { deepEqual } from "node:assert/strict";
+import { LIMITS } from "../../../src/env/index.ts";
+import { defineMap, defineQueue } from "../../../src/index.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { outcomeOf, times, voter } from "./setup.ts";
+
+scenario("`finish` waits for room if the window fills up after its function has run", async (nodes) => {
+  const group = await voter(nodes, "ada");
+  const jobs = group.collection(defineQueue<string, string>("jobs"));
+  const numbers = group.collection(defineMap<number, number>("numbers"));
+  let runs = 0;
+  const flood = () => void Promise.allSettled(times(LIMITS.windowEntriesMax, (at) => numbers.set(at % 8, at)));
+  jobs.work(
+    (job) =>
+      job.finish((on) => {
+        if (++runs === 1) queueMicrotask(flood);
+        on(numbers).increment(-1);
+        return "done";
+      }),
+    { attempts: 1 },
+  );
+  deepEqual([await outcomeOf(jobs.run("x")), numbers.get(-1)], ["done", 1]);
+});
