@@ -1,4 +1,4 @@
-// A reporter for `node:test` that prints one line for each test that ran: a prefix, then JSON with its `name` and `outcome`.
+// A reporter for `node:test` that prints one line for each test that ran: a prefix, then JSON with its `name`, `outcome` and `message`.
 //
 // The outcome is `passed`, `caught` if an assertion or a named invariant failed, or else `threw`. A patch that merely throws has not put its bug back.
 
@@ -11,8 +11,9 @@ export default async function* report(events) {
   for await (const { type, data } of events) {
     if ((type !== "test:pass" && type !== "test:fail") || data.skip) continue;
     if (type === "test:pass" && data.details.type === "suite") continue;
-    const outcome = type === "test:pass" ? "passed" : outcomeOf(data.details.error);
-    yield `\n${PREFIX}${JSON.stringify({ name: data.name, outcome })}\n`;
+    const { error } = data.details;
+    const outcome = type === "test:pass" ? "passed" : outcomeOf(error);
+    yield `\n${PREFIX}${JSON.stringify({ name: data.name, outcome, message: error?.message })}\n`;
   }
 }
 

@@ -20,7 +20,11 @@ export function namedTests() {
       const { results, code } = await runTests(program, testCase);
       if (code === 0 && results.length === 0) throw new MutationError(`${name}: ${test} has no test "${testCase}"`);
       const caught = results.find(({ outcome }) => outcome === "caught");
-      return caught && { seed: null, invariant: caught.name };
+      if (caught !== undefined) return { seed: null, invariant: caught.name };
+      const threw = results.find(({ outcome }) => outcome === "threw");
+      if (threw !== undefined) console.error(`${name}: "${threw.name}" failed without an assertion: ${threw.message}`);
+      else if (code !== 0) console.error(`${name}: ${test} crashed or timed out`);
+      return undefined;
     },
     async passes(program, { test, testCase }) {
       const key = `${test} ${testCase}`;
