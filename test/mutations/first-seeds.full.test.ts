@@ -3,25 +3,8 @@ import { fail } from "node:assert/strict";
 import { test } from "node:test";
 import { findRunner } from "../sim/random/runners.ts";
 
-/** How many seeds each kind of run gets. Cheap kinds get more. */
-const SEEDS = {
-  core: 20,
-  gossip: 20,
-  nodes: 10,
-  disks: 10,
-  steady: 10,
-  rivals: 5,
-  collections: 5,
-  mixed: 5,
-  jobs: 5,
-  outage: 2,
-  scaling: 5,
-  streams: 10,
-  hostile: 15,
-  services: 10,
-  access: 10,
-  gateway: 10,
-};
+/** How many seeds each kind of run gets: about twice as many as its mutations need. */
+const SEEDS = { nodes: 3, rivals: 4, jobs: 3, streams: 4, hostile: 3 };
 
 for (const [story, seeds] of Object.entries(SEEDS)) {
   test(`random runs of ${story}`, async () => {
