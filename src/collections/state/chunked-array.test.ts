@@ -30,7 +30,7 @@ test("a sequence does what an array does, and its copies stay as they were", () 
       }
       for (const { copy, expected } of copies) deepEqual([...copy], expected);
     }),
-    { seed: 1, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 
@@ -58,6 +58,6 @@ test("a sorted sequence finds the place of an item", () => {
       deepEqual([...sequence.after((item) => item < bound)], array.slice(lower.length));
       deepEqual([...sequence.before((item) => item < bound)], lower.reverse());
     }),
-    { seed: 1, numRuns: 100 },
+    { numRuns: 100 },
   );
 });

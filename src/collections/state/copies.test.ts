@@ -54,6 +54,6 @@ test("a copy that began with a snapshot goes on as one that applied every comman
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 50 * SEEDS.length },
+    { numRuns: 50 * SEEDS.length },
   );
 });

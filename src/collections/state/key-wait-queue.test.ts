@@ -38,6 +38,6 @@ test("copies of the state agree on whose turn it is, whatever calls need, and ho
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 100 * SEEDS.length },
+    { numRuns: 100 * SEEDS.length },
   );
 });

@@ -50,7 +50,7 @@ test("a list does what an array does, also after snapshots", () => {
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 50 * SEEDS.length },
+    { numRuns: 50 * SEEDS.length },
   );
 });
 

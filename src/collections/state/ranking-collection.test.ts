@@ -96,7 +96,7 @@ test("a ranking does what a sorted array does, also after snapshots", () => {
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 150 },
+    { numRuns: 150 },
   );
 });
 

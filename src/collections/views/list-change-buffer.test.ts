@@ -159,7 +159,7 @@ test("a reader that goes on from its last position misses no item, wherever it s
       for (const value of list) ok(seen.has(value), `${value} was told`);
       if (mirror !== undefined) deepEqual(mirror, list);
     }),
-    { seed: 1, numRuns: 100 * SEEDS.length },
+    { numRuns: 100 * SEEDS.length },
   );
 });
 

@@ -9,7 +9,7 @@ import {
   sequence,
   type TransportBench,
 } from "../../../test/features/transport/conformance-kit.ts";
-import { SEEDS } from "../../../test/support/seeds.ts";
+import { FIRST_SEED, SEEDS } from "../../../test/support/seeds.ts";
 import { type Env, LIMITS, type Random, VirtualWorld } from "../../env/index.ts";
 import { type Identity, UniqueId } from "../../identity/index.ts";
 import {
@@ -368,7 +368,7 @@ check("a peer that left a stream without an answer is doubted until it is heard"
  * Both sides open, write, pause, end and destroy streams at random. The received bytes must be a beginning of the sent
  * ones, or all of them.
  */
-for (let seed = 1; seed <= 3 * SEEDS.length; seed++) {
+for (let seed = FIRST_SEED; seed < FIRST_SEED + 3 * SEEDS.length; seed++) {
   check(`random use (seed ${seed})`, async ({ near, carry, opened, sleep }) => {
     const random = new VirtualWorld({ seed }).random;
     const far = carry();

@@ -21,7 +21,7 @@ import { restoreState } from "../../../src/collections/state/snapshot.ts";
 import { writeCodec } from "../../../src/collections/state/write-codec.ts";
 import { Rejection } from "../../../src/env/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
-import { SEEDS } from "../../support/seeds.ts";
+import { FIRST_SEED, SEEDS } from "../../support/seeds.ts";
 import { FuzzRandom } from "../../system/fuzz/fuzz-random.ts";
 import { Replicas } from "../collections/replicas.ts";
 import { checkNothingIsDue, checkState, queuesOf } from "./state-invariants.ts";
@@ -173,7 +173,8 @@ function play(seed: number, version: number): void {
 }
 
 test("the state of queues stays consistent under random commands", () => {
-  for (let seed = 0; seed < 10 * SEEDS.length ** 3; seed++) for (const version of [2, 3]) play(seed, version);
+  for (let seed = 0; seed < 10 * SEEDS.length ** 3; seed++)
+    for (const version of [2, 3]) play(FIRST_SEED - 1 + seed, version);
 });
 
 // Few seeds reach the following cases.

@@ -19,7 +19,7 @@ import {
 } from "../../../../src/index.ts";
 import { localCollections } from "../../../../src/testing/index.ts";
 import { START_MS } from "../../../../src/testing/local-machine.ts";
-import { SEEDS } from "../../../support/seeds.ts";
+import { FIRST_SEED, SEEDS } from "../../../support/seeds.ts";
 import { FuzzRandom } from "../../../system/fuzz/fuzz-random.ts";
 import { type ModelJob, type Outcome, QueueModel, type Settings, type Slot } from "./queue.ts";
 
@@ -408,5 +408,5 @@ async function play(seed: number): Promise<void> {
 }
 
 test("a job queue with workers matches the model", async () => {
-  for (let seed = 0; seed < 8 * SEEDS.length ** 3; seed++) await play(seed);
+  for (let seed = 0; seed < 8 * SEEDS.length ** 3; seed++) await play(FIRST_SEED - 1 + seed);
 });
