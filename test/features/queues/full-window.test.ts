@@ -4,19 +4,19 @@ import { defineMap, defineQueue } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { outcomeOf, times, voter } from "./setup.ts";
 
-scenario("`finish` waits for room if the window fills up after its function has run", async (nodes) => {
+scenario("`finish` waits for room if the window fills up right before it", async (nodes) => {
   const group = await voter(nodes, "ada");
   const jobs = group.collection(defineQueue<string, string>("jobs"));
   const numbers = group.collection(defineMap<number, number>("numbers"));
-  let runs = 0;
   const flood = () => void Promise.allSettled(times(LIMITS.windowEntriesMax, (at) => numbers.set(at % 8, at)));
   jobs.work(
-    (job) =>
-      job.finish((on) => {
-        if (++runs === 1) queueMicrotask(flood);
+    (job) => {
+      flood();
+      return job.finish((on) => {
         on(numbers).increment(-1);
         return "done";
-      }),
+      });
+    },
     { attempts: 1 },
   );
   deepEqual([await outcomeOf(jobs.run("x")), numbers.get(-1)], ["done", 1]);
