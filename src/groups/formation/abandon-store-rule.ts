@@ -8,7 +8,6 @@ import {
   haveOthersLeft,
   isGone,
   isOvertaken,
-  isSucceeded,
   type Seen,
   servingRival,
   shouldSetAside,
@@ -16,6 +15,7 @@ import {
 } from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
+import { isSucceeded } from "./successor-rule.ts";
 
 /** An incarnation is abandoned after this time if it does not open, has no leader, or was recovered elsewhere. */
 const ABANDON_AFTER_MS = 10_000;

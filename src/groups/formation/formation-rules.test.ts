@@ -11,11 +11,11 @@ import {
   decideFormation,
   type FormationView,
   isGone,
-  isSucceeded,
   type ProvisionalView,
   type Seen,
   shouldSetAside,
 } from "./formation-rules.ts";
+import { isSucceeded } from "./successor-rule.ts";
 
 /** Peers by id, so that a row can speak of the lowest, the second, … */
 const peers: readonly PeerId[] = ["ada", "bob", "cyd", "dan", "eve", "fay"].map(peer).sort();

@@ -1,9 +1,10 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { LogPosition, MemberId } from "../../raft/index.ts";
+import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import { startOf } from "../log/start-positions.ts";
 import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
+import { isSucceeded } from "./successor-rule.ts";
 
 /** With `expect: 1`, a member waits this many delays for each member that goes first. The wait is bounded because that member may be unable to form the group. */
 const CONTENDER_DELAYS = 5;
@@ -278,25 +279,6 @@ function holdAll(view: ProvisionalView): boolean {
       ({ peer, status }) => memberId(peer, status.storeId) === voter && status.incarnation === view.incarnation,
     ),
   );
-}
-
-/** The part of a status that describes the incarnation and its origins. */
-type Lineage = Pick<MemberStatus, "incarnation" | "leader" | "last" | "origins">;
-
-/**
- * True if the incarnation of `later` was recovered from a log that holds all committed entries of this member, whose
- * own incarnation has no leader. This member then rejoins the later one, and the two are not rivals.
- *
- * By Raft's election rule, a log holds all committed entries of another one if it ends in a later term, or in the same term and not before it.
- */
-export function isSucceeded({ incarnation, leader, last }: Lineage, later: Lineage): boolean {
-  if (leader !== undefined || later.incarnation === incarnation) return false;
-  return later.origins.some((origin) => origin.incarnation === incarnation && !isNewer(last, origin.last));
-}
-
-/** True if a log that ends at `a` may hold committed entries that a log ending at `b` lacks. */
-export function isNewer(a: LogPosition, b: LogPosition): boolean {
-  return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
 
 /**

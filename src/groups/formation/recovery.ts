@@ -12,8 +12,9 @@ import type { RaftNode } from "../raft-node/raft-node.ts";
 import { replayStore } from "../raft-node/replay-store.ts";
 import type { FormerIncarnation } from "../replica/snapshot-format.ts";
 import { Pause } from "../replica/time-slicing.ts";
-import { isNewer, type Seen } from "./formation-rules.ts";
+import type { Seen } from "./formation-rules.ts";
 import { drawIncarnation, writeNewIncarnation } from "./new-incarnation.ts";
+import { isNewer } from "./successor-rule.ts";
 
 /** How long discovering and connecting to a live member may take. Recovery waits this long after the last pending attempt. */
 const DISCOVERY_MS = 1_000;

@@ -1,5 +1,5 @@
 import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
-import { isNewer } from "../formation/formation-rules.ts";
+import { isNewer } from "../formation/successor-rule.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";

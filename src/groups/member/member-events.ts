@@ -1,7 +1,7 @@
 import { LIMITS, type Logger, SubscriptionQueue } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, SetAside, Storage } from "../../storage/index.ts";
-import { isSucceeded } from "../formation/formation-rules.ts";
+import { isSucceeded } from "../formation/successor-rule.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
