@@ -54,6 +54,11 @@ export class DurabilityInvariants {
     this.#lost(`${name} has ${describe(found)} after a restart, but its durable state was ${describe(known.durable)}`);
   }
 
+  /** An older copy replaced the store. The checks continue from what it holds at its next start. */
+  onRolledBack(member: MemberId): void {
+    this.#stores.delete(member);
+  }
+
   onWrite(member: MemberId, persist: Persist): void {
     const store = this.#stores.get(member);
     const { writeId, hardState } = persist;

@@ -92,6 +92,8 @@ export class GroupInvariants implements GroupMonitor {
   });
   /** Members whose stores were replaced with an older copy. */
   readonly #stale = new Set<MemberId>();
+  /** Members whose stores were replaced with an older copy that may take part again, and whether they have started from it. */
+  readonly #rolledBack = new Map<MemberId, boolean>();
   readonly #starts = new Map<MemberId, number>();
   readonly #durability = new DurabilityInvariants((message) => {
     throw new RunViolation("durability", message);
@@ -125,6 +127,24 @@ export class GroupInvariants implements GroupMonitor {
   /** An older copy of this store was put back. This member must not take part in anything. */
   distrust(member: MemberId): void {
     this.#stale.add(member);
+  }
+
+  /**
+   * An older copy of this store was put back, and the others may not know. It may lack later entries, terms and votes at its next start, and may be
+   * quarantined. Nothing else is excused, so the caller must not let a quorum lose an entry or a vote.
+   */
+  excuseRollback(member: MemberId): void {
+    this.#rolledBack.set(member, false);
+    this.#durability.onRolledBack(member);
+  }
+
+  #forgetLaterVotes(source: MonitorSource, hardState: HardState): void {
+    this.#rolledBack.set(source.member, true);
+    this.#raftInvariantsOf(source).onRolledBack(source.member, hardState);
+    const prefix = `${source.incarnation}/${source.member}/`;
+    const firstTerm = hardState.term + (hardState.votedFor === undefined ? 0 : 1);
+    for (const key of this.#votes.keys())
+      if (key.startsWith(prefix) && Number(key.slice(prefix.length)) >= firstTerm) this.#votes.delete(key);
   }
 
   /** The current member of this peer in a group. Undefined before its driver starts. */
@@ -179,6 +199,7 @@ export class GroupInvariants implements GroupMonitor {
       this.#time.onStart(source, entries);
       if (this.#stale.has(source.member)) return;
       if (start !== undefined) this.#recordBackupRestore(source, start);
+      if (this.#rolledBack.get(source.member) === false) this.#forgetLaterVotes(source, hardState);
       this.#starts.set(source.member, this.startsOf(source.member) + 1);
       this.#logs.set(source.member, { facts: [...facts], base, committed: start?.snapshot.index ?? 0 });
       this.#positions.set(source.member, 0);
@@ -357,7 +378,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   onSetAside(source: MonitorSource): void {
-    if (!this.#stale.has(source.member))
+    if (!this.#stale.has(source.member) && !this.#rolledBack.has(source.member))
       this.#runGuarded(() => this.#stores.onSetAside(this.#memberName(source), source));
     this.#present.delete(`${source.peer}/${source.group}`);
     this.#logs.delete(source.member);

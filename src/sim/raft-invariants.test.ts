@@ -180,3 +180,17 @@ test("a configuration that is cut off is not in force any more", () => {
   checker.onTruncate(ADA, 3);
   deepEqual(checker.configurations(), [[ADA, BOB]]);
 });
+
+test("a rollback excuses the terms and votes after the copy, and neither earlier ones nor a second leader", () => {
+  const checker = start();
+  checker.onHardState(ADA, 2, BOB);
+  checker.onHardState(ADA, 3, BOB);
+  checker.onLeader(BOB, 3);
+  const copy = { term: 2, votedFor: BOB };
+  checker.onRolledBack(ADA, copy);
+  checker.onStart(ADA, copy, [fact(1, 1)]);
+  breaks("one-vote-per-term", () => checker.onHardState(ADA, 2, ADA));
+  checker.onHardState(ADA, 3, ADA);
+  breaks("election-safety", () => checker.onLeader(ADA, 3));
+  breaks("one-vote-per-term", () => checker.onStart(ADA, copy, []));
+});

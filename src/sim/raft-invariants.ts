@@ -82,6 +82,8 @@ export class RaftInvariants {
   /** Entries by index and term, each with the term of the entry before it. Equal positions thus mean equal prefixes. */
   readonly #entries = new Map<string, KnownEntry>();
   readonly #votes = new Map<string, MemberId>();
+  /** Votes that a rollback erased, as `voter/term/candidate`. They may still elect their candidate. */
+  readonly #erasedVotes = new Set<string>();
   readonly #leaders = new Map<Term, string>();
   /** The committed log of the group. Its first element is index 1. */
   readonly #committed: CommittedFact[];
@@ -118,6 +120,18 @@ export class RaftInvariants {
     if (start !== undefined) this.#checkSnapshot(node, start.snapshot, start.state);
     this.onHardState(node, hardState.term, hardState.votedFor);
     this.onAppend(node, log);
+  }
+
+  /** The member is about to start from an older copy of its disk, with this hard state. Only the terms and votes after it are forgotten. */
+  onRolledBack(node: string, hardState: HardState): void {
+    const facts = this.#nodes.get(node);
+    if (facts === undefined || hardState.term > facts.hardState.term) return;
+    for (let term = hardState.term + (hardState.votedFor === undefined ? 0 : 1); term <= facts.hardState.term; term++) {
+      const key = `${node}/${term}`;
+      if (this.#votes.has(key)) this.#erasedVotes.add(`${key}/${this.#votes.get(key)}`);
+      this.#votes.delete(key);
+    }
+    facts.hardState = hardState;
   }
 
   /** A snapshot replaced the member's log and its state. */
@@ -219,7 +233,9 @@ export class RaftInvariants {
     const facts = this.#factsOfNode(node);
     const { log, base } = facts;
     const voters = votersInForce(facts);
-    const granted = voters?.filter((voter) => this.#votes.get(`${voter}/${term}`) === node);
+    const granted = voters?.filter(
+      (voter) => this.#votes.get(`${voter}/${term}`) === node || this.#erasedVotes.has(`${voter}/${term}/${node}`),
+    );
     check(isMajority(granted, voters), "election-quorum", () => {
       return `${node} leads term ${term} with votes from only ${granted} out of ${voters}`;
     });

@@ -104,6 +104,17 @@ export class SimDisk implements NodeDisk {
     this.#failAtStep = undefined;
   }
 
+  /** Copies what is durable, as a volume snapshot does. The node may be running. */
+  copy(): ReadonlyMap<UniqueId, StoreState> {
+    return new Map([...this.#images].map(([group, image]) => [group, image.clone()]));
+  }
+
+  /** Replaces the whole content with a copy while the node is down. */
+  putBack(copy: ReadonlyMap<UniqueId, StoreState>): void {
+    this.#images.clear();
+    for (const [group, image] of copy) this.#images.set(group, image.clone());
+  }
+
   takeEffects(): CrashEffect {
     const lost = this.#lostChanges;
     this.#lostChanges = 0;

@@ -108,7 +108,7 @@ export class FileDisk implements NodeDisk {
     return this.files.crashAfter(steps, this.#random.chance(1, 4) ? "kill" : "power");
   }
 
-  /** Copies the whole disk, for `putBack`. */
+  /** Copies what is durable, for `putBack`. The node may be running. */
   copy(): Folder {
     return this.files.copy();
   }
