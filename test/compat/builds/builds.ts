@@ -56,12 +56,18 @@ export const definePriorityQueue = portable("definePriorityQueue");
 export const defineQueue = portable("defineQueue");
 export const defineSet = portable("defineSet");
 
-let latest: Promise<Build> | undefined;
+const loaded = new Map<string, Promise<Build>>();
 
-/** Builds the latest release from the git history. Call it outside a virtual world. @throws MissingRelease */
+/** Builds a release from the git history, 0.3.0 or later. Call it outside a virtual world. @throws MissingRelease */
+export function releaseOf(version: string): Promise<Build> {
+  const build = loaded.get(version) ?? load(version);
+  loaded.set(version, build);
+  return build;
+}
+
+/** Like `releaseOf`. A test of what only one release does or lacks names that release instead. */
 export function latestRelease(): Promise<Build> {
-  latest ??= load([...releases().keys()].at(-1) as string);
-  return latest;
+  return releaseOf([...releases().keys()].at(-1) as string);
 }
 
 async function load(version: string): Promise<Build> {

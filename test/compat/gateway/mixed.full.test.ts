@@ -6,9 +6,9 @@ import { serve, serveOne } from "../../features/gateway/kit.ts";
 import { nodes, underSeeds } from "../../features/services/kit.ts";
 import { exportOf, simulated } from "../../released/stored-nodes.ts";
 import { putBackup } from "../../sim/disks/backups.ts";
-import { CURRENT, defineLocks, defineMap, defineQueue, latestRelease } from "../builds/builds.ts";
+import { CURRENT, defineLocks, defineMap, defineQueue, releaseOf } from "../builds/builds.ts";
 
-const release = await latestRelease();
+const release = await releaseOf("0.3.0");
 const COUNT = ["orders", "increment", "count"];
 const ACQUIRE = ["doors", "acquire", "front", { claim: 1, leaseMs: 60_000 }];
 const join = ({ network }: SimulatedNode, expect = 3) => network.collections.join("shop", { expect });

@@ -10,6 +10,7 @@ const FOLDERS: Readonly<Record<string, string>> = {
   "0.1.0": "test/released/0.1.0/programs",
   "0.2.0": "test/released/0.2.0/programs",
   "0.3.0": "test/released/0.3.0/programs",
+  "0.4.0": "test/released/0.4.0/programs",
   types: "test/compat/types/programs",
 };
 /** The output of the programs that run without a second process. */
@@ -29,6 +30,9 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   "0.3.0/schedules": /^3 reports, indexed a b\n$/,
   "0.3.0/services": /^6 unknown-item\n$/,
   "0.3.0/expiry": /^ada <p>\n$/,
+  "0.4.0/client": /^9 left, sent to ada\n$/,
+  "0.4.0/retries": /^E_BUSY false,true, 1 key\nhourly, then 0\n$/,
+  "0.4.0/rename": /^21\n42\n$/,
 };
 
 export const RELEASED: Trial = {

@@ -1,13 +1,13 @@
-// The recorded name and codec next to the real code of the latest release, and after a rollback to it. It needs the git history.
+// The recorded name and codec next to the real code of 0.3.0, and after a rollback to it. It needs the git history.
 import { equal, rejects } from "node:assert/strict";
 import type { createNode } from "../../../src/network/index.ts";
 import { SimDisk } from "../../../src/storage/sim/sim-disk.ts";
-import { latestRelease } from "../../compat/builds/builds.ts";
+import { releaseOf } from "../../compat/builds/builds.ts";
 import { exportOf } from "../../released/stored-nodes.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { type Account, account, BE, balanceOf, deposit, LE, type Settings } from "./account.ts";
 
-const release = await latestRelease();
+const release = await releaseOf("0.3.0");
 const OLD = release.createNode;
 
 function starter(nodes: Nodes, options: object) {

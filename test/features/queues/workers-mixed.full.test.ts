@@ -1,14 +1,14 @@
-// Workers next to the real code of the latest release. It needs the git history.
+// Workers next to the real code of 0.3.0. It needs the git history.
 import { deepEqual, equal } from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { THIS_CODE } from "../../../src/groups/index.ts";
 import type { AddTrace } from "../../../src/index.ts";
 import { SimDisk } from "../../../src/storage/sim/sim-disk.ts";
-import { defineMap, defineQueue, latestRelease } from "../../compat/builds/builds.ts";
+import { defineMap, defineQueue, releaseOf } from "../../compat/builds/builds.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { outcomeOf, soon, times } from "./setup.ts";
 
-const release = await latestRelease();
+const release = await releaseOf("0.3.0");
 const Jobs = defineQueue<string, unknown>("jobs");
 const Finishes = defineMap<string, number>("finishes");
 

@@ -1,11 +1,11 @@
-// Services next to the real code of the latest release. It needs the git history.
+// Services next to the real code of 0.3.0. It needs the git history.
 import { deepEqual, equal } from "node:assert/strict";
 import { it } from "node:test";
 import { defineService } from "../../../src/index.ts";
-import { CURRENT, latestRelease } from "../../compat/builds/builds.ts";
+import { CURRENT, releaseOf } from "../../compat/builds/builds.ts";
 import { nodes, times, underSeeds } from "./kit.ts";
 
-const release = await latestRelease();
+const release = await releaseOf("0.3.0");
 const SERVICES = times(3, (at) => defineService<void, string>(`service-${at}`));
 
 it("calls work in both directions through an upgrade and a rollback, and only new nodes share a connection", () =>

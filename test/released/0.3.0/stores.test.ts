@@ -1,11 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { test } from "node:test";
-import { collectionsMachine } from "../../../src/collections/state/index.ts";
-import { runtimeOf } from "../../../src/groups/index.ts";
-import { type CollectionGroup, UniqueId } from "../../../src/index.ts";
-import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
+import type { CollectionGroup } from "../../../src/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { fromHex, hex, recording } from "../recordings.ts";
+import { testOperations } from "../operations.ts";
+import { recording } from "../recordings.ts";
 import { restart } from "../stored-nodes.ts";
 import { AHEAD_MS, collectionsOf, LEASE_MS, mailOf, TICK_MS } from "./office.ts";
 import type { RecordedNode } from "./record.ts";
@@ -74,21 +71,4 @@ scenario(
   SEEDS,
 );
 
-// A frozen copy of test/features/collections/formats-queues.json, which `--update` rewrites.
-const OPERATIONS = recording<Record<"commands" | "snapshot", string[]>>("0.3.0", "operations");
-
-test("every operation of job queues is encoded and applied as in 0.3.0", () => {
-  const runtime = runtimeOf(collectionsMachine());
-  const replica = runtime.create();
-  const id = UniqueId.from("test");
-  for (const [at, recorded] of OPERATIONS.commands.entries()) {
-    const bytes = fromHex(recorded);
-    const command = runtime.readCommand(new ByteReader(bytes), bytes.length);
-    const writer = new ByteWriter();
-    runtime.writeCommand(writer, command.value);
-    equal(hex(writer.finish()), recorded);
-    const place = { position: at + 1, index: at + 1, term: 1, timeMs: Date.UTC(2026, 0) + at };
-    replica.apply(command, { ...place, version: 2, groupId: id, networkId: id, random: () => 0 });
-  }
-  deepEqual(([...(replica.snapshot?.(2) ?? [])] as Uint8Array[]).map(hex), OPERATIONS.snapshot);
-});
+testOperations("0.3.0", 2);

@@ -26,7 +26,7 @@ Each seed is run five times: bare Raft members, and bare gossip, whose messages 
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
 every twentieth lets all jobs fail for an hour, and every third scales a service up and down.
 --story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, jobs, outage or scaling;
-mixed, collections and jobs next to members of the latest release, which needs the git history;
+mixed, collections and jobs next to members of a release, which needs the git history;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
 gateway, with remote clients whose requests are lost, delayed and duplicated;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.

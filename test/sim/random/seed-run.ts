@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { RunReport } from "../../../src/sim/report.ts";
 import { runScenario } from "../../../src/sim/simulate.ts";
-import { latestRelease } from "../../compat/builds/builds.ts";
+import { latestRelease, releaseOf } from "../../compat/builds/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
@@ -18,6 +18,8 @@ import { runServices } from "./services/index.ts";
 import { runStreams } from "./streams/index.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
+/** Every so many mixed runs use 0.3.0, which keeps collections at version 2. */
+const SEEDS_PER_OLDER_RELEASE = 4;
 const SEEDS_PER_OUTAGE_RUN = 20;
 const SEEDS_PER_SCALING_RUN = 3;
 
@@ -104,10 +106,11 @@ export const runSeedScaling: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runScaling(seed, { keepTrace })), core: undefined };
 };
 
-/** A collections run in which some members run the latest release. Every fifth seed is a job run instead. It needs the git history. */
+/** A collections run in which some members run a release, mostly the latest. Every fifth seed is a job run instead. It needs the git history. */
 export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
   const run = seed % SEEDS_PER_JOB_RUN === 0 ? runJobs : runCollections;
-  return { ...(await run(seed, { keepTrace, release: await latestRelease() })), core: undefined };
+  const release = await (seed % SEEDS_PER_OLDER_RELEASE === 0 ? releaseOf("0.3.0") : latestRelease());
+  return { ...(await run(seed, { keepTrace, release })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */

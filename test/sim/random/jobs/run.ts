@@ -45,7 +45,7 @@ class JobsRun {
     const context = newContext(simulation, plan);
     const handlers = new Handlers(plan, (token) => this.#timeOf(token));
     // The workers of 0.3.0 do not wait for room.
-    const floodsLeft = release === undefined && simulation.random.fork("floods").chance(1, 4) ? 1 : 0;
+    const floodsLeft = release?.version !== "0.3.0" && simulation.random.fork("floods").chance(1, 4) ? 1 : 0;
     this.stage = { context, plan, handlers, ledger: new Ledger(plan), floodsLeft };
     this.#members = new Members(
       context,
