@@ -203,7 +203,7 @@ export class MemoryNetwork implements MemoryEndOwner {
     const listener = this.#listeners.get(end.localAddress);
     if (listener === undefined) {
       const problem = "connection refused";
-      end.send({ type: "verdict", verdict: { ok: false, failure: "unreachable", problem } });
+      end.send({ type: "verdict", verdict: { ok: false, failure: "unreachable", problem, code: "ECONNREFUSED" } });
       return;
     }
     end.adopt(listener, listener.env);

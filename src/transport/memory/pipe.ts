@@ -28,7 +28,7 @@ export interface MemorySession {
 /** The acceptor's answer in the handshake. */
 export type HandshakeVerdict =
   | { readonly ok: true; readonly peerId: PeerId }
-  | { readonly ok: false; readonly failure: DialFailure; readonly problem: string };
+  | { readonly ok: false; readonly failure: DialFailure; readonly problem: string; readonly code?: "ECONNREFUSED" };
 
 /** The receiving end of a pipe. */
 export interface PipeTarget {

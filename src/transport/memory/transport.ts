@@ -353,7 +353,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   }
 
   #problemWith(verdict: HandshakeVerdict, address: Address, expectedId: PeerId | undefined): DialError | undefined {
-    if (!verdict.ok) return new DialError(verdict.failure, `${address}: ${verdict.problem}`);
+    if (!verdict.ok)
+      return new DialError(verdict.failure, `${address}: ${verdict.problem}`, verdict.code && { code: verdict.code });
     if (expectedId === undefined || verdict.peerId === expectedId) return undefined;
     return new DialError("wrong-peer", `${address} belongs to a different peer`);
   }
