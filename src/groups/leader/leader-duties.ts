@@ -283,8 +283,9 @@ export class LeaderDuties {
     for (const id of refused) this.#reads.answer(id, undefined);
   }
 
+  /** Opens a single-member incarnation. Any other one opens once all its voters have the genesis, and not for a call. */
   wantOpen(): void {
-    if (this.#appender === undefined || this.#appender.hasOpenEntry) return;
+    if (this.#appender === undefined || this.#appender.hasOpenEntry || this.#o.driver.raft.voters.length > 1) return;
     this.#appender.wantOpen();
     this.#o.driver.wake();
   }
