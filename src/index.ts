@@ -25,6 +25,7 @@ export {
   type Deadline,
   type ErrorCode,
   type ErrorDetails,
+  type Formation,
   type GroupState,
   type Handle,
   type Logger,

@@ -57,6 +57,7 @@ export async function asPeer<R>(
     bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
     relay,
+    formation: settings.formation,
     // MOSAIK_LISTEN may name the port of a service on this host, which will not release it.
     takeoverTimeoutMs: 0,
     ...(settings.hasLog ? {} : { logger: { ...console, debug() {}, info() {}, warn, error: warn } }),

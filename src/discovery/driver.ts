@@ -148,6 +148,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       peersByAddress: () => this.#peersByAddress(),
       peerCount: () => this.catalog.size,
       isKnown: (id) => this.links.get(id) !== undefined || this.admission.get(id) !== undefined,
+      hasEntry: (id) => this.admission.get(id) !== undefined,
       hasNeighbours: () => this.links.size > 0,
     });
     this.#introductions = new Introductions(shared);

@@ -2,6 +2,7 @@ import { type Clock, LIMITS, mosaikError } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { RuleWatch, RuleWatchOptions } from "./admission/index.ts";
 import type { DirectoryChange, LocalEntry, PeerEntry } from "./catalog/index.ts";
+import type { BootstrapInquiry } from "./dialling/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
 import type { RoundTrips } from "./round-trips/index.ts";
@@ -77,6 +78,10 @@ export interface PeerDirectory {
   readonly isBootstrapped: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
+  /** Finds out which bootstrap addresses do not answer. See `BootstrapAddresses.ask`. */
+  askBootstrap(onChange: () => void): BootstrapInquiry;
+  /** Whether the peer has announced that it leaves the network. False for a peer that was dropped for being unresponsive. */
+  hasDeparted(id: PeerId): boolean;
 }
 
 /** Exposes the catalog, round trips and this node's entry to the layers above. */
@@ -123,6 +128,14 @@ export class Directory implements PeerDirectory {
 
   get bootstrapPeers(): readonly PeerId[] {
     return this.#driver().bootstrap.peers;
+  }
+
+  askBootstrap(onChange: () => void): BootstrapInquiry {
+    return this.#driver().bootstrap.ask(onChange, () => this.hasRelays);
+  }
+
+  hasDeparted(id: PeerId): boolean {
+    return this.#driver().catalog.record(id)?.state === "departed";
   }
 
   get self(): PeerEntry {

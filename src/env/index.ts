@@ -51,6 +51,7 @@ export {
   kindOf,
   parseNumber,
 } from "./options/checks.ts";
+export { checkFormation, type Formation, mayForm } from "./options/formation.ts";
 export { nearestName } from "./options/spelling.ts";
 export {
   type Diagnosis,

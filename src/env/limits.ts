@@ -292,6 +292,10 @@ export const LIMITS = {
   /** The log decoders enforce this too, so older members would reject a larger group. */
   votersMax: 5,
   expectMax: 5,
+  /** How long a member waits for a silent address or member before it forms a group. */
+  formingSilenceMs: 30_000,
+  /** The longest that all of them together delay it, if new ones keep appearing. */
+  formingSilenceMsMax: 60_000,
   groupsPerNetworkMax: 256,
   nameBytesMax: 256,
   /** Commands per state machine, the same number of queries, and the length of their names. */

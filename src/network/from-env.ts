@@ -29,6 +29,7 @@ export async function optionsFromEnv(
     relay: overrides.relay ?? settings.relay,
     dataDir: overrides.dataDir ?? settings.optionalDataDir,
     workers: overrides.workers ?? settings.workers,
+    formation: overrides.formation ?? settings.formation,
     tags: overrides.tags ?? tagsOf(settings),
     tickets: overrides.tickets ?? (await ticketSources(settings)),
     require: overrides.require ?? (await ruleOf(settings)),

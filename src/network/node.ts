@@ -186,6 +186,7 @@ export class Node {
       directory: this.#discovery.directory,
       storage,
       hasLastingIdentity: world.hasLastingIdentity,
+      formation: options.formation,
       backups: world.backups,
       knownVoters: this.#rememberedVoters.voters,
       probe,

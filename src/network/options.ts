@@ -16,6 +16,8 @@ import {
 import {
   badOption,
   checkFields,
+  checkFormation,
+  type Formation,
   guardedLogger,
   kindOf,
   LIMITS,
@@ -112,6 +114,8 @@ export type NetworkOptions = Options<{
    * Default: true.
    */
   inspection: boolean;
+  /** The default of `formation` for all groups of this node: whether it may form a group if it finds none. Default: `allowed`. */
+  formation: Formation;
   /**
    * The number of identical processes that pm2 or `node:cluster` runs on this host. They find each other without `bootstrap`. Each takes one of the
    * `2 * workers` ports after the port of `listen` (and of `advertise`), and a subfolder of `dataDir`. One of them also answers at `listen` itself.
@@ -150,6 +154,7 @@ export interface CheckedOptions {
   readonly tickets: readonly TicketSource[];
   readonly logger: Logger;
   readonly inspection: boolean;
+  readonly formation: Formation | undefined;
   readonly workers: number | undefined;
   readonly takeoverTimeoutMs: number;
   /** Set once a worker has chosen its slot. `sharedAddress` is the original `listen`. */
@@ -189,6 +194,7 @@ const KNOWN = [
   "maxRttMs",
   "logger",
   "inspection",
+  "formation",
   "workers",
   "takeoverTimeoutMs",
 ];
@@ -236,6 +242,7 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
     attributes: checkAttributes(options.attributes ?? {}) as Readonly<Record<string, string>>,
     tickets: checkTicketSources(options.tickets),
     logger: checkLogger(options.logger, defaultLogger),
+    formation: checkFormation(options.formation),
     inspection: checkSwitch("inspection", options.inspection, true),
     workers: checkWorkers(options, listen),
     takeoverTimeoutMs: checkTakeoverTimeout(options.takeoverTimeoutMs),

@@ -20,7 +20,7 @@ export function isWrongSetting(error: unknown): error is MosaikError<"bad-option
 /** `docker run --env-file` and `set` on Windows keep quotes as part of the value. */
 const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
 /** No valid value of these variables has quotes around it. In a name or tag they are valid, so there they stay. */
-const NEVER_QUOTED = /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|KUBERNETES_TICKET|\w+_CLAIMS)$/;
+const NEVER_QUOTED = /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|FORMATION|KUBERNETES_TICKET|\w+_CLAIMS)$/;
 
 /** True if the value cannot work with its quotes. A data directory may already exist under such a name, except on Windows. */
 function hasInvalidQuotes(variable: string, text: string): boolean {
@@ -81,6 +81,17 @@ export class NodeSettings {
     const text = this.given("MOSAIK_WORKERS")?.text;
     if (text === undefined || /^\d+$/.test(text)) return text === undefined ? undefined : Number(text);
     throw wrongSetting("MOSAIK_WORKERS must be the number of worker processes on this host, such as 3");
+  }
+
+  /** The name of a StatefulSet's pod ends with its ordinal. */
+  get formation(): "allowed" | "never" | number | undefined {
+    const text = this.given("MOSAIK_FORMATION")?.text;
+    if (text === undefined || text === "allowed" || text === "never") return text;
+    const ordinal = /^(?:[a-z\d][a-z\d.-]*-)?(\d{1,9})$/.exec(text)?.[1];
+    if (ordinal !== undefined) return Number(ordinal);
+    throw wrongSetting(
+      "MOSAIK_FORMATION must be `allowed`, `never`, or the ordinal or name of a StatefulSet's pod, such as web-3",
+    );
   }
 
   get optionalDataDir(): string | undefined {

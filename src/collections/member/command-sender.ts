@@ -8,7 +8,14 @@ import {
   type Wait,
   whenAnyAborted,
 } from "../../env/index.ts";
-import { type CallPacker, type Group, mayStayUnhandledIn, type Positioned, writeRefused } from "../../groups/index.ts";
+import {
+  type CallPacker,
+  type Group,
+  mayStayUnhandledIn,
+  type Positioned,
+  withDefaultTimeout,
+  writeRefused,
+} from "../../groups/index.ts";
 import { commandTracer } from "../../tracing/index.ts";
 import {
   type CallOutcome,
@@ -53,6 +60,8 @@ export interface CommandSenderOptions {
   readonly live: () => CollectionsState | undefined;
   /** The wall clock, if commands have to carry it. */
   readonly wallMs?: (attempt: Attempt) => number | undefined;
+  /** When the default timeout of a call starts, which is later than the call if the group had to wait before forming. */
+  readonly timeoutStartUs?: (beginUs: number) => number;
   /** Waits until `probe` returns a value. It is called after each change. What it throws rejects the wait. */
   readonly until: <T>(probe: () => T | undefined, wait: Wait) => Promise<T>;
 }
@@ -73,6 +82,8 @@ interface WriteCall<R> {
   /** When the application made the call, on the monotonic clock. */
   readonly beginUs: number;
   readonly timeoutMs: number;
+  /** The timeout that the application passed, if it did. */
+  readonly ownMs: number | undefined;
   /** What the application awaits. */
   promise: Promise<Positioned<R>> | undefined;
 }
@@ -150,6 +161,7 @@ export class CommandSender {
         signal,
         beginUs,
         timeoutMs,
+        ownMs,
         promise: undefined,
       };
       call.promise = isHeld ? this.#retryUntilDone(call, undefined) : this.#sendFirstAttempt(call);
@@ -200,15 +212,24 @@ export class CommandSender {
     const { operation, values, call: first, promise, error } = write;
     const request: Request<unknown> = { operations: [operation], resultOf: asIs, values };
     const open = this.open.add(request);
-    const call = { request: () => request, open, first, signal: undefined, beginUs, timeoutMs, promise };
+    const call = {
+      request: () => request,
+      open,
+      first,
+      signal: undefined,
+      beginUs,
+      timeoutMs,
+      ownMs: timeoutMs,
+      promise,
+    };
     return this.#retryUntilDone(call, { error });
   }
 
   #sendFirstAttempt<R>(call: WriteCall<R>): Promise<Positioned<R>> {
-    const { first, signal, timeoutMs } = call;
+    const { first, signal, timeoutMs, ownMs } = call;
     const built = call.open.item;
     const command = this.#buildCommand(built, first, first, false, timeoutMs * WAIT_PART);
-    return this.#executeInGroup(built, command, { signal, timeoutMs }).then(
+    return this.#executeInGroup(built, command, withDefaultTimeout({ signal, timeoutMs: ownMs }, timeoutMs)).then(
       ({ position, result }) => {
         this.#endCall(call);
         return { position, result: built.resultOf(result) };
@@ -292,10 +313,11 @@ export class CommandSender {
   async #retryCall<R>(call: WriteCall<R>, failed: { readonly error: unknown } | undefined): Promise<Positioned<R>> {
     const { first, request, signal } = call;
     const now = call.open.item;
-    const endUs = call.beginUs + call.timeoutMs * 1_000;
-    const waitEndUs = call.beginUs + call.timeoutMs * WAIT_PART * 1_000;
+    const startUs = (call.ownMs === undefined ? this.#o.timeoutStartUs?.(call.beginUs) : undefined) ?? call.beginUs;
+    const endUs = startUs + call.timeoutMs * 1_000;
+    const waitEndUs = startUs + call.timeoutMs * WAIT_PART * 1_000;
     let attempt = now;
-    let beganUs = call.beginUs;
+    let beganUs = startUs;
     let attemptUs = Math.min(
       ATTEMPT_MS_MAX * 1_000,
       failed === undefined ? (endUs - beganUs) * (1 - WAIT_PART) : Number.POSITIVE_INFINITY,
@@ -364,14 +386,14 @@ export class CommandSender {
   #executeInGroup({ history }: Attempt, command: Write, options: Deadline): Promise<Positioned<WriteAnswer>> {
     const { group } = this.#o;
     if (history === undefined) return group.execute(command, options);
-    const { signal: own, timeoutMs } = options;
-    if (own === undefined) return group.execute(command, { signal: history, timeoutMs });
+    const { signal: own } = options;
+    if (own === undefined) return group.execute(command, { ...options, signal: history });
     // `withAnySignal` would resolve a microtask later, and so after later calls.
     const either = new AbortController();
     const aborted = [own, history].find((signal) => signal.aborted);
     if (aborted !== undefined) either.abort(aborted.reason);
     const endListening = whenAnyAborted([own, history], (reason) => either.abort(reason));
-    const executed = group.execute(command, { signal: either.signal, timeoutMs });
+    const executed = group.execute(command, { ...options, signal: either.signal });
     executed.then(endListening, endListening);
     return executed;
   }

@@ -52,6 +52,7 @@ class Bench {
       adopt: () => {},
       isLinked: () => true,
       isKnown: () => true,
+      hasEntry: () => true,
       peersByAddress: () => new Map(owner?.tells === true ? [[host, owner.id]] : []),
       hasNeighbours: () => true,
       peerCount: () => this.peers,

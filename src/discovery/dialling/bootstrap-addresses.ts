@@ -11,6 +11,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
+import { absenceOf, silentAddressesOf } from "./bootstrap-answers.ts";
 import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-error-texts.ts";
 import {
   type BootstrapItem,
@@ -28,6 +29,8 @@ import { isRefusedWith, UNDECIDED_RETRY_MS } from "./retry-after-rejection.ts";
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */
 const IDLE_RETRY_MS = { firstMs: 100, maxMs: 30_000 };
+/** While a group waits for answers, a source is dialled again within this time. An answer of this age still counts for a new group. */
+const ASKING_RETRY_MS = { firstMs: 100, maxMs: 1_000 };
 /** An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may reach a different node. */
 const SELF_RETRY_MS = { firstMs: 1_000, maxMs: 60_000 };
 /** A peer that closes its link within `STEADY_MS` is dialled again after this time. */
@@ -52,6 +55,13 @@ const CHECK_MS = { firstMs: 5_000, maxMs: 60_000, peers: 10, peersMax: 50 };
 /** The wait for a check is adjusted to the size of the network at this interval. */
 const CHECK_STEP_MS = 60_000;
 
+/** Asks all bootstrap addresses on behalf of one group. */
+export interface BootstrapInquiry {
+  /** The addresses that have not answered. */
+  silent(): readonly string[];
+  end(): void;
+}
+
 export interface BootstrapAddressesInit {
   readonly env: Env;
   readonly scope: Scope;
@@ -70,6 +80,7 @@ export interface BootstrapAddressesInit {
   readonly isLinked: (id: PeerId) => boolean;
   /** Whether the peer is linked, or in the catalog. */
   readonly isKnown: (id: PeerId) => boolean;
+  readonly hasEntry: (id: PeerId) => boolean;
   /** The peers of the catalog, by the addresses in their entries. */
   readonly peersByAddress: () => ReadonlyMap<Address, PeerId>;
   readonly hasNeighbours: () => boolean;
@@ -91,6 +102,7 @@ export class BootstrapAddresses {
   /** Checks for unknown peers since the start, or since this node was last alone. */
   #checks = 0;
   #checking: Timer | undefined;
+  readonly #inquiries = new Set<{ readonly onChange: () => void }>();
   /** Resolves when the searches of replaced items have ended. */
   #ended: Promise<unknown> = Promise.resolve();
 
@@ -113,6 +125,37 @@ export class BootstrapAddresses {
   start(): void {
     this.dialDue();
     if (this.#all.length > 0) this.#scheduleProbe();
+  }
+
+  /**
+   * Looks all names up again, and dials all addresses that lead to no known peer, until the inquiry ends.
+   *
+   * @param onChange - called after a lookup or a dial that may have changed which addresses are silent
+   */
+  ask(onChange: () => void, hasRelays: () => boolean): BootstrapInquiry {
+    const { nowMs, hasEntry, peersByAddress, scope } = this.#init;
+    const inquiry = { onChange };
+    const sinceMs = nowMs() - ASKING_RETRY_MS.maxMs;
+    if (this.#inquiries.size === 0)
+      for (const source of this.#sources())
+        if (source.timer !== undefined && source.failures > 0) this.#scheduleDial(source, 0);
+    this.#inquiries.add(inquiry);
+    for (const bootstrap of scope.isClosed ? [] : this.#all)
+      if (bootstrap.lookedUpMs < sinceMs && bootstrap.rendezvous === undefined) this.#resolveItem(bootstrap);
+    const silent = (): readonly string[] => {
+      let owners: ReadonlyMap<Address, PeerId> | undefined;
+      const ownerOf = (address: Address): PeerId | undefined => {
+        owners ??= peersByAddress();
+        return owners.get(address);
+      };
+      const view = { sinceMs, hasRelays: hasRelays(), hasEntry, ownerOf };
+      return this.#all.flatMap((bootstrap) => silentAddressesOf(bootstrap, view));
+    };
+    return { silent, end: () => void this.#inquiries.delete(inquiry) };
+  }
+
+  #notifyInquiries(): void {
+    for (const { onChange } of [...this.#inquiries]) onChange();
   }
 
   /** Replaces the items. An address that stays keeps its state. */
@@ -228,7 +271,8 @@ export class BootstrapAddresses {
   #isLookupDue({ isLookingUp, lookedUpMs }: BootstrapItem): boolean {
     if (isLookingUp) return false;
     if (lookedUpMs === Number.NEGATIVE_INFINITY) return true;
-    return !this.#init.hasNeighbours() && this.#init.nowMs() - lookedUpMs >= ALONE_LOOKUP_MS;
+    const isSearching = !this.#init.hasNeighbours() || this.#inquiries.size > 0;
+    return isSearching && this.#init.nowMs() - lookedUpMs >= ALONE_LOOKUP_MS;
   }
 
   #resolveItem(bootstrap: BootstrapItem): void {
@@ -250,6 +294,7 @@ export class BootstrapAddresses {
           if (!this.#all.includes(bootstrap)) return;
           bootstrap.failures = 0;
           this.#setAddresses(bootstrap, found);
+          this.#notifyInquiries();
         },
         (cause: unknown) => {
           over();
@@ -359,10 +404,13 @@ export class BootstrapAddresses {
           source.isDialling = false;
           this.#onAnswered(bootstrap, source, link.remoteId);
           adopt(link, isCheck);
+          this.#notifyInquiries();
         },
         (cause: unknown) => {
           source.isDialling = false;
-          if (!scope.isClosed && this.#all.includes(bootstrap)) this.#onDialFailed(bootstrap, source, cause);
+          if (scope.isClosed || !this.#all.includes(bootstrap)) return;
+          this.#onDialFailed(bootstrap, source, cause);
+          this.#notifyInquiries();
         },
       ),
     );
@@ -375,6 +423,7 @@ export class BootstrapAddresses {
     source.failures = 0;
     source.selfDials = 0;
     source.isSilent = false;
+    source.absence = undefined;
     if (bootstrap.rendezvous === undefined) this.#clearProblem(bootstrap);
     else this.#reportSearchProblem(bootstrap);
   }
@@ -398,6 +447,7 @@ export class BootstrapAddresses {
     source.isSelf = false;
     source.failures += 1;
     source.isSilent = cause instanceof DialError;
+    source.absence = absenceOf(cause, source.address, this.#init.nowMs());
     if (bootstrap.rendezvous === undefined) this.#reportUnreachableItem(bootstrap, source.failures, cause);
     else this.#reportSearchProblem(bootstrap);
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
@@ -433,6 +483,7 @@ export class BootstrapAddresses {
 
   #retryMs(failures: number): number {
     const { env, hasNeighbours } = this.#init;
+    if (this.#inquiries.size > 0) return backoffMs(failures, ASKING_RETRY_MS, env.random);
     return backoffMs(failures, hasNeighbours() ? IDLE_RETRY_MS : RETRY_MS, env.random);
   }
 

@@ -5,6 +5,13 @@ import type { BootstrapOption } from "../options/index.ts";
 import type { FoundAddress } from "./find-addresses.ts";
 import type { Rendezvous } from "./rendezvous-types.ts";
 
+/** A failed dial showed that no peer of this network is at an address. */
+export interface Absence {
+  readonly atMs: number;
+  /** The connection was refused or reached a different peer. Otherwise a different network answered. */
+  readonly isRefusal: boolean;
+}
+
 /** One address at which a peer may answer. */
 export interface BootstrapSource extends FoundAddress {
   /** The last dial led to this node itself. */
@@ -22,6 +29,8 @@ export interface BootstrapSource extends FoundAddress {
   isRefused: boolean;
   /** The last dial did not reach the peer, which therefore may not exist. */
   isSilent: boolean;
+  /** Undefined unless the last dial showed that. */
+  absence: Absence | undefined;
   isDialling: boolean;
   timer: Timer | undefined;
 }
@@ -76,6 +85,7 @@ export function newSource({ address, id }: FoundAddress): BootstrapSource {
     breaks: 0,
     isRefused: false,
     isSilent: false,
+    absence: undefined,
     isDialling: false,
     timer: undefined,
   };

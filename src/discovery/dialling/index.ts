@@ -1,5 +1,5 @@
 /** Decides which peers this node dials, and when: bootstrap addresses, missing or lost neighbours, and peers that do not know it yet. */
-export { BootstrapAddresses } from "./bootstrap-addresses.ts";
+export { BootstrapAddresses, type BootstrapInquiry } from "./bootstrap-addresses.ts";
 export { describeFailure } from "./bootstrap-error-texts.ts";
 export { Dialer } from "./dialer.ts";
 export type { FoundAddress } from "./find-addresses.ts";

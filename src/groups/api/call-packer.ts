@@ -73,6 +73,8 @@ export class CallPacker {
   #mayStartPack(): boolean {
     const { member, selfId } = this.#o;
     if (commandTracer.isActive || member.isClosed || member.failure !== undefined) return false;
+    // The timeout of a pack could not wait for the group to form.
+    if (member.raftNode === undefined) return false;
     return member.compatibility.isComplete && member.roles.admits("write", selfId);
   }
 

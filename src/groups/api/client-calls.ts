@@ -9,11 +9,12 @@ import {
   mosaikError,
   type Options,
   type Receipt,
+  tryWithin,
   whenAborted,
-  withTimeout,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type CommandTrace, commandTracer, type Span } from "../../tracing/index.ts";
+import { type CallDeadline, endUsOf, hasDefaultTimeout } from "../driver/default-timeout.ts";
 import { type MayStayUnhandled, PendingCall, type ResultOf, resultsOf } from "../driver/pending-call.ts";
 import type { Submission } from "../driver/proposer.ts";
 import {
@@ -107,8 +108,8 @@ export class ClientCalls {
       const agreement = batch.form === 1 ? this.#deferredSupportCheck(values) : this.#deferredForm2Check(values);
       const support = permission === undefined ? agreement : both(permission, agreement);
       const beginUs = this.#env.clock.monotonicUs();
-      const deadlineUs = beginUs + this.#timeoutOf(options.timeoutMs) * 1_000;
-      const parts = { batch, values, beginUs, deadlineUs, support, stats: this.#member.stats, span };
+      const { deadlineUs, defaultUs } = this.#deadlineOf(options, beginUs);
+      const parts = { batch, values, beginUs, deadlineUs, defaultUs, support, stats: this.#member.stats, span };
       const call = new PendingCall(parts, toResult, this.#mayStayUnhandled, signal);
       const operation = proposer.enqueue(call);
       call.endCall = this.#member.stats.startCall?.(traceNameOf(this.#runtime, values[0]) ?? "internal command");
@@ -126,13 +127,13 @@ export class ClientCalls {
     const { consistency = "strong", signal } = options;
     try {
       signal?.throwIfAborted();
-      const endUs = this.#deadlineUs(options);
+      const deadline = this.#deadlineOf(options, this.#env.clock.monotonicUs());
       this.#assertAlive();
       this.#runtime.checkQuery?.(query);
-      if (consistency === "strong") return this.#readLinearizable(query, endUs, signal);
+      if (consistency === "strong") return this.#readLinearizable(query, deadline, signal);
       const isThere = consistency === "weak" ? undefined : this.#untilPosition(consistency.atLeast, options);
       return allowUnhandled(
-        this.#answerQuery(query, consistency === "weak", endUs, signal, isThere),
+        this.#answerQuery(query, consistency === "weak", deadline, signal, isThere),
         signal,
         this.#mayStayUnhandled,
       );
@@ -145,18 +146,18 @@ export class ClientCalls {
   async #answerQuery(
     query: unknown,
     isWeak: boolean,
-    endUs: number,
+    deadline: CallDeadline,
     signal: AbortSignal | undefined,
     isThere?: Promise<void>,
   ): Promise<Positioned<unknown>> {
     if (isThere !== undefined) await isThere;
     for (;;) {
       while (this.#member.raftNode?.isSound === false)
-        await this.#untilQueryable(this.#remainingDeadline(endUs, signal));
+        await this.#untilQueryable(this.#remainingDeadline(deadline, signal));
       const raftNode = this.#raftNodeToAsk();
       const answer = answerOf(raftNode, query);
       if (raftNode.isFinal(answer.position, isWeak)) return answer;
-      if (await this.#untilEarlierAreFinal(raftNode, isWeak, this.#remainingDeadline(endUs, signal))) return answer;
+      if (await this.#untilEarlierAreFinal(raftNode, isWeak, this.#remainingDeadline(deadline, signal))) return answer;
     }
   }
 
@@ -271,17 +272,21 @@ export class ClientCalls {
     return batch;
   }
 
-  #readLinearizable(query: unknown, endUs: number, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
+  #readLinearizable(
+    query: unknown,
+    deadline: CallDeadline,
+    signal: AbortSignal | undefined,
+  ): Promise<Positioned<unknown>> {
     const answer = (): Positioned<unknown> | Promise<Positioned<unknown>> => {
       const raftNode = this.#raftNodeToAsk();
       if (raftNode.isSound) {
         const now = answerOf(raftNode, query);
         if (raftNode.isFinal(now.position)) return now;
       }
-      return this.#answerQuery(query, false, endUs, signal);
+      return this.#answerQuery(query, false, deadline, signal);
     };
     const { reads } = this.#member;
-    const read = new StrongRead(answer, endUs, this.#mayStayUnhandled, signal);
+    const read = new StrongRead(answer, deadline, this.#mayStayUnhandled, signal);
     reads.add(read);
     read.endCall = this.#member.stats.startCall?.("strong read");
     if (signal !== undefined) {
@@ -329,21 +334,28 @@ export class ClientCalls {
     );
   }
 
-  async #untilCondition<T>(
-    probe: () => T | undefined,
-    { signal, timeoutMs }: Deadline,
-    late: () => MosaikError,
-  ): Promise<T> {
-    const limit = { timeoutMs: this.#timeoutOf(timeoutMs), signal, reason: late };
-    return await withTimeout(this.#env, limit, (either) => this.#member.conditions.until(probe, either));
+  async #untilCondition<T>(probe: () => T | undefined, options: Deadline, late: () => MosaikError): Promise<T> {
+    const { clock } = this.#env;
+    const deadline = this.#deadlineOf(options, clock.monotonicUs());
+    const wait = (either: AbortSignal): Promise<T> => this.#member.conditions.until(probe, either);
+    do {
+      const found = await tryWithin(this.#env, this.#remainingDeadline(deadline, options.signal), wait);
+      if (found !== undefined) return found;
+    } while (clock.monotonicUs() < this.#endUsOf(deadline));
+    throw late();
   }
 
-  #deadlineUs({ timeoutMs }: Deadline): number {
-    return this.#env.clock.monotonicUs() + this.#timeoutOf(timeoutMs) * 1_000;
+  #deadlineOf(options: Deadline, beginUs: number): CallDeadline {
+    const timeoutUs = this.#timeoutOf(options.timeoutMs) * 1_000;
+    return { deadlineUs: beginUs + timeoutUs, defaultUs: hasDefaultTimeout(options) ? timeoutUs : undefined };
   }
 
-  #remainingDeadline(endUs: number, signal: AbortSignal | undefined): Deadline {
-    return { signal, timeoutMs: Math.max(1, endUs - this.#env.clock.monotonicUs()) / 1_000 };
+  #endUsOf(deadline: CallDeadline): number {
+    return endUsOf(deadline, this.#member.formation.wait.waitedUntilUs);
+  }
+
+  #remainingDeadline(deadline: CallDeadline, signal: AbortSignal | undefined): Deadline & { timeoutMs: number } {
+    return { signal, timeoutMs: Math.max(1, this.#endUsOf(deadline) - this.#env.clock.monotonicUs()) / 1_000 };
   }
 
   #timeoutOf(timeoutMs: number | undefined): number {

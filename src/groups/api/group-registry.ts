@@ -1,11 +1,14 @@
 import type { Credentials, PeerVerdict } from "../../discovery/index.ts";
 import {
   badOption,
+  checkFormation,
   checkTimeout,
+  type Formation,
   kindOf,
   LIMITS,
   type Logger,
   type MosaikError,
+  mayForm,
   mosaikError,
   type Options,
   type Problems,
@@ -98,6 +101,8 @@ export type GroupsContext = Pick<
   readonly problems: Problems;
   /** This node keeps its peer ID across restarts. Default: true if `storage` is durable. */
   readonly hasLastingIdentity?: boolean | undefined;
+  /** The default of the option `formation`. */
+  readonly formation?: Formation | undefined;
   /** Voters that are remembered from earlier runs. Default: none. */
   readonly knownVoters?: KnownVoters;
   /** The state of this node's workers and servers, for which closing voters may stay. */
@@ -310,6 +315,10 @@ export class GroupRegistry implements Groups {
     const runtime = runtimeOf(options.machine ?? noMachine);
     const secrets = secretsOf(options.secret);
     const { version, commandNames, signature } = runtime;
+    const formation = checkFormation(options.formation) ?? this.#context.formation;
+    const neverForms = !isObserver && !mayForm(formation, expectOf(options));
+    if (neverForms && options.from !== undefined)
+      throw badOption("from", `forms a group, which \`formation: ${formation}\` forbids: pass it on a member that may`);
     return {
       ...this.#context,
       problems: this.#context.problems.ofGroup(name),
@@ -332,6 +341,7 @@ export class GroupRegistry implements Groups {
       timing: timingOf(options),
       snapshotEveryEntries: snapshotEveryOf(options),
       isObserver,
+      neverForms,
       expect: isObserver ? undefined : expectOf(options),
       maxVoters: maxVotersOf(options.maxVoters),
       storage: this.#storageOf(options.storage),

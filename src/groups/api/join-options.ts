@@ -15,9 +15,8 @@ import type { Timing } from "../driver/raft-driver.ts";
 import { type CheckedRule, checkGroupRule } from "../peers/access-rule-options.ts";
 import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
 
-const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVoters storage discard from tuning".split(
-  " ",
-);
+const JOIN_OPTIONS =
+  "machine expect formation leadership timeoutMs secret require maxVoters storage discard from tuning".split(" ");
 const IN_CREATE = "pass it to `Network.create(name, options)`";
 const MACHINE = "pass a state machine as `{ machine: Counter, expect: 3 }`";
 const EXPECT = "use `expect` to set how many members are needed to form the group";

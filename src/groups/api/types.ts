@@ -1,6 +1,7 @@
 import type {
   Conditions,
   Deadline,
+  Formation,
   GroupState,
   Handle,
   OneOrMore,
@@ -75,7 +76,10 @@ export type GroupTuning = Options<{
   spreadLeaders: boolean;
 }>;
 export type OpenOptions = Options<{
-  /** The default timeout of each call. Default 10,000. */ timeoutMs: number;
+  /** The default timeout of each call. It does not run while a new group waits for silent addresses. Default 10,000. */
+  timeoutMs: number;
+  /** Whether this member may form the group if it finds none. Default: the network's `formation`. */
+  formation: Formation;
   /**
    * A secret that members must know to join this group. Default: any node in the network may join. With an array, the
    * member presents the first secret and accepts all of them.

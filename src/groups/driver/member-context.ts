@@ -133,6 +133,8 @@ export type MemberOptions = Pick<
     readonly support: Support;
     /** The number of members needed to form the group. Undefined for a member that never votes. */
     readonly expect: number | undefined;
+    /** This member is never an initial member. */
+    readonly neverForms: boolean;
     /** A store of this incarnation is quarantined at startup. */
     readonly discard: IncarnationId | undefined;
     /** An export to form the group from. */

@@ -24,6 +24,7 @@ export class PendingCall<R> implements Submission {
   readonly batch: CommandBatch;
   readonly values: readonly unknown[];
   readonly deadlineUs: number;
+  readonly defaultUs: number | undefined;
   readonly support: Submission["support"];
   readonly ignoresResults: boolean;
   endCall: EndCall | undefined;
@@ -43,10 +44,11 @@ export class PendingCall<R> implements Submission {
       values,
       beginUs,
       deadlineUs,
+      defaultUs,
       support,
       stats,
       span,
-    }: Pick<Submission, "batch" | "values" | "deadlineUs" | "support"> & {
+    }: Pick<Submission, "batch" | "values" | "deadlineUs" | "defaultUs" | "support"> & {
       /** When the application made the call. */
       readonly beginUs: number;
       readonly stats: MemberStats;
@@ -59,6 +61,7 @@ export class PendingCall<R> implements Submission {
     this.batch = batch;
     this.values = values;
     this.deadlineUs = deadlineUs;
+    this.defaultUs = defaultUs;
     this.support = support;
     this.#beginUs = beginUs;
     this.#stats = stats;

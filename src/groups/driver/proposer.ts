@@ -8,6 +8,7 @@ import type { CommandSupport } from "../log/version-agreement.ts";
 import { FRAME_COMMANDS_MAX } from "../peers/frame-codecs.ts";
 import { type AppliedBatch, type AppliedRepeats, repeatAt } from "../replica/replica.ts";
 import { CallPack } from "./call-pack.ts";
+import { type CallDeadline, endUsOf } from "./default-timeout.ts";
 import {
   closedBeforeSending,
   DEFAULT_NO_LEADER_REASON,
@@ -37,11 +38,10 @@ export interface LeaderConnection {
 }
 
 /** The commands of one call to `execute` or one of its variants. */
-export interface Submission {
+export interface Submission extends CallDeadline {
   readonly batch: CommandBatch;
   /** The caller's values, handed back when the call fails. */
   readonly values: readonly unknown[];
-  readonly deadlineUs: number;
   /**
    * Checks whether its commands may be sent, and returns an error if they never may. Undefined if no check is needed.
    *
@@ -359,7 +359,7 @@ export class Proposer {
   }
 
   /** Called every tick. Ends calls that are past their deadline, and sends commands again that a leader seems to have dropped. */
-  sweep(): void {
+  sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     const now = this.#nowUs();
     // While commands cannot leave this node, missing progress does not mean that the leader dropped them.
     const hasNoRoom = this.#route?.noRoomAt !== undefined;
@@ -369,7 +369,9 @@ export class Proposer {
     const isUnrepairable = now - (this.#noRoomSinceUs ?? now) >= NO_ROOM_AFTER_US;
     const isOver = (one: Proposed): boolean => {
       if (!(one instanceof CallPack) && one.isAbandoned) return false;
-      return now >= (one instanceof CallPack ? one : one.call).deadlineUs || (isUnrepairable && one.number === 0);
+      return (
+        now >= endUsOf(one instanceof CallPack ? one : one.call, waitedUntilUs) || (isUnrepairable && one.number === 0)
+      );
     };
     if (this.#sent.toArray().some(isOver) || this.#waiting.some(isOver)) {
       for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])

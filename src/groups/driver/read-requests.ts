@@ -1,10 +1,10 @@
 import { LIMITS, type MosaikError, mosaikError, queueMicrotask } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
+import { type CallDeadline, endUsOf } from "./default-timeout.ts";
 import { DEFAULT_NO_LEADER_REASON, type NoLeaderReason } from "./proposer-errors.ts";
 
 /** A strong read that waits for its index. */
-export interface ReadWaiter {
-  readonly deadlineUs: number;
+export interface ReadWaiter extends CallDeadline {
   /** The local replica has applied the index. The read runs next, but not within this call. */
   onReady(): void;
   onFailed(error: MosaikError): void;
@@ -96,11 +96,11 @@ export class ReadRequests {
   }
 
   /** Called every tick. Ends reads that are past their deadline. */
-  sweep(): void {
+  sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     if (this.#count === 0) return;
     const now = this.#nowUs();
     const keep = (waiter: ReadWaiter): boolean => {
-      if (now < waiter.deadlineUs) return true;
+      if (now < endUsOf(waiter, waitedUntilUs)) return true;
       this.#count--;
       waiter.onFailed(unconfirmed(this.#offline()));
       return false;

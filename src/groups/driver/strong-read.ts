@@ -1,4 +1,5 @@
 import type { MosaikError } from "../../env/index.ts";
+import type { CallDeadline } from "./default-timeout.ts";
 import type { EndCall } from "./group-monitor.ts";
 import type { MayStayUnhandled } from "./pending-call.ts";
 import type { ReadWaiter } from "./read-requests.ts";
@@ -10,6 +11,7 @@ import type { ReadWaiter } from "./read-requests.ts";
 export class StrongRead<T> implements ReadWaiter {
   readonly promise: Promise<T>;
   readonly deadlineUs: number;
+  readonly defaultUs: number | undefined;
   endCall: EndCall | undefined;
   readonly #mayStayUnhandled: MayStayUnhandled;
   readonly #signal: AbortSignal | undefined;
@@ -21,11 +23,12 @@ export class StrongRead<T> implements ReadWaiter {
   /** @param answer - runs the query. It returns a promise if the replica cannot answer yet */
   constructor(
     answer: () => T | Promise<T>,
-    deadlineUs: number,
+    { deadlineUs, defaultUs }: CallDeadline,
     mayStayUnhandled: MayStayUnhandled,
     signal: AbortSignal | undefined,
   ) {
     this.deadlineUs = deadlineUs;
+    this.defaultUs = defaultUs;
     this.#mayStayUnhandled = mayStayUnhandled;
     this.#signal = signal;
     const confirmed = new Promise<void>((resolve, reject) => {

@@ -60,7 +60,9 @@ export type FormationStep =
  *    too, so it waits much longer for each member that has a lower ID or is already bound to an incarnation.
  * 4. A member with a backup to restore forms the group once `expect` members are connected, and `RestoreGate` holds it until they are voters. The others wait
  *    for that member, however long its disk takes. Of several with a backup, the lowest id goes first.
- * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy `require.vote` are eligible.
+ * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy `require.vote` and
+ *    may form the group are eligible.
+ * 6. A member that is still waiting for answers neither forms the group nor is named as an initial member.
  */
 export function decideFormation(view: FormationView): FormationStep {
   const kept = view.others.filter(({ status }) => status.incarnation !== view.discarded);
@@ -70,7 +72,8 @@ export function decideFormation(view: FormationView): FormationStep {
   if (open.length > 1) return { type: "undecided", incarnations: open };
   if (incarnation !== undefined) return { type: "follow", incarnation };
   if (view.expect === undefined || !view.self.status.isEligible || view.isRejected === true) return { type: "wait" };
-  const { isRestoring } = view.self.status;
+  const { isRestoring, isAsking } = view.self.status;
+  if (isAsking === true) return { type: "wait" };
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
   if (view.others.some((other) => restoresBefore(other, view.self))) return { type: "wait" };
@@ -86,11 +89,12 @@ export function decideFormation(view: FormationView): FormationStep {
     const self = memberId(view.self.peer, view.self.status.storeId);
     return { type: "found", voters: [self], afterDelays: isRestoring ? 1 : 1 + CONTENDER_DELAYS * contendersOf(view) };
   }
-  if (free.length < view.expect) return { type: "wait" };
+  const answered = free.filter(({ status }) => status.isAsking !== true);
+  if (answered.length < view.expect) return { type: "wait" };
   // A member with a lower id that has an incarnation already may be about to name this one, so it counts too.
   const eligible = [view.self, ...view.others.filter(({ status }) => status.isEligible)];
   const rank = rankOf(view.self, eligible) + view.awaited.filter((peer) => peer < view.self.peer).length;
-  const initialMembers = free.slice(0, view.expect);
+  const initialMembers = answered.slice(0, view.expect);
   // The member that forms the group must be a voter. If it is not among the lowest IDs, it replaces the last one.
   const voters = initialMembers.includes(view.self) ? initialMembers : [...initialMembers.slice(0, -1), view.self];
   return { type: "found", voters: voters.map(({ peer, status }) => memberId(peer, status.storeId)), afterDelays: rank };

@@ -25,6 +25,7 @@ import {
   seesOtherMembers,
   startsWithState,
 } from "./formation-rules.ts";
+import { FormingWait } from "./forming-wait.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
@@ -45,6 +46,7 @@ export interface GroupFormationOptions {
   readonly context: MemberContext;
   readonly directory: PeerDirectory;
   readonly expect: number | undefined;
+  readonly neverForms: boolean;
   readonly discard: IncarnationId | undefined;
   readonly lost: LostMembers;
   /** An export to form the group from. */
@@ -68,6 +70,7 @@ export class GroupFormation {
   readonly recovery: Recovery;
   readonly merging: Merging;
   readonly restore: Restore;
+  readonly wait: FormingWait;
   readonly #o: GroupFormationOptions;
   readonly #abandonRule: AbandonStoreRule;
   #storage: Storage | undefined;
@@ -75,6 +78,7 @@ export class GroupFormation {
   /** The store is being bound, quarantined or replaced. */
   #isBusy = false;
   #isSucceeding = false;
+  #isLoading = false;
   /** The imported state that the group starts with. */
   #imported: Replica | undefined;
   /** The store is being bound to a restored state, or is bound to it and not loaded yet. */
@@ -93,6 +97,8 @@ export class GroupFormation {
   #declined: readonly IncarnationId[] = [];
   /** A first entry that names this member. It is held until the rules have checked all members, and the admitted ones have responded. */
   #held: Entry | undefined;
+  /** The last incarnation that named this member while it was waiting for answers. A leader before 0.5.0 may open it without this member. */
+  #hasty: IncarnationId | undefined;
   /** The incarnations of the last warning that the bootstrap addresses lead to two groups. */
   #undecided = "";
   /** Since when a single-member leader has seen free members and no other incarnation. */
@@ -103,6 +109,7 @@ export class GroupFormation {
     const { context, expect } = options;
     // An export passed by the application takes precedence over backups.
     this.restore = new Restore(context, options.source === undefined ? options.backups : undefined);
+    this.wait = new FormingWait(context, options.directory, () => this.evaluate());
     this.merging = new Merging({
       context,
       directory: options.directory,
@@ -155,6 +162,11 @@ export class GroupFormation {
     return this.#isFormingAlone && !this.#o.context.diskSpace.isFull;
   }
 
+  /** The log of a bound store is being read. The member would look free, so it must not answer other members yet. */
+  get isLoading(): boolean {
+    return this.#isLoading;
+  }
+
   /** The store is being replaced. Until the new one is open, it is unknown whether this member is a voter. */
   get isSucceeding(): boolean {
     return this.#isSucceeding;
@@ -175,8 +187,10 @@ export class GroupFormation {
     if (this.#isBindingRestored && (await this.#discoverPreferredGroup(storage)))
       return this.#startWithEmptyStore(storage);
     // The store counts only once its log is read. Before that it would look free, and its vote would be forgotten.
+    this.#isLoading = !this.#isBindingRestored;
     const stored = await loadStore(storage, this.#o.context);
     if (this.restore.isWaiting) await this.#handleLeftoverBackup(storage, stored);
+    this.#isLoading = false;
     this.#storage = storage;
     this.#startRaftNode(storage.incarnation, stored);
   }
@@ -228,6 +242,8 @@ export class GroupFormation {
   evaluate(): void {
     if (this.#storage === undefined || this.#isBusy || this.#o.context.scope.isClosed) return;
     this.merging.update();
+    if (this.#raftNode === undefined) this.#refreshWait();
+    if (this.#isBusy) return;
     if (this.#imported !== undefined && this.#stopIfVoteDenied()) return;
     const offered = this.#held;
     this.#held = undefined;
@@ -235,6 +251,12 @@ export class GroupFormation {
     if (this.#isBusy) return;
     if (this.#raftNode !== undefined) this.#abandonIfLost(this.#raftNode);
     else this.#runStep(this.#decideNextStep());
+  }
+
+  #refreshWait(): void {
+    const wasAsking = this.wait.silent.length > 0;
+    this.wait.refresh();
+    if (wasAsking !== this.wait.silent.length > 0) this.#o.context.onChange();
   }
 
   /** Stops a member that should form the group from an export but may not vote. @returns true if it stopped */
@@ -277,15 +299,17 @@ export class GroupFormation {
     const { incarnation, voters } = decodeGenesis(entry.data);
     const storage = this.#storage;
     if (storage === undefined || this.#raftNode !== undefined || this.#o.expect === undefined) return;
-    if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId))) return;
+    if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId)) || this.#o.neverForms) return;
     const { roles, bonds } = this.#o.context;
     const verdicts = voters.map((voter) => roles.verdictOf("vote", peerOf(voter)).type);
     this.#held = undefined;
     // The sender may not know of the member that rejected this one, which may be serving the group.
     const apart = bonds.keptApart.map(({ why, isStray }) => (isStray === true ? "stray" : why));
     if (verdicts.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
-    // A member that was admitted while the entry was held may be serving the group. A new entry does not wait for dials, because others would form a rival.
-    const mayBeServed = wasHeld && (bonds.awaited.length > 0 || this.#decideNextStep().type === "follow");
+    // The sender may have asked other addresses than this member, or none. A member that was admitted while the entry was held may serve the group too.
+    if (this.wait.silent.length > 0) this.#hasty = incarnation;
+    const seesGroup = ["follow", "undecided"].includes(this.#decideNextStep().type);
+    const mayBeServed = seesGroup || this.wait.silent.length > 0 || (wasHeld && bonds.awaited.length > 0);
     if (verdicts.includes("undecided") || apart.length > 0 || mayBeServed) this.#held = entry;
     if (this.#held !== undefined) return;
     if (this.isRestoring) {
@@ -366,7 +390,9 @@ export class GroupFormation {
   }
 
   #decideNextStep(): FormationStep {
-    return decideFormation(this.#formationView());
+    const step = decideFormation(this.#formationView());
+    const isHasty = step.type === "follow" && step.incarnation === this.#hasty && this.wait.silent.length > 0;
+    return isHasty ? { type: "wait" } : step;
   }
 
   #formationView(): FormationView {
@@ -380,7 +406,7 @@ export class GroupFormation {
       isRejected: awaited.length > 0,
       isDiscoveryComplete: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
-      discarded: this.#o.discard,
+      discarded: this.#o.discard ?? this.#hasty,
       extinct: this.#extinct,
       declined: this.#declined,
     };
@@ -474,6 +500,7 @@ export class GroupFormation {
   async #mayFormFromBackup(replica: Replica): Promise<boolean> {
     if (this.#imported === undefined && !(await this.restore.isCurrent(replica))) return false;
     // Nodes that start meanwhile are no reason to write all of it again.
+    this.#refreshWait();
     return decideFormation({ ...this.#formationView(), isDiscoveryComplete: true }).type === "found";
   }
 
@@ -512,6 +539,8 @@ export class GroupFormation {
     const storage = this.#storage;
     if (storage === undefined || this.#o.context.scope.isClosed) return;
     this.#abandonRule.begin();
+    this.wait.end();
+    this.#hasty = undefined;
     this.#formationSinceUs = undefined;
     this.#followingSinceUs = undefined;
     this.#othersSinceUs = undefined;
@@ -640,12 +669,11 @@ export class GroupFormation {
     return this.#o.context.bonds.all.map(({ peer, status }) => this.#withEligibility({ peer, status }));
   }
 
-  /** A member that may not vote is not eligible to form the group. */
+  /** A member that may not vote is not eligible to form the group, and neither is a free one whose options forbid it. */
   #withEligibility(seen: Seen): Seen {
     const { peer, status } = seen;
-    return !status.isEligible || this.#o.context.roles.mayVote(seen)
-      ? seen
-      : { peer, status: { ...status, isEligible: false } };
+    const mayForm = this.#o.context.roles.mayVote(seen) && !(status.neverForms === true && status.role === "free");
+    return !status.isEligible || mayForm ? seen : { peer, status: { ...status, isEligible: false } };
   }
 
   #nowUs(): number {

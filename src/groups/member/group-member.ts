@@ -293,6 +293,8 @@ export class GroupMember implements OwningMember {
       isClosing,
       work: this.closeProtocol.work,
       expect: this.#o.expect ?? 0,
+      neverForms: this.#o.neverForms,
+      isAsking: this.formation.wait.silent.length > 0,
       ...statusOfRaftNode(this.#raftNode),
       ...(this.formation.isBindingRestored ? { isOpen: true } : {}),
       ...(this.formation.isFormingAlone ? { leader: this.#o.selfId } : {}),
@@ -381,7 +383,8 @@ export class GroupMember implements OwningMember {
       isResting: () => this.#ticker.isResting,
       mayHaveFormed: () => this.#storage === undefined || this.#storage.incarnation !== undefined,
       status: () => this.status(),
-      openings: () => (this.#storage === undefined ? NO_STORE_HISTORY : storeHistoryOf(this.#storage)),
+      openings: () =>
+        this.#storage === undefined || this.formation.isLoading ? NO_STORE_HISTORY : storeHistoryOf(this.#storage),
       refusalOf: (peer, version) => this.compatibility.refusalOf(peer, version),
       handlers: {
         onOpen: (bond) => this.#update(() => this.#onBondUp(bond)),
@@ -655,8 +658,9 @@ export class GroupMember implements OwningMember {
     this.#ticks += count;
     this.#raftNode?.runDuties(count, seenCount);
     this.leaveProtocol.tick();
-    this.proposer.sweep();
-    this.reads.sweep();
+    const { waitedUntilUs } = this.formation.wait;
+    this.proposer.sweep(waitedUntilUs);
+    this.reads.sweep(waitedUntilUs);
     this.#resendPendingCalls();
     // A member that sleeps for a second may wake a little early.
     if (this.#ticks < TICKS_PER_SECOND && count < TICKS_PER_SECOND / 2) return;
@@ -730,6 +734,7 @@ export class GroupMember implements OwningMember {
 
   #onEnd(cause: MosaikError | undefined): void {
     this.roles.close();
+    this.formation.wait.end();
     this.spreading.close();
     this.#o.problems.forget();
     if (cause !== undefined) {

@@ -12,6 +12,7 @@ import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
+import { awaitsAnswersText, neverFormsText, noAnswerFrom } from "./forming-texts.ts";
 import { LastVoters } from "./last-voters.ts";
 import {
   heldByObserver,
@@ -37,7 +38,7 @@ const VOTE_QUIET_MS = 60_000;
 export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
-  readonly formation: Pick<GroupFormation, "restore">;
+  readonly formation: Pick<GroupFormation, "restore" | "wait">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
   /** Other incarnations of this group that serve too. */
@@ -103,6 +104,8 @@ export class Health {
     if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuckText };
     const withoutCandidate = this.#noCandidateAdvice;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
+    const forming = this.#o.member.raftNode === undefined ? this.#formingWaitReason : undefined;
+    if (forming !== undefined) return forming;
     const restoring = this.#o.member.raftNode === undefined ? this.#restoreWaitReason : this.#voterWaitReason;
     if (restoring !== undefined) return restoring;
     // Do not advise a member that is denied access to recover the group.
@@ -110,12 +113,22 @@ export class Health {
     if (barrier !== undefined) return { code: "waiting", text: barrier };
     if (this.#isHeldByObserver) return heldByObserver(group);
     const eligible = this.#o.bonds.all.filter(({ status }) => status.isEligible);
-    const members = eligible.filter((bond) => roles.mayVote(bond)).length;
+    const members = eligible.filter((bond) => roles.mayVote(bond) && bond.status.neverForms !== true).length;
     const known = directory.inGroup(groupId).length - (eligible.length - members);
     const isCounted = this.#o.member.raftNode !== undefined && !isObserver;
     const voters = isCounted ? this.#awaitedVoters : undefined;
     const { isUnfit } = this.#o.member.status();
-    return whyOffline({ group, expect, voters, members, known, isUnfit, isSearching: !directory.isBootstrapped });
+    const reason = whyOffline({
+      group,
+      expect,
+      voters,
+      members,
+      known,
+      isUnfit,
+      isSearching: !directory.isBootstrapped,
+    });
+    const { silent } = this.#o.formation.wait;
+    return silent.length === 0 ? reason : { ...reason, text: `${reason.text}. ${noAnswerFrom(silent)}` };
   }
 
   /** The reason why an online member is not ready. */
@@ -204,6 +217,22 @@ export class Health {
     events?.add({ type: "leader", group, leader, term });
     const who = leader === selfId ? "this node" : this.#peerDisplayName(leader);
     logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
+  }
+
+  /** The reason why a free member does not form the group, if that is not a lack of members, a rule or a backup that was refused. */
+  get #formingWaitReason(): OfflineReason | undefined {
+    const { group, expect, neverForms, formation, bonds, roles } = this.#o;
+    if (expect === undefined || this.#roleProblems.barrier !== undefined) return undefined;
+    if (formation.restore.reason?.isRefused === true) return undefined;
+    const { silent } = formation.wait;
+    if (neverForms) return { code: "waiting", text: neverFormsText(group, silent, formation.restore.isWaiting) };
+    const others = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.neverForms !== true);
+    const asking = others
+      .filter(({ status }) => status.isAsking === true)
+      .map(({ peer }) => this.#peerDisplayName(peer));
+    if (others.length + 1 < expect || (silent.length === 0 && others.length + 1 - asking.length >= expect))
+      return undefined;
+    return { code: "waiting", text: awaitsAnswersText(group, silent, asking) };
   }
 
   /** The reason to wait if this or another member has a backup to restore. */

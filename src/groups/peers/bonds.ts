@@ -41,12 +41,20 @@ const RETRIES_OPENING_MAX = 20;
 const FAILURES_OPENING_MAX = 10;
 /** If a member has not evaluated `require` for this node yet, it is redialled this many times, with the usual back-off, before the dial counts as failed. */
 const RETRIES_EVALUATING_MAX = 5;
-/** A member that may still be connecting to its relays is dialed more often, because group formation waits for it. */
-const RETRY_RELAYED_MS = { firstMs: 100, maxMs: 1_000 };
+/** A member that group formation waits for is dialed more often. */
+const RETRY_AWAITED_MS = { firstMs: 100, maxMs: 1_000 };
 /** A member whose NAT has silently dropped its connections needs this long to notice, and to return to its relay. */
 const RELAY_RETURN_MS = LIMITS.keepAliveTimeoutMs + RELAY_WAIT_MS;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
+
+/** Rejections that reveal nothing about the member's group. */
+const NO_ANSWERS: readonly number[] = [
+  CLOSE.groupAlreadyBonded,
+  CLOSE.overloaded,
+  CLOSE.handshakeTimeout,
+  CLOSE.unknownPeer,
+];
 
 const CROWDED: BondRefusal = {
   refuse: CLOSE.groupCrowded,
@@ -63,6 +71,8 @@ interface DialState {
   controller: AbortController | undefined;
   /** A dial was answered, rejected or failed since the peer's entry last changed. */
   wasTried: boolean;
+  /** The last dial or hello showed that the peer has exited, or will not connect to this member. */
+  isAnswered?: boolean;
   /** When the first dial started, once this node knew of relays. */
   firstUs?: number;
   /** The peer has named a relay, and this node has not reached it directly. It stays set, because the peer names none while it reconnects. */
@@ -132,6 +142,8 @@ export class Bonds {
   /** The id under which observers of this group advertise themselves. */
   readonly #observers: UniqueId;
   #sorted: readonly Bond[] | undefined;
+  /** The number of `hurry` calls that have not ended. */
+  #hurries = 0;
   #isClosed = false;
 
   constructor(options: BondsOptions) {
@@ -170,6 +182,18 @@ export class Bonds {
       attempt?.wasTried !== true || this.#awaitsRelay(attempt);
     const untried = ids.filter((id) => !this.#bonds.has(id) && isPending(this.#attempts.get(id)));
     return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
+  }
+
+  /** True if an advertised member is not connected, and nothing shows that it has exited. `keptApart` has those that a rule excludes. */
+  isSilent(peer: PeerId): boolean {
+    return !this.#bonds.has(peer) && this.#isAdmitted(peer) && this.#attempts.get(peer)?.isAnswered !== true;
+  }
+
+  /** Dials silent members immediately, and then without the usual back-off, until the returned function is called. */
+  hurry(): () => void {
+    this.#hurries++;
+    for (const peer of [...this.#attempts.keys()]) if (this.isSilent(peer)) this.#scheduleDial(peer, true);
+    return () => void this.#hurries--;
   }
 
   /** Members that may be serving the group, but that a `require` rule or a different state machine separates from this node. The most certain reasons come first. */
@@ -259,7 +283,7 @@ export class Bonds {
       // Dialling this peer would fail for the same reason, so group formation need not wait for that. However, its store may still open, and a hello proves
       // only one of its secrets.
       const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
-      if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
+      if (attempt !== undefined && !isTemporary) Object.assign(attempt, { wasTried: true, isAnswered: true });
       const isBlocking = refusal.refuse === CLOSE.groupNotAllowed || isMachineRefusal(refusal.refuse, refusal.reason);
       const isStray = isBlocking && !this.#o.mayHaveFormed();
       return isStray ? { ...refusal, reason: refusal.reason + NO_GROUP_YET } : refusal;
@@ -373,6 +397,7 @@ export class Bonds {
     } else if (atOnce && attempt.controller === undefined && attempt.failures + attempt.absences > 0) {
       attempt.failures = 0;
       attempt.absences = 0;
+      attempt.isAnswered = false;
       this.#setDialTimer(peer, attempt, this.#headStartMs(peer));
     }
   }
@@ -481,9 +506,11 @@ export class Bonds {
     // A member whose dial crossed ours, or whose store is opening, may have the group, so group formation keeps waiting.
     const isOpening = error instanceof LinkRefused && error.close.reason === STORE_OPENING;
     attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded && !(isOpening && attempt.failures <= FAILURES_OPENING_MAX);
+    attempt.isAnswered = code === undefined ? isProofOfEnd(error) : !isOpening && !NO_ANSWERS.includes(code);
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
+    const isAwaited = this.#awaitsRelay(attempt) || (this.#hurries > 0 && !attempt.isAnswered);
     if (this.#observerPeers !== undefined) this.#abandonPeer(peer, error, this.#observerPeers);
-    else this.#backOff(peer, attempt, attempt.failures, this.#awaitsRelay(attempt) ? RETRY_RELAYED_MS : RETRY_MS);
+    else this.#backOff(peer, attempt, attempt.failures, isAwaited ? RETRY_AWAITED_MS : RETRY_MS);
     this.#o.handlers.onAttempted(peer, error);
   }
 

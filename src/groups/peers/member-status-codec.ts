@@ -73,6 +73,10 @@ export interface MemberStatus {
   readonly expect?: number;
   /** The highest `expect` that a voter has reported to it. A leader that has just started learns that of missing voters this way. */
   readonly votersExpect?: number;
+  /** Its `formation` option keeps it from being an initial member. Versions before 0.5.0 do not report this. */
+  readonly neverForms?: boolean;
+  /** It is free, and waits for addresses or members that have not answered. Versions before 0.5.0 do not wait. */
+  readonly isAsking?: boolean;
 }
 
 /** `running`: the node has workers, servers or locks. `draining`: it, a worker or a server is closing, and has not recorded its work yet. */
@@ -104,6 +108,8 @@ const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32, takesTurns: 64, w
 const RULES = { shift: 2, mask: 7 } as const;
 /** The third byte of flags. */
 const CLOSE_FLAG = { closing: 1, running: 2, draining: 4 } as const;
+/** More flags of that byte. With `fit`, the flag `unfit` is set only so that earlier versions do not name the member as an initial one. */
+const FORMING_FLAG = { neverForms: 8, asking: 16, fit: 32 } as const;
 
 /** True unless the member is leaving or closing. */
 export function isStaying({ isLeaving, isClosing }: MemberStatus): boolean {
@@ -134,6 +140,7 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.isWritingSnapshot === b.isWritingSnapshot &&
     a.isClosing === b.isClosing &&
     a.work === b.work &&
+    a.isAsking === b.isAsking &&
     a.votersExpect === b.votersExpect &&
     a.reachesVoters === b.reachesVoters
   );
@@ -170,15 +177,20 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
   writeLogPosition(writer, status.last);
   writeOrigins(writer, status.origins);
   writer.varint(status.distance);
+  const posesAsUnfit = status.neverForms === true && status.role === "free" && !status.isUnfit;
   const moreFlags =
     (status.isRestoring ? MORE_FLAG.restoring : 0) |
-    (status.isUnfit ? MORE_FLAG.unfit : 0) |
+    (status.isUnfit || posesAsUnfit ? MORE_FLAG.unfit : 0) |
     (status.isWritingSnapshot === undefined ? 0 : MORE_FLAG.takesTurns) |
     (status.isWritingSnapshot === true ? MORE_FLAG.writingSnapshot : 0);
   writer.u8(moreFlags | (status.rules << RULES.shift) | (status.reachesVoters ? MORE_FLAG.reachesVoters : 0));
   if (status.isClosing === undefined) return;
   const { isClosing, work = "none", expect = 0, votersExpect = 0 } = status;
-  writer.u8((isClosing ? CLOSE_FLAG.closing : 0) | (work === "none" ? 0 : CLOSE_FLAG[work]));
+  const formingFlags =
+    (status.neverForms === true ? FORMING_FLAG.neverForms : 0) |
+    (status.isAsking === true ? FORMING_FLAG.asking : 0) |
+    (posesAsUnfit ? FORMING_FLAG.fit : 0);
+  writer.u8(formingFlags | (isClosing ? CLOSE_FLAG.closing : 0) | (work === "none" ? 0 : CLOSE_FLAG[work]));
   writer.u8(expect).u8(votersExpect);
 }
 
@@ -234,10 +246,13 @@ export function readStatus(reader: ByteReader): MemberStatus {
   };
 }
 
-function readCloseFields(reader: ByteReader): Pick<MemberStatus, "isClosing" | "work" | "expect" | "votersExpect"> {
+function readCloseFields(reader: ByteReader): Partial<MemberStatus> {
   const flags = reader.u8();
   const running = (flags & CLOSE_FLAG.running) !== 0 ? "running" : "none";
   return {
+    ...((flags & FORMING_FLAG.neverForms) !== 0 && { neverForms: true }),
+    ...((flags & FORMING_FLAG.asking) !== 0 && { isAsking: true }),
+    ...((flags & FORMING_FLAG.fit) !== 0 && { isUnfit: false }),
     isClosing: (flags & CLOSE_FLAG.closing) !== 0,
     work: (flags & CLOSE_FLAG.draining) !== 0 ? "draining" : running,
     expect: reader.u8(),

@@ -1,0 +1,45 @@
+// Decides which bootstrap addresses have answered a node that wants to form a group. Silence is no answer.
+import type { PeerId } from "../../identity/index.ts";
+import { type Address, DialError, isLoopbackAddress, isProofOfEnd } from "../../transport/index.ts";
+import { CLOSE } from "../../wire/index.ts";
+import type { Absence, BootstrapItem, BootstrapSource } from "./bootstrap-items.ts";
+import { isRefusedWith } from "./retry-after-rejection.ts";
+
+/** Nothing can listen at a loopback address that fails like this, such as `::1` on a host without IPv6. */
+const UNUSABLE = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
+
+export interface AnswerView {
+  /** Lookups and failed dials count only if they ended at this time or later. */
+  readonly sinceMs: number;
+  readonly hasRelays: boolean;
+  readonly hasEntry: (id: PeerId) => boolean;
+  /** The peer whose entry lists an address. */
+  readonly ownerOf: (address: Address) => PeerId | undefined;
+}
+
+/** What a failed dial shows about the peers at an address. Undefined if it shows nothing. */
+export function absenceOf(cause: unknown, address: Address, atMs: number): Absence | undefined {
+  if (isRefusedWith(cause, CLOSE.differentNetwork)) return { atMs, isRefusal: false };
+  const code = cause instanceof DialError && (cause.cause as { code?: string } | undefined)?.code;
+  const isUnusable = isLoopbackAddress(address) && UNUSABLE.includes(code || "");
+  return isUnusable || isProofOfEnd(cause) ? { atMs, isRefusal: true } : undefined;
+}
+
+/** The addresses of an item that have not answered, or the item itself while its addresses are unknown. */
+export function silentAddressesOf(bootstrap: BootstrapItem, view: AnswerView): readonly string[] {
+  const { rendezvous, failures, lookedUpMs, text } = bootstrap;
+  if (rendezvous === undefined && (failures > 0 || lookedUpMs < view.sinceMs)) return [text];
+  const sources = [...bootstrap.sources.values()];
+  return sources.filter((source) => !hasAnswered(source, view)).map(({ address }) => address);
+}
+
+/** A peer's entry answers for all its addresses, because it shows whether the peer is in the group. */
+function hasAnswered({ address, id, peer, isSelf, absence }: BootstrapSource, view: AnswerView): boolean {
+  const isLoopback = isLoopbackAddress(address);
+  const isKnown = (one: PeerId | undefined): boolean => one !== undefined && view.hasEntry(one);
+  // A loopback address in the entry of another peer means that peer's host.
+  if (isSelf || isKnown(id ?? peer) || (id === undefined && !isLoopback && isKnown(view.ownerOf(address)))) return true;
+  if (absence === undefined || absence.atMs < view.sinceMs) return false;
+  // Behind NAT, a private address may lead to a different host than the one that is meant. `Routes` checks that for dials with an id.
+  return !absence.isRefusal || !view.hasRelays || isLoopback || (id ?? peer) !== undefined;
+}

@@ -1,0 +1,89 @@
+import type { PeerDirectory } from "../../discovery/index.ts";
+import { LIMITS, type Timer } from "../../env/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { Inquiry } from "./inquiry.ts";
+
+/** A member's calls wait for the answers that other members are waiting for, but not for an endless series of new members. */
+const OTHERS_MS_MAX = 2 * LIMITS.formingSilenceMsMax;
+
+/**
+ * Keeps a member with a free store from forming the group while an address or a member has not answered, because that one may serve the group. Each
+ * gets `LIMITS.formingSilenceMs`, and all together `LIMITS.formingSilenceMsMax`.
+ */
+export class FormingWait {
+  readonly #context: MemberContext;
+  readonly #directory: PeerDirectory;
+  readonly #onChange: () => void;
+  #inquiry: Inquiry | undefined;
+  /** When the store became free. Undefined while it is not. */
+  #sinceUs: number | undefined;
+  /** When the wait for each address or member ends. */
+  readonly #endsUs = new Map<string, number>();
+  #silent: readonly string[] = [];
+  #isWaiting = false;
+  #waitedUntilUs = Number.NEGATIVE_INFINITY;
+  #timer: Timer | undefined;
+
+  /** @param onChange - called when `refresh` is due */
+  constructor(context: MemberContext, directory: PeerDirectory, onChange: () => void) {
+    this.#context = context;
+    this.#directory = directory;
+    this.#onChange = onChange;
+  }
+
+  /** The addresses and members that this member is waiting for, as of the last `refresh`. */
+  get silent(): readonly string[] {
+    return this.#silent;
+  }
+
+  /** The last moment at which silence delayed the group, here or on a connected member. Default timeouts run only from then on. */
+  get waitedUntilUs(): number {
+    return this.#isWaiting ? this.#nowUs : this.#waitedUntilUs;
+  }
+
+  /** Starts or continues the wait. Called whenever something has changed while the store is free. */
+  refresh(): void {
+    const { bonds, isObserver, scope } = this.#context;
+    const nowUs = this.#nowUs;
+    if (this.#sinceUs === undefined && !isObserver)
+      this.#inquiry = new Inquiry(this.#context, this.#directory, this.#onChange);
+    this.#sinceUs ??= nowUs;
+    const lastUs = this.#sinceUs + LIMITS.formingSilenceMsMax * 1_000;
+    if (nowUs >= lastUs) this.#endInquiry();
+    const endOf = (who: string): number => {
+      const endUs = this.#endsUs.get(who) ?? Math.min(lastUs, nowUs + LIMITS.formingSilenceMs * 1_000);
+      this.#endsUs.set(who, endUs);
+      return endUs;
+    };
+    this.#silent = this.#inquiry?.silent.filter((who) => nowUs < endOf(who)) ?? [];
+    this.#timer?.cancel();
+    if (this.#silent.length > 0)
+      this.#timer = scope.after(Math.ceil((Math.max(...this.#silent.map(endOf)) - nowUs) / 1_000), this.#onChange);
+    const isAnotherAsking = bonds.all.some(({ status }) => status.isAsking === true);
+    this.#setWaiting(this.#silent.length > 0 || (isAnotherAsking && nowUs - this.#sinceUs < OTHERS_MS_MAX * 1_000));
+  }
+
+  /** The store is no longer free, or the member has closed. */
+  end(): void {
+    this.#endInquiry();
+    this.#timer?.cancel();
+    this.#sinceUs = undefined;
+    this.#silent = [];
+    this.#setWaiting(false);
+  }
+
+  #endInquiry(): void {
+    this.#inquiry?.end();
+    this.#inquiry = undefined;
+    this.#endsUs.clear();
+  }
+
+  #setWaiting(isWaiting: boolean): void {
+    this.#waitedUntilUs = this.waitedUntilUs;
+    this.#isWaiting = isWaiting;
+  }
+
+  get #nowUs(): number {
+    return this.#context.env.clock.monotonicUs();
+  }
+}

@@ -1,0 +1,41 @@
+import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+
+/**
+ * Asks everyone who might serve the group: each bootstrap address, and each peer that advertises the group. Until `end`, those that have not answered
+ * are dialed again without the usual back-off.
+ */
+export class Inquiry {
+  readonly #context: Pick<MemberContext, "bonds" | "groupId">;
+  readonly #directory: PeerDirectory;
+  readonly #addresses: ReturnType<PeerDirectory["askBootstrap"]>;
+  readonly #endHurry: () => void;
+  /** The names of members that have not answered. Discovery drops an unresponsive peer, which is no answer either. */
+  readonly #members = new Map<PeerId, string>();
+
+  /** @param onChange - called when an address has answered. The member already learns of changes to entries and connections */
+  constructor(context: Pick<MemberContext, "bonds" | "groupId">, directory: PeerDirectory, onChange: () => void) {
+    this.#context = context;
+    this.#directory = directory;
+    this.#addresses = directory.askBootstrap(onChange);
+    this.#endHurry = context.bonds.hurry();
+  }
+
+  /** The addresses and members that have not answered, as messages name them. */
+  get silent(): readonly string[] {
+    const { bonds, groupId } = this.#context;
+    const directory = this.#directory;
+    for (const peer of this.#members.keys())
+      if (directory.get(peer) !== undefined || directory.hasDeparted(peer) || bonds.get(peer) !== undefined)
+        this.#members.delete(peer);
+    for (const entry of directory.inGroup(groupId))
+      if (bonds.isSilent(entry.id)) this.#members.set(entry.id, describePeer(entry.id, entry));
+    return [...this.#addresses.silent(), ...this.#members.values()];
+  }
+
+  end(): void {
+    this.#addresses.end();
+    this.#endHurry();
+  }
+}
