@@ -12,6 +12,7 @@ export type ProblemCode =
   | "unfit-voter"
   | "not-enforced"
   | "rival"
+  | "outranked"
   | "replicas-differ"
   | "command-in-doubt"
   | "batch-failing"

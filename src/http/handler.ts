@@ -35,7 +35,8 @@ const PROMETHEUS_TEXT = "text/plain; version=0.0.4; charset=utf-8";
  *   quorum, a full disk or a slow start still counts as alive, because a restart would not help.
  *
  * - `/readyz`: 200 from the moment all groups and streams are ready until `close` is called. A group that goes offline
- *   or is opened later has no effect, because all nodes would be taken out of service at the same time.
+ *   or is opened later has no effect, because all nodes would be taken out of service at the same time. It fails again
+ *   only during the problem `outranked`, when other nodes have the group's data.
  *
  * - `/readyz?group=orders`: also requires `orders` to be online. Use it if your service cannot work without that group.
  *

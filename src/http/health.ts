@@ -42,8 +42,11 @@ export class NetworkHealth {
 
   /** The reasons why this node is not ready. @param wanted - groups that have to be online now */
   obstacles(wanted: readonly string[]): readonly string[] {
-    const { closing, groups } = this.#network.status();
+    const { closing, groups, problems } = this.#network.status();
     if (closing) return ["the network is closing"];
+    // Unlike an outage, this leaves other nodes in service: those that have the data.
+    const outranked = problems.filter(({ code }) => code === "outranked");
+    if (outranked.length > 0) return outranked.map(({ group }) => `group ${group} has its data on other nodes`);
     this.#trackReadiness();
     const wasReady = this.#wasReady;
     const isObstacle = ({ name, state }: GroupStatus): boolean =>

@@ -58,6 +58,14 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
       "the second group with the same name is no longer reachable",
     ],
   },
+  outranked: {
+    severity: "problem",
+    shared: "never",
+    timeline: () => [
+      "the node stopped being ready, because a different incarnation has the data",
+      "no other incarnation keeps the node from being ready",
+    ],
+  },
   "replicas-differ": {
     severity: "problem",
     shared: "always",

@@ -75,6 +75,8 @@ export interface MemberContext {
   readonly isObserver: boolean;
   /** This member is about to leave the group. */
   isLeaving(): boolean;
+  /** This member sees a successor that covers its commands, so it neither campaigns nor votes. */
+  abstains(): boolean;
   /** The store outlives the process. */
   readonly isDurable: boolean;
   /** `draining`: this member is closing, and its node may still have work to record. */

@@ -8,6 +8,7 @@ import {
   haveOthersLeft,
   isGone,
   isOvertaken,
+  openOnes,
   type Seen,
   servingRival,
   shouldSetAside,
@@ -15,7 +16,7 @@ import {
 } from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
-import { isSucceeded } from "./successor-rule.ts";
+import { successorsOf } from "./successors.ts";
 
 /** An incarnation is abandoned after this time if it does not open, has no leader, or was recovered elsewhere. */
 const ABANDON_AFTER_MS = 10_000;
@@ -83,7 +84,8 @@ export class AbandonStoreRule {
 
   /** The reason to quarantine the store, if any. */
   verdictOn(raftNode: RaftNode): string | undefined {
-    if (this.#hasSuccessor(raftNode)) return "the group was recovered from a log that has all of this store's entries";
+    if (this.#successorOf(raftNode) !== undefined)
+      return "the group was recovered from a log that has all of this store's commands";
     if (this.isExtinct(raftNode))
       return "all of its voters were in-memory and have exited, so the group restarts empty";
     if (this.#isPermanentlyLeaderless(raftNode))
@@ -102,14 +104,17 @@ export class AbandonStoreRule {
 
   /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */
   nextOf(raftNode: RaftNode): IncarnationId | undefined {
-    return this.#incarnationOfInitialMember(raftNode) ?? this.#servingRivalOf(raftNode);
+    return this.#successorOf(raftNode) ?? this.#incarnationOfInitialMember(raftNode) ?? this.#servingRivalOf(raftNode);
   }
 
-  /** True if the group was recovered from a log that contains all of this one. Missing voters may still return, so this takes some time. */
-  #hasSuccessor(raftNode: RaftNode): boolean {
-    if (raftNode.seesQuorum || !this.isLeaderlessForLong) return false;
-    const own = this.#o.self().status;
-    return this.#o.others().some(({ status }) => status.isOpen && isSucceeded(own, status));
+  /**
+   * The recovered incarnation to which this member yields now. A leader stops in the same event-loop tick as this check, so it accepts no command in
+   * between. Any other member first waits for a leader, whose log may have more commands.
+   */
+  #successorOf(raftNode: RaftNode): IncarnationId | undefined {
+    if (!raftNode.isLeader && !this.isLeaderlessForLong) return undefined;
+    const successors = successorsOf(raftNode, this.#o.context.bonds.all);
+    return successors.length === 0 ? undefined : openOnes(successors, [], this.#o.directory.bootstrapPeers)[0];
   }
 
   /**

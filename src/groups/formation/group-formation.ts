@@ -31,6 +31,7 @@ import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
 import { logRecovered, type NewIncarnation, Recovery, reportProbe } from "./recovery.ts";
 import { Restore } from "./restore.ts";
+import { Seniority } from "./seniority.ts";
 import { isImported, readImport, snapshotRefused, writeImport } from "./state-export.ts";
 
 /** How long a member waits for each member with a lower ID before forming the group. With `expect: 1`, it waits once. */
@@ -69,6 +70,7 @@ export interface GroupFormationOptions {
 export class GroupFormation {
   readonly recovery: Recovery;
   readonly merging: Merging;
+  readonly seniority: Seniority;
   readonly restore: Restore;
   readonly wait: FormingWait;
   readonly #o: GroupFormationOptions;
@@ -110,11 +112,13 @@ export class GroupFormation {
     // An export passed by the application takes precedence over backups.
     this.restore = new Restore(context, options.source === undefined ? options.backups : undefined);
     this.wait = new FormingWait(context, options.directory, () => this.evaluate());
+    this.seniority = new Seniority(context, options.directory);
     this.merging = new Merging({
       context,
       directory: options.directory,
       discard: options.discard,
       raftNode: () => (this.#isBusy ? undefined : this.#raftNode),
+      senior: () => this.seniority.outrankedBy,
       onTaken: (raftNode, by) =>
         this.#quarantineStore(raftNode, "it was empty, and its group merged into another incarnation", by),
     });
@@ -278,6 +282,7 @@ export class GroupFormation {
 
   onBondChange(bond: Bond): void {
     this.merging.record(bond);
+    this.seniority.record(bond);
     const raftNode = this.#raftNode;
     if (raftNode?.role === "voter" && !raftNode.replica.isOpen) {
       const genesis = raftNode.driver.raft.entry(1);

@@ -7,8 +7,10 @@ import { startOf } from "../log/start-positions.ts";
 import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
+import type { GaveWay } from "../peers/standing-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { openOnes, type Seen } from "./formation-rules.ts";
+import { mayFollow, mayGiveWay } from "./give-way-rule.ts";
 import { decideMerge, type LeaderPromises, outranks } from "./merge-rule.ts";
 import { mayRaiseTerms } from "./new-incarnation.ts";
 
@@ -40,6 +42,8 @@ export interface MergingOptions {
   readonly discard: IncarnationId | undefined;
   /** Undefined if there is none, or if it is about to end. */
   readonly raftNode: () => RaftNode | undefined;
+  /** The older incarnation that outranks this member's. */
+  readonly senior: () => IncarnationId | undefined;
   /** Another leader has taken over this one's guarantees, and this member must follow it. */
   readonly onTaken: (raftNode: RaftNode, by: IncarnationId) => void;
 }
@@ -54,8 +58,8 @@ interface Asked {
 }
 
 /**
- * Merges single-voter groups that formed before they could reach each other. The leader that must yield sends a
- * request, and acknowledges nothing until the response. The other leader decides (`decideMerge`).
+ * Merges groups that formed before they could reach each other. An unused single-voter group may yield, and so may a young one without commands
+ * (`mayGiveWay`). Its leader sends a request, and acknowledges nothing until the response. The other leader decides (`decideMerge`).
  */
 export class Merging {
   readonly #o: MergingOptions;
@@ -69,9 +73,15 @@ export class Merging {
   #timer: Timer | undefined;
   /** A 0.1.0 member followed this incarnation. It could not follow a merge. */
   #bound: RaftNode | undefined;
+  #gaveWay: GaveWay | undefined;
 
   constructor(options: MergingOptions) {
     this.#o = options;
+  }
+
+  /** The decision that the other members of this one's previous incarnation should follow. */
+  get gaveWay(): GaveWay | undefined {
+    return this.#gaveWay;
   }
 
   /** Notes the status of a member. */
@@ -84,6 +94,7 @@ export class Merging {
 
   /** Called when anything changed that the rule depends on. */
   update(): void {
+    this.#followDecision();
     if (!this.#hasOthers) return;
     this.#refreshIncarnations();
     const raftNode = this.#o.raftNode();
@@ -109,11 +120,16 @@ export class Merging {
   }
 
   /** True if the two open incarnations may still merge. Until then they are not rivals. */
-  isDue({ peer, status: { incarnation, position, role, leader, isServing } }: Seen): boolean {
+  isDue({ peer, status }: Seen): boolean {
+    const { incarnation, position, role, leader, isServing } = status;
     const raftNode = this.#o.raftNode();
     // A store that is about to end has no rivals.
     if (raftNode === undefined) return true;
     if (incarnation === undefined || isReleased(this.#o.context.bonds.get(peer))) return false;
+    // Only a member itself can compare its log with a successor, and it takes a moment to report the result.
+    const isSuccessor = status.origins.some((origin) => origin.incarnation === raftNode.incarnation);
+    const isOrigin = raftNode.replica.origins.some((origin) => origin.incarnation === incarnation);
+    if (isSuccessor || (isOrigin && status.standing !== undefined)) return !this.#isSeenFor(incarnation, MERGE_MS);
     // A restored group has a position before it ever serves, and may be about to give way.
     const mayBeUnused = role === "voter" && (leader ?? peer) === peer && !isServing;
     const isUsedThere = isServing ? position > 0 : position > startOf(incarnation).position && !mayBeUnused;
@@ -155,7 +171,22 @@ export class Merging {
       return this.#postponeMerge(asked, asked.promises.hasAnswered ? Number.POSITIVE_INFINITY : ASK_AGAIN_MS);
     this.#timer?.cancel();
     this.#asked = undefined;
-    this.#o.onTaken(asked.raftNode, asked.incarnation);
+    const { raftNode, promises, incarnation: into } = asked;
+    if (promises.isUsed) this.#gaveWay = { incarnation: promises.incarnation, term: promises.term, into };
+    this.#o.onTaken(raftNode, into);
+  }
+
+  /** Leaves this incarnation if its leader gave way. Each member that follows repeats the decision, in case that leader has crashed. */
+  #followDecision(): void {
+    const { bonds, roles } = this.#o.context;
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined || this.#o.context.isLeaving()) return;
+    for (const { peer, status } of bonds.all) {
+      const decision = status.standing?.gaveWay;
+      if (decision === undefined || !mayFollow(raftNode, decision) || roles.refuses("vote", peer)) continue;
+      this.#gaveWay = decision;
+      return this.#o.onTaken(raftNode, decision.into);
+    }
   }
 
   #startMerge(raftNode: RaftNode, bond: Bond): void {
@@ -171,7 +202,8 @@ export class Merging {
     const asked = this.#asked;
     if (asked === undefined) return;
     const { promises, bond, request, sinceUs } = asked;
-    const graceMs = promises.isOpen ? OPEN_GRACE_MS : PROVISIONAL_GRACE_MS;
+    // A used group asks only while it is not ready, so it has no clients either.
+    const graceMs = promises.isOpen && !promises.isUsed ? OPEN_GRACE_MS : PROVISIONAL_GRACE_MS;
     if (!this.#isRequestStillValid(asked, this.#o.raftNode()) || this.#nowUs() - sinceUs > graceMs * 1_000) {
       this.#postponeMerge(asked, promises.isOpen ? OPEN_ASK_AGAIN_MS : ASK_AGAIN_MS);
       return;
@@ -206,11 +238,12 @@ export class Merging {
     );
   }
 
-  /** The leader that this single voter must ask for a merge. */
+  /** The leader that this one must ask for a merge. */
   #mergeTargetOf(raftNode: RaftNode): Bond | undefined {
-    if (!raftNode.isLeader || !isLone(raftNode) || raftNode.isUsed || this.#bound === raftNode) return undefined;
+    if (!raftNode.isLeader || this.#bound === raftNode) return undefined;
     if (this.#o.context.isLeaving()) return undefined;
     if (!raftNode.duties.hasRoom) return undefined;
+    if (!isLone(raftNode) || raftNode.isUsed) return this.#seniorLeaderOf(raftNode);
     const guides = this.#o.directory.bootstrapPeers;
     // The members at the bootstrap addresses show which cluster is the right one. Another one may have been reached by mistake.
     const guided = this.#o.context.bonds.all.filter(({ peer }) => guides.includes(peer)).map(idOf);
@@ -221,6 +254,15 @@ export class Merging {
     const leaders = pool.filter(({ peer, status }) => status.leader === peer);
     if (open.length === 1) return leaders.find(({ status }) => status.incarnation === open[0]);
     return leaders.sort((a, b) => (idOf(a) < idOf(b) ? -1 : 1))[0];
+  }
+
+  #seniorLeaderOf(raftNode: RaftNode): Bond | undefined {
+    const senior = this.#o.senior();
+    if (senior === undefined || !mayGiveWay(raftNode, this.#o.context.bonds.all)) return undefined;
+    const leader = this.#foreignMembers.find(
+      ({ peer, status }) => status.incarnation === senior && status.leader === peer,
+    );
+    return leader !== undefined && this.#mayMergeInto(raftNode, leader) ? leader : undefined;
   }
 
   #mayMergeInto(raftNode: RaftNode, bond: Bond): boolean {

@@ -15,7 +15,7 @@ type Context = Pick<MemberContext, "env" | "maxVoters" | "timing" | "isObserver"
  * Decides when a rolling deploy may continue with the next member: this one is online and is not waiting to be promoted. A member that has
  * just started is not a voter yet, so stopping the next one too early would cost the group a voter at each step.
  *
- * Readiness never reverts, because a load balancer must not remove the survivors when a voter dies.
+ * This never reverts, because a load balancer must not remove the survivors when a voter dies. Only `Precedence` overrides it.
  */
 export class DeployReadiness {
   readonly #c: Context;

@@ -27,6 +27,7 @@ import { TICK_MS } from "../driver/ticks.ts";
 import { GroupFormation } from "../formation/group-formation.ts";
 import { LostMembers } from "../formation/lost-members.ts";
 import { exportState } from "../formation/state-export.ts";
+import { successorsOf } from "../formation/successors.ts";
 import { LeaderSpreadGroup } from "../leader/leader-spread-group.ts";
 import type { LeaderSpreader } from "../leader/leader-spreader.ts";
 import { peerOf } from "../log/member-id.ts";
@@ -49,6 +50,7 @@ import { LeaderRoute } from "./leader-route.ts";
 import { LeaveProtocol } from "./leave-protocol.ts";
 import { MemberEvents } from "./member-events.ts";
 import type { MemberHooks } from "./member-hooks.ts";
+import { Precedence } from "./precedence.ts";
 import { Shutdown } from "./shutdown.ts";
 import { Ticker } from "./ticker.ts";
 import { VoterRemoval } from "./voter-removal.ts";
@@ -107,6 +109,7 @@ export class GroupMember implements OwningMember {
   readonly #ticker: Ticker;
   readonly #context: MemberContext;
   readonly #leaderRoute: LeaderRoute;
+  readonly #precedence: Precedence;
   readonly #statusSender = new StatusSender(() => this.bonds);
   readonly #lost = new LostMembers((members) => {
     for (const bond of this.bonds.all) bond.send({ type: "lost", members });
@@ -170,6 +173,7 @@ export class GroupMember implements OwningMember {
     this.formation = this.#makeFormation(options);
     const parts = { ...context, member: this, formation: this.formation };
     this.readiness = new DeployReadiness(context);
+    this.#precedence = new Precedence({ ...parts, readiness: this.readiness });
     const rivals = (): readonly IncarnationId[] => this.events.rivals;
     this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
     this.leaveProtocol = new LeaveProtocol(parts);
@@ -217,11 +221,12 @@ export class GroupMember implements OwningMember {
 
   /** A rolling deploy may continue with the next member. See `DeployReadiness`. */
   get isReady(): boolean {
-    return this.isOnline && this.readiness.isReached;
+    return this.isOnline && this.readiness.isReached && !this.#precedence.isOutranked;
   }
 
   /** Like `isReady`, but stays true through an election. All members go offline together then, and a load balancer would remove every node. */
   get isInService(): boolean {
+    if (this.#precedence.isOutranked) return false;
     if (this.isOnline) return this.readiness.isReached;
     // An observer is connected to few voters, so it reports `no-quorum` during any election.
     const mayElect = this.state === "offline" || (this.#o.isObserver && this.state === "no-quorum");
@@ -261,14 +266,14 @@ export class GroupMember implements OwningMember {
 
   /** The reason why this member is not online. */
   get offline(): NoLeaderReason {
-    return { state: this.state, reason: this.health.offline.text };
+    return { state: this.state, reason: this.#precedence.reason ?? this.health.offline.text };
   }
 
   /** The `cause` for calls that timed out. Undefined once this member is ready. */
   get offlineError(): MosaikError | undefined {
     if (this.isReady) return undefined;
     const { state, reason } = this.offline;
-    const text = state === "online" ? this.health.waitingForVote : reason;
+    const text = state === "online" && !this.#precedence.isOutranked ? this.health.waitingForVote : reason;
     return mosaikError("group-offline", text, { details: { state }, hidden: { rejected: [] } });
   }
 
@@ -295,6 +300,7 @@ export class GroupMember implements OwningMember {
       expect: this.#o.expect ?? 0,
       neverForms: this.#o.neverForms,
       isAsking: this.formation.wait.silent.length > 0,
+      standing: this.#precedence.standing(this.#raftNode),
       ...statusOfRaftNode(this.#raftNode),
       ...(this.formation.isBindingRestored ? { isOpen: true } : {}),
       ...(this.formation.isFormingAlone ? { leader: this.#o.selfId } : {}),
@@ -316,7 +322,9 @@ export class GroupMember implements OwningMember {
 
   /** Refreshes this member's problems. Called once a second, and before they are read. */
   updateProblems(): void {
-    this.health.refresh(this.failure === undefined && !this.shutdown.isInFlight ? this.state : undefined, this.isReady);
+    const isRunning = this.failure === undefined && !this.shutdown.isInFlight;
+    if (!this.shutdown.isInFlight) this.#precedence.updateProblem();
+    this.health.refresh(isRunning ? this.state : undefined, this.readiness.isReached);
   }
 
   /** Sends the commands and reads of this event-loop tick together. A provisional single-member group opens for them. */
@@ -446,6 +454,7 @@ export class GroupMember implements OwningMember {
       onStorageFailure: (cause) => this.shutdown.onStorageFailure(cause),
       onStop: (cause) => this.shutdown.stop(cause),
       isLeaving: () => this.leaveProtocol.isLeaving,
+      abstains: () => this.#raftNode !== undefined && successorsOf(this.#raftNode, this.bonds.all).length > 0,
       isDurable: options.storage.isDurable,
       closeStage: () => this.closeProtocol.stage,
       onCloseVerdict: (verdict) => this.closeProtocol.onVerdict(verdict),
@@ -455,7 +464,9 @@ export class GroupMember implements OwningMember {
   /** The parts that get each view, in this order. */
   #makeParts(): readonly MemberPart[] {
     return [
-      // First, because other members evaluate this one's requests against its status.
+      // The status includes its result.
+      this.#precedence,
+      // Before the rest, because other members evaluate this one's requests against its status.
       { onView: () => this.#sendStatus() },
       this.events,
       this.health,

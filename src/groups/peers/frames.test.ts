@@ -116,7 +116,27 @@ const closeFields = record({
   expect: fc.nat(5),
   votersExpect: fc.nat(5),
 });
-const status: fc.Arbitrary<MemberStatus> = fc.tuple(earlierStatus, closeFields).map(([a, b]) => ({ ...a, ...b }));
+const standing = record({
+  ageMs: arbitraryNumber,
+  isAgeExact: fc.boolean(),
+  hasAnswered: fc.boolean(),
+  isYielding: fc.boolean(),
+  senior: fc.option(arbitraryIncarnation, { nil: undefined }),
+  gaveWay: fc.option(record({ incarnation: arbitraryIncarnation, term: arbitraryNumber, into: arbitraryIncarnation }), {
+    nil: undefined,
+  }),
+});
+const status: fc.Arbitrary<MemberStatus> = fc
+  .tuple(earlierStatus, closeFields, standing)
+  .map(([a, b, standing]) => ({ ...a, ...b, standing }));
+const STANDING = {
+  ageMs: 9,
+  isAgeExact: true,
+  hasAnswered: false,
+  isYielding: true,
+  senior: undefined,
+  gaveWay: undefined,
+} as const;
 const CLOSING = { isClosing: true, work: "draining", expect: 3, votersExpect: 5 } as const;
 
 const entriesFrame = fc
@@ -411,7 +431,7 @@ describe("frames of a bond", () => {
       const { kind, payload } = encodeFrame(value);
       return decodeFrame(kind, Uint8Array.of(...payload, 7));
     };
-    const told: BondFrame = { type: "status", status: statusOf(CLOSING) };
+    const told: BondFrame = { type: "status", status: statusOf({ ...CLOSING, standing: STANDING }) };
     deepEqual(grown(told), told);
     const time: BondFrame = {
       type: "group-time",
@@ -462,6 +482,13 @@ describe("frames of a bond", () => {
     const later = encodeFrame({ type: "status", status: statusOf(CLOSING) });
     deepEqual([...later.payload], [...earlier.payload, 5, 3, 5]);
     deepEqual(decodeFrame(earlier.kind, earlier.payload), { type: "status", status: statusOf({}) });
+  });
+
+  it("a status of 0.4.0 has no standing, and later ones append it", () => {
+    const earlier = encodeFrame({ type: "status", status: statusOf(CLOSING) });
+    const later = encodeFrame({ type: "status", status: statusOf({ ...CLOSING, standing: STANDING }) });
+    deepEqual([...later.payload], [...earlier.payload, 5, 9]);
+    deepEqual(decodeFrame(earlier.kind, earlier.payload), { type: "status", status: statusOf(CLOSING) });
   });
 
   it("`transfer` keeps the bytes of 0.2.0 unless it has a step, and `reachesVoters` is flag 32 of a status", () => {

@@ -4,6 +4,7 @@ import type { IncarnationId, StoreId } from "../../storage/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type FormerIncarnation, readOrigins, writeOrigins } from "../replica/snapshot-format.ts";
 import { readLogPosition, writeLogPosition } from "./raft-codec.ts";
+import { isSameStanding, readStanding, type Standing, writeStanding } from "./standing-codec.ts";
 
 /**
  * A member's role in its incarnation, as set by the configuration in the log.
@@ -77,6 +78,8 @@ export interface MemberStatus {
   readonly neverForms?: boolean;
   /** It is free, and waits for addresses or members that have not answered. Versions before 0.5.0 do not wait. */
   readonly isAsking?: boolean;
+  /** Absent for versions before 0.5.0. */
+  readonly standing?: Standing;
 }
 
 /** `running`: the node has workers, servers or locks. `draining`: it, a worker or a server is closing, and has not recorded its work yet. */
@@ -142,6 +145,7 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.work === b.work &&
     a.isAsking === b.isAsking &&
     a.votersExpect === b.votersExpect &&
+    isSameStanding(a.standing, b.standing) &&
     a.reachesVoters === b.reachesVoters
   );
 }
@@ -192,6 +196,7 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
     (posesAsUnfit ? FORMING_FLAG.fit : 0);
   writer.u8(formingFlags | (isClosing ? CLOSE_FLAG.closing : 0) | (work === "none" ? 0 : CLOSE_FLAG[work]));
   writer.u8(expect).u8(votersExpect);
+  if (status.standing !== undefined) writeStanding(writer, status.standing);
 }
 
 /** @throws DecodeError */
@@ -243,6 +248,7 @@ export function readStatus(reader: ByteReader): MemberStatus {
       isWritingSnapshot: (moreFlags & MORE_FLAG.writingSnapshot) !== 0,
     }),
     ...(reader.remaining > 0 && readCloseFields(reader)),
+    ...(reader.remaining > 0 && { standing: readStanding(reader) }),
   };
 }
 

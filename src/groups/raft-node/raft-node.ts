@@ -50,6 +50,13 @@ import { ReplicaRunner } from "./replica-runner.ts";
 
 /** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
 const TERM_STEP_MAX = 2 ** 20;
+const ELECTION_MESSAGES: ReadonlySet<string> = new Set([
+  "pre-vote",
+  "pre-vote-reply",
+  "vote",
+  "vote-reply",
+  "timeout-now",
+]);
 
 /**
  * One store in one incarnation of the group, and everything that runs on it: the Raft driver, the replica, the leader's duties, and entry fetching.
@@ -647,6 +654,8 @@ export class RaftNode {
     if (this.#c.roles.refuses("vote", bond.peer) && !this.voters.includes(bond.member)) return;
     for (const message of frame.messages) {
       if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
+      // Without replies, this member's own campaigns never get past the pre-vote.
+      if (ELECTION_MESSAGES.has(message.type) && this.#c.abstains()) continue;
       if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
         this.#onlineAt = { term: message.term, index: message.commit };
       }

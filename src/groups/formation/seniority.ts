@@ -1,0 +1,121 @@
+import type { PeerDirectory } from "../../discovery/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberStatus } from "../peers/member-status-codec.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { Seen } from "./formation-rules.ts";
+import { GroupAges } from "./group-ages.ts";
+
+/** A group that has served for longer than this is no accident of a rollout. */
+const YOUNG_MS = 3_600_000;
+/** Ages that differ by less than this are in doubt, because reports arrive late and clocks drift. */
+const MARGIN = { ms: 2_000, share: 0.02 } as const;
+
+type Context = Pick<MemberContext, "env" | "bonds" | "groupId">;
+
+/**
+ * Finds the *senior* of a group that started empty within the last hour: an older incarnation with commands that serves at the bootstrap addresses.
+ * It stays the senior for as long as any of its members is reachable, even without a leader or after the hour.
+ */
+export class Seniority {
+  readonly ages: GroupAges;
+  readonly #c: Context;
+  readonly #directory: Pick<PeerDirectory, "get" | "bootstrapPeers">;
+  #raftNode: RaftNode | undefined;
+  #senior: IncarnationId | undefined;
+  /** The peers that were members of the senior when they last reported. */
+  readonly #seniorPeers = new Set<PeerId>();
+  #outrankedBy: IncarnationId | undefined;
+
+  constructor(context: Context, directory: Pick<PeerDirectory, "get" | "bootstrapPeers">) {
+    this.#c = context;
+    this.#directory = directory;
+    this.ages = new GroupAges(context.env.clock);
+  }
+
+  /** The senior, if this member can reach it. Only this is announced, because members would otherwise keep confirming each other's reports. */
+  get senior(): IncarnationId | undefined {
+    return this.#senior;
+  }
+
+  /** The senior, if this member or a connected member of its incarnation can reach it. */
+  get outrankedBy(): IncarnationId | undefined {
+    return this.#outrankedBy;
+  }
+
+  /** Notes the status of a member, when it arrives. */
+  record({ status: { incarnation, standing } }: Seen): void {
+    if (incarnation === undefined || standing === undefined) return;
+    this.ages.record(incarnation, standing.ageMs, standing.isAgeExact);
+    const isInUse = (one: IncarnationId): boolean =>
+      one === this.#raftNode?.incarnation || this.#c.bonds.all.some(({ status }) => status.incarnation === one);
+    this.ages.retain(isInUse);
+  }
+
+  /** Called with each view of the member. */
+  update(raftNode: RaftNode | undefined): void {
+    if (raftNode !== this.#raftNode) this.#begin(raftNode);
+    if (raftNode === undefined) return;
+    const { incarnation } = raftNode;
+    const bonds = this.#c.bonds.all;
+    const announcer = bonds.find(({ status }) => status.incarnation === incarnation && status.standing?.senior);
+    const announced = announcer?.status.standing?.senior;
+    const candidate = this.#senior ?? announced ?? this.#findSenior(raftNode);
+    this.#senior = candidate !== undefined && this.#isReachable(candidate) ? candidate : undefined;
+    const senior = this.#senior ?? announced;
+    // One of the two groups has its own age wrong, and without either no node would be ready.
+    const isDisputed = ({ status }: Seen): boolean =>
+      status.incarnation === senior && status.standing?.senior === incarnation;
+    this.#outrankedBy = senior === undefined || bonds.some(isDisputed) ? undefined : senior;
+  }
+
+  #begin(raftNode: RaftNode | undefined): void {
+    this.#raftNode = raftNode;
+    this.#senior = undefined;
+    this.#outrankedBy = undefined;
+    this.#seniorPeers.clear();
+    // A group does not serve before all initial members have the *open* entry.
+    if (raftNode !== undefined)
+      this.ages.record(raftNode.incarnation, 0, raftNode.role === "voter" && !raftNode.isOpen);
+  }
+
+  #findSenior(raftNode: RaftNode): IncarnationId | undefined {
+    const bonds = this.#c.bonds.all;
+    for (const { peer, status } of bonds) {
+      const { incarnation } = status;
+      if (incarnation === undefined || incarnation === raftNode.incarnation || status.position === 0) continue;
+      if (!this.#directory.bootstrapPeers.includes(peer) || !this.#isOlder(incarnation, raftNode)) continue;
+      // The leader itself may be out of reach.
+      const leader = status.leader === undefined ? undefined : this.#c.bonds.get(status.leader);
+      if (leader === undefined ? status.leader !== undefined : leader.status.isServing) return incarnation;
+    }
+    return undefined;
+  }
+
+  #isOlder(other: IncarnationId, raftNode: RaftNode): boolean {
+    // A member that is catching up does not know the group's time yet.
+    if (!raftNode.isOnline && !this.ages.isExact(raftNode.incarnation)) return false;
+    const ownMs = this.ages.maxMs(raftNode);
+    return ownMs < YOUNG_MS && this.ages.reportedMs(other) > ownMs * (1 + MARGIN.share) + MARGIN.ms;
+  }
+
+  /** A closed connection does not show that a member is gone, so it counts until discovery drops it, or it reports a different incarnation. */
+  #isReachable(senior: IncarnationId): boolean {
+    const { bonds, groupId } = this.#c;
+    for (const { peer, status } of bonds.all) {
+      if (status.isEligible && belongsTo(status, senior)) this.#seniorPeers.add(peer);
+      else if (status.incarnation !== undefined) this.#seniorPeers.delete(peer);
+    }
+    for (const peer of this.#seniorPeers) {
+      const isListed = this.#directory.get(peer)?.groups.includes(groupId) === true;
+      if (!isListed && bonds.get(peer) === undefined) this.#seniorPeers.delete(peer);
+    }
+    return this.#seniorPeers.size > 0;
+  }
+}
+
+/** A recovery keeps the data, so its result counts as the same group. */
+function belongsTo({ incarnation, origins }: MemberStatus, senior: IncarnationId): boolean {
+  return incarnation === senior || origins.some((origin) => origin.incarnation === senior);
+}
