@@ -99,6 +99,9 @@ type OwnInvariantName =
   | ServiceInvariantName
   | AccessInvariantName
   | CollectionsInvariantName
+  | "one-ready-group"
+  | "ready-has-writes"
+  | "fleet-returns"
   | "remote-copies-agree"
   | "remote-not-applied"
   | "remote-order"

@@ -13,6 +13,7 @@ const RUNNERS = new Map<string, run.SeedRunner>([
   ["jobs", run.runSeedJobs],
   ["outage", run.runSeedOutage],
   ["scaling", run.runSeedScaling],
+  ["fleet", run.runSeedFleet],
   ["mixed", run.runSeedMixed],
   ["streams", run.runSeedStreams],
   ["hostile", run.runSeedHostile],

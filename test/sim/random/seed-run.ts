@@ -6,6 +6,7 @@ import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { coreTimelineOf } from "./core-timeline.ts";
+import { runFleet } from "./fleet/index.ts";
 import { runGateway } from "./gateway/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import { runHistories } from "./histories/index.ts";
@@ -111,6 +112,11 @@ export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
   const run = seed % SEEDS_PER_JOB_RUN === 0 ? runJobs : runCollections;
   const release = await (seed % SEEDS_PER_OLDER_RELEASE === 0 ? releaseOf("0.3.0") : latestRelease());
   return { ...(await run(seed, { keepTrace, release })), core: undefined };
+};
+
+/** Runs a fleet that is tempted to form a second group. It is not a part of `runSeed`. */
+export const runSeedFleet: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runFleet(seed, { keepTrace })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */
