@@ -10,7 +10,7 @@
  * - Writes complete in order, and are reported with `persisted`.
  * - `sendAfterPersist` is sent only after its step's write and all earlier writes.
  * - A member restarts with exactly the state that was durable.
- * - A store that lost data never reuses its member id.
+ * - A store that lost data never reuses its member id. A leader that notices a breach reports the follower as `rolled-back`.
  *
  * Messages may be lost, duplicated and reordered.
  *

@@ -47,9 +47,11 @@ export class Window {
  * - `replicate`: the logs match. Appends are pipelined, and `next` runs ahead of the replies within a window of bytes.
  * - `snapshot`: the entries that the follower needs have been compacted. Each heartbeat reports this to the follower,
  *   which gets no entries until it has a snapshot.
+ * - `rolled-back`: the follower lacks committed entries that it has acknowledged. It gets only heartbeats until the
+ *   driver asks to `resend`, or until it has them again.
  *
- * A rejection or a new link resets the state to `probe`. The round at that time separates fresh replies from stale
- * ones.
+ * Otherwise, a rejection or a new link resets the state to `probe`. The round at that time separates fresh replies from
+ * stale ones.
  */
 export class Progress {
   readonly member: MemberId;
@@ -66,6 +68,10 @@ export class Progress {
   /** Answers to earlier rounds are too old to change the state. */
   #sinceRound = 0;
   #match: Index = 0;
+  /** The leader's round when `match` last rose. Every append of a later round left after that acknowledgement had arrived. */
+  #matchRound = 0;
+  /** Acknowledgements of earlier rounds are void, because the follower has lost entries since. */
+  #lossRound = 0;
   #state: ProgressStatus["state"] = "probe";
 
   constructor(member: MemberId, next: Index) {
@@ -87,7 +93,36 @@ export class Progress {
    * @param sinceRound - a round that no message has yet
    */
   probe(sinceRound: number): void {
+    if (this.#state === "rolled-back") return;
     this.#becomeProbe(this.#match > 0 ? this.#match + 1 : this.next, sinceRound);
+  }
+
+  /** Lets a follower that was rolled back catch up. @param sinceRound - a round that no message has yet */
+  resend(sinceRound: number): void {
+    if (this.#state === "rolled-back") this.#becomeProbe(this.next, sinceRound);
+  }
+
+  /**
+   * True if a rejection proves that the follower has lost an entry. A delayed or duplicated one proves nothing, because the follower may have got the
+   * entry since.
+   *
+   * @param missing - an entry that the follower lacked when it rejected an append of this round
+   */
+  hasLost(missing: Index, round: number): boolean {
+    return missing > 0 && missing <= this.#match && round > this.#matchRound;
+  }
+
+  /**
+   * Forgets what the follower has acknowledged.
+   *
+   * @param isCommitted - the lost entry is committed. Any other may have been replaced by what the follower fetched from a later leader's log
+   * @param sinceRound - a round that no message has yet
+   */
+  onLoss(isCommitted: boolean, sinceRound: number): void {
+    this.#becomeProbe(this.#match + 1, sinceRound);
+    this.#match = 0;
+    this.#lossRound = sinceRound;
+    if (isCommitted) this.#state = "rolled-back";
   }
 
   /**
@@ -105,8 +140,11 @@ export class Progress {
    *
    * @param index - the entries up to here are durable on the follower; may be below `match`
    * @param base - the index before the leader's first entry
+   * @param currentRound - the leader's latest round
    */
-  onAccepted(index: Index, round: number, base: Index): void {
+  onAccepted(index: Index, round: number, base: Index, currentRound: number): void {
+    if (round < this.#lossRound) return;
+    if (index > this.#match) this.#matchRound = currentRound;
     this.#match = Math.max(this.#match, index);
     this.window.release(this.#match);
     this.next = Math.max(this.next, this.#match + 1);
@@ -124,8 +162,9 @@ export class Progress {
    * @param sinceRound - a round that no message has yet
    */
   onRefused(index: Index, round: number, matchPoint: LogPosition, sinceRound: number): void {
-    // An entry that matched once matches for the whole term.
-    if (round < this.#sinceRound || index <= this.#match || this.#state === "snapshot") return;
+    if (this.#state === "snapshot" || this.#state === "rolled-back") return;
+    // An entry that matched once matches for the whole term, unless `hasLost` says otherwise.
+    if (round < this.#sinceRound || index <= this.#match) return;
     this.#becomeProbe(Math.max(this.#match, Math.min(matchPoint.index, index - 1)) + 1, sinceRound);
   }
 

@@ -219,6 +219,9 @@ export class Raft {
         this.#core.leadership?.replication.probe(input.peer);
         election.onVoterReachable(this.#core, input.peer);
         break;
+      case "resend":
+        this.#core.leadership?.replication.resend(input.to);
+        break;
       case "learn":
         this.#follower.onLearned(input);
         break;
@@ -312,7 +315,7 @@ export class Raft {
         this.#follower.onSnapshotNotice(from, message);
         break;
       case "append-reply":
-        if (message.term === core.term) core.leadership?.replication.onReply(from, message);
+        if (message.term === core.term) core.leadership?.replication.onReply(from, message, core.commit);
         break;
       case "timeout-now":
         election.onTimeoutNow(core, message);

@@ -66,6 +66,10 @@ export class Replication {
     this.find(member)?.probe(this.#round + 1);
   }
 
+  resend(member: MemberId): void {
+    this.find(member)?.resend(this.#round + 1);
+  }
+
   /** Starts a round with the next messages, and returns its number. */
   beginRound(): number {
     if (!this.#isRoundDue) this.#round++;
@@ -73,7 +77,7 @@ export class Replication {
     return this.#round;
   }
 
-  onReply(from: MemberId, reply: AppendReply): void {
+  onReply(from: MemberId, reply: AppendReply, commit: Index): void {
     const follower = this.find(from);
     // Round 0 is a rejection from an older term. A reply to a round or an entry that was never sent is invalid.
     if (follower === undefined || reply.round < 1 || reply.round > this.#round) return;
@@ -81,10 +85,12 @@ export class Replication {
     follower.silentTicks = 0;
     follower.ackedRound = Math.max(follower.ackedRound, reply.round);
     if (reply.conflict === undefined) {
-      follower.onAccepted(reply.index, reply.round, this.#log.base.index);
+      follower.onAccepted(reply.index, reply.round, this.#log.base.index, this.#round);
     } else {
       const matchPoint = this.#log.lastNotAbove(reply.conflict);
-      follower.onRefused(reply.index, reply.round, matchPoint, this.#round + 1);
+      const missing = Math.min(reply.index, matchPoint.index + 1);
+      if (follower.hasLost(missing, reply.round)) follower.onLoss(missing <= commit, this.#round + 1);
+      else follower.onRefused(reply.index, reply.round, matchPoint, this.#round + 1);
     }
   }
 
@@ -127,7 +133,7 @@ export class Replication {
       }
       if (this.#isRoundDue) this.#sendAppend(follower, NO_ENTRIES, commit);
       if (follower.state === "probe") this.#sendProbeOnce(follower, commit);
-      else this.#sendNewEntries(follower, commit);
+      else if (follower.state !== "rolled-back") this.#sendNewEntries(follower, commit);
     }
     if (this.#isRoundDue) this.#heartbeatElapsedTicks = 0;
     this.#isRoundDue = false;

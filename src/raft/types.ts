@@ -162,6 +162,8 @@ export type Input =
   | { readonly type: "link-closed"; readonly peer: MemberId; readonly campaignTicks: number }
   /** A link to this member opened. A leader starts probing the member's log again. */
   | { readonly type: "link-opened"; readonly peer: MemberId }
+  /** Makes a leader send entries again to a follower in the state `rolled-back`. */
+  | { readonly type: "resend"; readonly to: MemberId }
   /**
    * Committed entries from another member, starting after `prev`. They replace conflicting entries, and are not
    * acknowledged. Ignored by a leader, or if the log lacks `prev`.
@@ -240,7 +242,7 @@ export interface Ready {
 /** The leader's view of one follower. */
 export interface ProgressStatus {
   readonly member: MemberId;
-  readonly state: "probe" | "replicate" | "snapshot";
+  readonly state: "probe" | "replicate" | "snapshot" | "rolled-back";
   /** Entries up to here are durable on the follower. */
   readonly match: Index;
   readonly next: Index;

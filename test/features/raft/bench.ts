@@ -94,6 +94,7 @@ export class RaftBench {
         { type: "link-closed", peer: member(words[1]), campaignTicks: Number(fields.get("campaign") ?? 1) },
       ]),
     "link-opened": ({ words }) => this.#step(words[0], [{ type: "link-opened", peer: member(words[1]) }]),
+    resend: ({ words }) => this.#step(words[0], [{ type: "resend", to: member(words[1]) }]),
     // receiving bob ada: a part of a message of hers came
     receiving: ({ words }) => this.#step(words[0], [{ type: "receiving", from: member(words[1]) }]),
     // message bob->ada vote term=2 last=1/1

@@ -1,3 +1,4 @@
+import { assert } from "../../../../src/env/index.ts";
 import {
   type Entry,
   type Envelope,
@@ -164,6 +165,7 @@ export class CoreNode {
     if (raft === undefined) throw new Error(`${this.name} is down`);
     const ready = raft.step([{ type: "time", nowMs: this.#nowMs() }, ...inputs]);
     this.#tell(raft, ready);
+    for (const { state } of raft.progress()) assert(state !== "rolled-back", "no disk of these runs is rolled back");
     if (inputs.some(({ type }) => type === "compact")) this.#onCompacted(raft);
     return ready;
   }
