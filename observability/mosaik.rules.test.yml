@@ -113,6 +113,7 @@ tests:
       - { series: 'mosaik_storage_sync_seconds_bucket{network="shop",instance="a",le="0.1"}', values: "0+100x40" }
       - { series: 'mosaik_storage_sync_seconds_bucket{network="shop",instance="a",le="+Inf"}', values: "0+100x40" }
       - { series: 'mosaik_group_storage_full{network="shop",group="orders",instance="b"}', values: "0x10 1x30" }
+      - { series: 'mosaik_group_voters_lagging{network="shop",group="orders",instance="a"}', values: "0x10 1x30" }
       - { series: 'mosaik_group_storage_stuck{network="shop",group="orders",instance="b"}', values: "0x10 1x30" }
       - { series: 'mosaik_group_machine_halted{network="shop",group="orders",instance="b"}', values: "0x10 1x30" }
       - { series: 'mosaik_group_rivals{network="shop",group="orders",instance="b"}', values: "0x10 1x30" }
@@ -142,6 +143,14 @@ tests:
             exp_annotations:
               summary: "b cannot write the data of orders to disk"
               description: "The group stays available while a majority of its voters can write. Free up disk space, and the node will catch up automatically."
+      - { eval_time: 10m, alertname: MosaikVoterLagging, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: MosaikVoterLagging
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "A voter of orders is not catching up"
+              description: "The voter is connected but acknowledges no writes, so restarting another one may stop the group. `mosaik status` names it."
       - { eval_time: 10m, alertname: MosaikDiskStuck, exp_alerts: [] }
       - eval_time: 12m
         alertname: MosaikDiskStuck

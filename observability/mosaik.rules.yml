@@ -20,6 +20,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is missing {{ $value }} of its voters"
           description: "The group is available, but another failure may stop it. Restart the missing node, or start a replacement."
+      - alert: MosaikVoterLagging
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_voters_lagging) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A voter of {{ $labels.group }} is not catching up"
+          description: "The voter is connected but acknowledges no writes, so restarting another one may stop the group. `mosaik status` names it."
       - alert: MosaikGroupTwice
         expr: max by (cluster, namespace, job, network, group) (mosaik_group_rivals) > 0
         for: 1m

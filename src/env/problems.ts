@@ -7,6 +7,7 @@ import type { Logger } from "./logging/logger.ts";
 export type ProblemCode =
   | "waiting"
   | "voter-lost"
+  | "voter-lagging"
   | "no-quorum"
   | "no-candidate"
   | "unfit-voter"
@@ -18,6 +19,7 @@ export type ProblemCode =
   | "batch-failing"
   | "storage-full"
   | "storage-stuck"
+  | "store-rolled-back"
   | "group-full"
   | "restore-failed"
   | "ended"

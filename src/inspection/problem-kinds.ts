@@ -24,6 +24,14 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "always",
     timeline: (key, nameOf) => [`${nameOf(key)} became unreachable`, `${nameOf(key)} is back`],
   },
+  "voter-lagging": {
+    severity: "problem",
+    shared: "never",
+    timeline: (key, nameOf) => [
+      `${nameOf(key)} stopped catching up`,
+      `${nameOf(key)} makes progress again, or is gone`,
+    ],
+  },
   "no-quorum": {
     severity: "problem",
     shared: "while-down",
@@ -88,6 +96,14 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     severity: "problem",
     shared: "never",
     timeline: () => ["the disk stopped responding", "the disk responds again"],
+  },
+  "store-rolled-back": {
+    severity: "problem",
+    shared: "never",
+    timeline: (key, nameOf) => [
+      `the store of ${key === "" ? "this node" : nameOf(key)} turned out to be an older copy`,
+      "the warning about an older copy of a store ended",
+    ],
   },
   "group-full": {
     severity: "problem",

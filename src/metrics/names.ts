@@ -67,6 +67,11 @@ export const METRICS = {
     "group",
     "Voters that the leader can reach, including itself. Only the leader reports this metric.",
   ),
+  groupVotersLagging: gauge(
+    "group_voters_lagging",
+    "group",
+    "Reachable voters that lag and have made no progress for 30 seconds. A leader counts its followers, and a follower itself.",
+  ),
   groupTerm: gauge(
     "group_term",
     "group",

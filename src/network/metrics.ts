@@ -100,6 +100,7 @@ export class NetworkMetrics {
         [METRICS.groupLeader, () => Number(member.isLeader)],
         [METRICS.groupVoters, () => member.health.voterCount],
         [METRICS.groupVotersConnected, () => (member.isLeader ? member.health.votersConnected : undefined)],
+        [METRICS.groupVotersLagging, () => member.health.lagging.count],
         [METRICS.groupTerm, () => member.term],
         [METRICS.groupCommitIndex, () => member.raftNode?.commit],
         [METRICS.groupAppliedIndex, () => member.raftNode?.replica.index],

@@ -93,6 +93,11 @@ export class SnapshotFetcher {
     return this.counts.fetchedBytes + (this.#transfer?.next ?? 0);
   }
 
+  /** The written chunks of the transfer in progress, if any. */
+  get writtenChunks(): number | undefined {
+    return this.#transfer && this.#transfer.next - this.#transfer.writing;
+  }
+
   /** True if a transfer is in progress, and only this member offers it. */
   dependsOn(bond: Bond): boolean {
     return this.#transfer?.sources.size === 1 && this.#transfer.sources.has(bond);

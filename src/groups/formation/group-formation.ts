@@ -343,12 +343,12 @@ export class GroupFormation {
   }
 
   /**
-   * Another member remembers a later state of this store, so it was rolled back or another process has a copy. It has
-   * lost acknowledged state and must never vote again. A store that this process created cannot be a copy.
+   * Another member remembers a later state of this store, so it was rolled back or another process has a copy. It lacks
+   * acknowledged state, and the other voters are a quorum without it (`OwnStoreDoubts`).
    */
   onDoubted(by: PeerId): void {
     const storage = this.#storage;
-    if (storage === undefined || storage.openingCount <= 1 || this.#isBusy) return;
+    if (storage === undefined || this.#isBusy) return;
     const { logger, groupId } = this.#o.context;
     const peer = UniqueId.short(by);
     logger.warn(

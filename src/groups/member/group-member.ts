@@ -51,7 +51,9 @@ import { LeaveProtocol } from "./leave-protocol.ts";
 import { MemberEvents } from "./member-events.ts";
 import type { MemberHooks } from "./member-hooks.ts";
 import { Precedence } from "./precedence.ts";
+import { OwnStoreDoubts } from "./own-store-doubts.ts";
 import { Shutdown } from "./shutdown.ts";
+import { StaleStores } from "./stale-stores.ts";
 import { Ticker } from "./ticker.ts";
 import { VoterRemoval } from "./voter-removal.ts";
 
@@ -110,6 +112,8 @@ export class GroupMember implements OwningMember {
   readonly #context: MemberContext;
   readonly #leaderRoute: LeaderRoute;
   readonly #precedence: Precedence;
+  readonly #staleStores: StaleStores;
+  readonly #ownStoreDoubts: OwnStoreDoubts;
   readonly #statusSender = new StatusSender(() => this.bonds);
   readonly #lost = new LostMembers((members) => {
     for (const bond of this.bonds.all) bond.send({ type: "lost", members });
@@ -171,6 +175,8 @@ export class GroupMember implements OwningMember {
     this.#context = context;
     this.spreading = new LeaderSpreadGroup(context, options.spreader, () => this.#raftNode);
     this.formation = this.#makeFormation(options);
+    this.#staleStores = new StaleStores(context, () => this.#raftNode);
+    this.#ownStoreDoubts = new OwnStoreDoubts(context, () => this.#storage, this);
     const parts = { ...context, member: this, formation: this.formation };
     this.readiness = new DeployReadiness(context);
     this.#precedence = new Precedence({ ...parts, readiness: this.readiness });
@@ -394,6 +400,7 @@ export class GroupMember implements OwningMember {
       openings: () =>
         this.#storage === undefined || this.formation.isLoading ? NO_STORE_HISTORY : storeHistoryOf(this.#storage),
       refusalOf: (peer, version) => this.compatibility.refusalOf(peer, version),
+      onStaleStore: (peer, status) => this.#staleStores.onHello(peer, status),
       handlers: {
         onOpen: (bond) => this.#update(() => this.#onBondUp(bond)),
         onFrame: (bond, frame) => this.#onFrame(bond, frame),
@@ -406,7 +413,7 @@ export class GroupMember implements OwningMember {
           this.#lost.recordAttempt(peer, error);
           this.#onPeersChange();
         },
-        onDoubted: (by) => this.formation.onDoubted(by),
+        onDoubted: (by, reason) => this.#ownStoreDoubts.onRejected(by, reason),
         onOffer: (bond, offer, seatFor) => this.#raftNode?.hibernation.onOffer(bond, offer, seatFor),
       },
     });
@@ -455,6 +462,7 @@ export class GroupMember implements OwningMember {
       onStop: (cause) => this.shutdown.stop(cause),
       isLeaving: () => this.leaveProtocol.isLeaving,
       abstains: () => this.#raftNode !== undefined && successorsOf(this.#raftNode, this.bonds.all).length > 0,
+      isStoreDoubted: () => this.#ownStoreDoubts.isDoubted,
       isDurable: options.storage.isDurable,
       closeStage: () => this.closeProtocol.stage,
       onCloseVerdict: (verdict) => this.closeProtocol.onVerdict(verdict),
@@ -648,7 +656,10 @@ export class GroupMember implements OwningMember {
       case "commands-refused":
       case "write-refused":
         return this.#leaderRoute.onFrame(bond, frame);
+      case "snapshot-progress":
+        return this.health.lagging.onSnapshotProgress(bond.member, frame.steps);
       case "read-reply":
+        this.#staleStores.onAnswer(bond, frame.request);
         this.#raftNode?.onFrame(bond, frame);
         return this.#leaderRoute.onFrame(bond, frame);
       default:
@@ -672,6 +683,8 @@ export class GroupMember implements OwningMember {
     const { waitedUntilUs } = this.formation.wait;
     this.proposer.sweep(waitedUntilUs);
     this.reads.sweep(waitedUntilUs);
+    this.#staleStores.tick();
+    this.#ownStoreDoubts.tick();
     this.#resendPendingCalls();
     // A member that sleeps for a second may wake a little early.
     if (this.#ticks < TICKS_PER_SECOND && count < TICKS_PER_SECOND / 2) return;

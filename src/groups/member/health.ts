@@ -13,6 +13,7 @@ import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import { awaitsAnswersText, neverFormsText, noAnswerFrom } from "./forming-texts.ts";
+import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import {
   heldByObserver,
@@ -48,6 +49,7 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds
 /** Reports a group's problems as one member sees them: missing voters, and what this member is waiting for. */
 export class Health {
   readonly lastVoters: LastVoters;
+  readonly lagging: LaggingVoters;
   readonly #o: HealthOptions;
   /** Voters that were reported as lost, and whether that problem is still open. */
   readonly #lost = new Map<PeerId, boolean>();
@@ -64,6 +66,7 @@ export class Health {
     this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#peerDisplayName(peer) });
     this.lastVoters = new LastVoters(options);
+    this.lagging = new LaggingVoters(options);
     this.#pair = new TwoVoterWarning(options);
     // A previous member that failed may have left problems behind.
     options.problems.forget();
@@ -85,7 +88,7 @@ export class Health {
 
   /** Only another `look` notices that an unresponsive voter is back, or that a warning is due. */
   get needsCheck(): boolean {
-    if (this.#pair.isPending) return true;
+    if (this.#pair.isPending || this.lagging.isPending) return true;
     const isSuspect = (voter: MemberId): boolean =>
       this.#silentVoters.has(voter) || this.#silentVoters.isInDoubt(voter);
     return this.#o.member.raftNode?.voters.some(isSuspect) === true;
@@ -171,6 +174,7 @@ export class Health {
     this.#pair.refresh(isOffline || state === undefined ? undefined : this.#o.member.raftNode);
     this.#reportSplitBrain();
     this.#reportDiskProblem();
+    this.lagging.refresh(state && this.#o.member.raftNode, (voter) => this.#isVoterReachable(voter));
     const unanswered = this.#storeHangReason;
     if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
     else problems.end("waiting", "store");

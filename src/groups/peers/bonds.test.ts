@@ -86,6 +86,7 @@ class Bench {
       status: () => statusOf({}),
       openings: () => this.openings,
       refusalOf: () => undefined,
+      onStaleStore: () => "quarantine",
       handlers: {
         onOpen: tell("open"),
         onClose: tell("close"),

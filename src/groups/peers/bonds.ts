@@ -114,7 +114,7 @@ export interface BondsOptions extends BondHandshakeOptions, SecretProofTrackerOp
   readonly handlers: Omit<BondHandlers, "doubt"> & {
     onOpen(bond: Bond): void;
     onAttempted(peer: PeerId, error: Error): void;
-    onDoubted(by: PeerId): void;
+    onDoubted(by: PeerId, reason: string): void;
     onOffer(bond: Bond, ...offer: Parameters<SharedBond["onOffer"]>): ReturnType<SharedBond["onOffer"]>;
   };
 }
@@ -307,8 +307,8 @@ export class Bonds {
     // taken the last slots.
     const objection = this.#handshake.objectionTo(link.remoteId);
     if (objection !== undefined) return rejectLink(link, objection.refuse, objection.reason);
-    const doubt = this.#knownStores.refusalOf(link.remoteId, hello.status.storeId, hello.openings);
-    if (doubt !== undefined) return rejectLink(link, CLOSE.groupStaleStore, doubt);
+    const doubt = this.#handshake.objectionToStore(link.remoteId, hello);
+    if (doubt !== undefined) return rejectLink(link, doubt.refuse, doubt.reason);
     if (this.#areObserverSlotsFull(link.remoteId, hello.status))
       return rejectLink(link, CROWDED.refuse, CROWDED.reason);
     this.#adoptLink(link, hello);
@@ -549,7 +549,7 @@ export class Bonds {
     const text = isMismatch ? reason.replace(NO_GROUP_YET, "") : reason;
     if (isMismatch && by === "peer" && !isObserver) this.#blockers.onOtherMachine(peer, text, text !== reason);
     this.#handshake.report(peer, code, text);
-    if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
+    if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer, reason);
   }
 
   #adoptLink(link: Link, hello: BondHello): void {

@@ -235,6 +235,7 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
     last: arbitraryPosition,
     voters: fc.array(record({ member: arbitraryMember, name: fc.string({ maxLength: 20 }) }), { maxLength: 6 }),
   }),
+  record({ type: fc.constant("snapshot-progress" as const), steps: arbitraryNumber }),
   record({ type: fc.constant("store-time" as const), incarnation: arbitraryIncarnation }),
   record({
     type: fc.constant("lost" as const),

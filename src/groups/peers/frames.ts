@@ -128,6 +128,8 @@ export const BOND_FRAMES = {
   "snapshot-fetch": exact(43, { incarnation, index: number, chunk }),
   /** Answers `snapshot-fetch`. Without data, the sender no longer has the snapshot. */
   "snapshot-chunk": exact(44, { incarnation, index: number, chunk, data: field.rest(LIMITS.snapshotChunkBytes) }),
+  /** Sent to the leader at most once a second. `steps` starts from 0 with each transfer, and grows as it advances. */
+  "snapshot-progress": extensible(78, { steps: number }),
 
   // Forming a group, and changing its voters.
 

@@ -4,13 +4,15 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { CLOSE, type HelloSections, type LinkClose } from "../../wire/index.ts";
 import type { Support } from "../log/version-agreement.ts";
 import { type BondHello, encodeHello } from "./frames.ts";
-import type { KnownStores, StoreHistory } from "./known-stores.ts";
+import { type KnownStores, quarantineReason, type StaleVerdict, type StoreHistory } from "./known-stores.ts";
 import type { MemberStatus } from "./member-status-codec.ts";
 import type { RolePermissions } from "./role-permissions.ts";
 import type { HelloSide, ProvenLink, SecretProofTracker } from "./secret-proof-tracker.ts";
 
 /** The reason of a rejection by a member that may be about to serve the group. */
 export const STORE_OPENING = "the store is not open yet";
+
+const DUPLICATE = "another process with the same identity is connected: stop the one whose `dataDir` is a copy";
 
 /** Rejections that are part of normal operation and are not reported. */
 const EXPECTED: ReadonlySet<number> = new Set([
@@ -68,11 +70,13 @@ export interface BondHandshakeOptions {
   readonly openings: () => StoreHistory;
   /** Why this peer's state machine is too old for the group, or undefined if it is not. */
   readonly refusalOf: (peer: PeerId, version: number) => string | undefined;
+  /** Decides about a peer whose hello shows a stale store. */
+  readonly onStaleStore: (peer: PeerId, status: MemberStatus) => StaleVerdict;
 }
 
 /**
  * Builds and validates member hellos. Two members connect only if both know the secret, satisfy each other's `require`, run the same state machine, and have
- * stores that are not stale copies.
+ * stores that are not stale copies, unless the group needs them.
  */
 export class BondHandshake {
   readonly #o: BondHandshakeOptions;
@@ -125,16 +129,27 @@ export class BondHandshake {
     if (objection !== undefined) return objection;
     if (this.#o.openings().count === 0 || hello.openings.count === 0)
       return { refuse: CLOSE.groupNotFound, reason: STORE_OPENING };
-    const doubt = this.#knownStores.refusalOf(peer, hello.status.storeId, hello.openings);
-    if (doubt !== undefined) {
-      this.report(peer, CLOSE.groupStaleStore, doubt);
-      return { refuse: CLOSE.groupStaleStore, reason: doubt };
-    }
+    const doubt = this.objectionToStore(peer, hello);
+    if (doubt !== undefined) return doubt;
     const reason =
       this.#stateMachineMismatch(hello.machine, sections) ?? this.#o.refusalOf(peer, hello.machine.version);
     if (reason === undefined) return undefined;
     this.report(peer, CLOSE.groupMismatch, reason);
     return { refuse: CLOSE.groupMismatch, reason };
+  }
+
+  /** Why the peer's store is rejected, or undefined if it is accepted. Earlier versions quarantine their store on any `groupStaleStore`. */
+  objectionToStore(peer: PeerId, { status, openings }: BondHello): BondRefusal | undefined {
+    const evidence = this.#knownStores.refusalOf(peer, status.storeId, openings);
+    if (evidence === undefined) return undefined;
+    const verdict = this.#o.onStaleStore(peer, status);
+    if (verdict === "accept") return undefined;
+    // With this reason, the peer dials again soon, and forms no group meanwhile.
+    if (verdict === "wait") return { refuse: CLOSE.groupNotFound, reason: STORE_OPENING };
+    const isDuplicate = verdict === "duplicate";
+    const reason = isDuplicate ? DUPLICATE : quarantineReason(evidence, status.storeId);
+    this.report(peer, CLOSE.groupStaleStore, reason);
+    return { refuse: isDuplicate ? CLOSE.groupNotFound : CLOSE.groupStaleStore, reason };
   }
 
   /** How the peer's state machine conflicts with this one. Different versions may have different signatures. */

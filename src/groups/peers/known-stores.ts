@@ -1,5 +1,5 @@
 import { LIMITS } from "../../env/index.ts";
-import type { PeerId } from "../../identity/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Storage, StoreId } from "../../storage/index.ts";
 import { NO_STORE } from "./member-status-codec.ts";
 
@@ -21,6 +21,28 @@ export function storeHistoryOf({ openingIds, openingCount }: Storage): StoreHist
   return { count: openingCount, ids: openingIds.slice(-STORE_HISTORY_IDS_MAX) };
 }
 
+/**
+ * What happens to a member with a stale store.
+ *
+ * - `quarantine`: the other voters are a quorum, so it is told to start over with a new store.
+ * - `accept`: they are not, so it keeps the store and catches up.
+ * - `wait`: they have not answered yet.
+ * - `duplicate`: a different process with its identity is connected.
+ */
+export type StaleVerdict = "quarantine" | "accept" | "wait" | "duplicate";
+
+const QUORUM_WITHOUT = "; the other voters are a quorum without store ";
+
+/** The reason of a rejection with the verdict `quarantine`. It names the store, because it may arrive after that was replaced. */
+export function quarantineReason(evidence: string, storeId: StoreId): string {
+  return evidence + QUORUM_WITHOUT + UniqueId.short(storeId);
+}
+
+/** False for a rejection by a version before 0.5.0, which checks no quorum. @param storeId - default: any store */
+export function isQuarantineReason(reason: string, storeId?: StoreId): boolean {
+  return storeId === undefined ? reason.includes(QUORUM_WITHOUT) : reason.endsWith(quarantineReason("", storeId));
+}
+
 interface Seen {
   readonly storeId: StoreId;
   /** Undefined if only the store's id is known. */
@@ -29,14 +51,14 @@ interface Seen {
 
 /**
  * Remembers, for the life of this process, the latest opening of each store that other members connected with.
- * A store that lacks this opening is a restored older copy, or one of two copies in use. It has forgotten votes and acknowledged entries, so its member is
- * rejected because its vote could count twice. The same applies to a store that reappears after its peer replaced it.
+ * A store that lacks this opening is a restored older copy, or one of two copies in use. It is *stale*: it has forgotten votes and acknowledged
+ * entries, so its vote could count twice. The same applies to a store that reappears after its peer replaced it.
  */
 export class KnownStores {
   /** The stores of each peer, current one last. */
   readonly #seen = new Map<PeerId, readonly Seen[]>();
 
-  /** Why this store must be rejected, or undefined if it is acceptable. */
+  /** Why this store is stale, or undefined if it is not. */
   refusalOf(peer: PeerId, storeId: StoreId, openings: StoreHistory): string | undefined {
     if (openings.count === 0) return undefined;
     const stores = this.#seen.get(peer) ?? [];

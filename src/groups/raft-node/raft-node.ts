@@ -47,6 +47,7 @@ import type { Replica } from "../replica/replica.ts";
 import { Hibernation } from "./hibernation.ts";
 import { isSameView, type MemberView, viewOf } from "./member-view.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
+import { RollbackGuard } from "./rollback-guard.ts";
 
 /** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
 const TERM_STEP_MAX = 2 ** 20;
@@ -81,6 +82,7 @@ export class RaftNode {
   readonly #leaderHints: LeaderHints;
   readonly #leadOffer: LeaderTakeover;
   readonly #lastResortLead: LastResortCampaign;
+  readonly #rollbackGuard: RollbackGuard;
   readonly #source: MonitorSource;
   /** For each peer, the connection and store that Raft knows. */
   readonly #linked = new Map<PeerId, { readonly bond: Bond; readonly member: MemberId }>();
@@ -153,6 +155,7 @@ export class RaftNode {
       fetchersMax: () => (this.isLeader ? LIMITS.leaderFetchersMax : LIMITS.fetchersMax),
     });
     this.#fetcher = this.#makeFetcher();
+    this.#rollbackGuard = new RollbackGuard(context, this.driver.raft, this.incarnation);
     this.hibernation = new Hibernation(context, this);
     this.#lastResortLead = new LastResortCampaign(context.timing);
     this.#leadOffer = new LeaderTakeover({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
@@ -340,6 +343,11 @@ export class RaftNode {
     return false;
   }
 
+  /** See `SnapshotProgress`. */
+  get snapshotSteps(): number {
+    return this.#runner.snapshots.progress.steps;
+  }
+
   get isServingSnapshot(): boolean {
     return this.#runner.snapshots.isServing;
   }
@@ -385,7 +393,7 @@ export class RaftNode {
         this.duties.onAnswer(bond, frame.request);
         break;
       case "fetch":
-        this.#logServer.onFetch(bond, frame);
+        if (this.#rollbackGuard.mayServeFetch(bond.member, frame.after.index)) this.#logServer.onFetch(bond, frame);
         break;
       case "entries":
         this.#fetcher.onEntries(bond, frame);
@@ -637,7 +645,9 @@ export class RaftNode {
     const isFed = isVoter && raft.leader !== undefined && !(isDiskStuck && !this.isLeader);
     // Fetched entries would pile up in memory.
     const hasRoom = refusal === undefined && !isOverfull;
-    this.#fetcher.update(hasRoom && !isFed && this.#leaderHints.mayFetch);
+    this.#fetcher.update(
+      hasRoom && (!isFed || (this.#rollbackGuard.hasGap && !this.isLeader)) && this.#leaderHints.mayFetch,
+    );
   }
 
   /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
@@ -656,6 +666,7 @@ export class RaftNode {
       if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
       // Without replies, this member's own campaigns never get past the pre-vote.
       if (ELECTION_MESSAGES.has(message.type) && this.#c.abstains()) continue;
+      if (!this.#rollbackGuard.admits(message)) continue;
       if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
         this.#onlineAt = { term: message.term, index: message.commit };
       }

@@ -3,6 +3,7 @@ import type { Index, MemberId } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { LeaderLogPin } from "../catch-up/leader-log-pin.ts";
 import { SnapshotFetcher } from "../catch-up/snapshot-fetcher.ts";
+import { SnapshotProgress } from "../catch-up/snapshot-progress.ts";
 import { SnapshotServer } from "../catch-up/snapshot-server.ts";
 import { StateSyncer } from "../catch-up/state-syncer.ts";
 import { SyncProvider } from "../catch-up/sync-provider.ts";
@@ -19,6 +20,7 @@ import { SnapshotStagger } from "./snapshot-stagger.ts";
 export class Snapshots {
   readonly snapshotter: Snapshotter;
   readonly turns: SnapshotStagger;
+  readonly progress: SnapshotProgress;
   readonly #server: SnapshotServer;
   readonly #fetcher: SnapshotFetcher;
   readonly #provider: SyncProvider;
@@ -48,6 +50,7 @@ export class Snapshots {
       if (!this.#isStopped) context.onStorageFailure(cause);
     };
     const common = { ...options, env: context.env, scope: context.scope, onFailure };
+    this.progress = new SnapshotProgress(context.env.clock);
     this.#server = new SnapshotServer(common);
     this.turns = new SnapshotStagger({
       ...common,
@@ -136,6 +139,7 @@ export class Snapshots {
     this.#fetcher.tick();
     this.#leaderPin?.tick(this.#fetcher.arriving);
     const leader = this.#fetcher.isFetching ? this.#leader() : undefined;
+    this.progress.tick(this.#fetcher.writtenChunks, this.#syncer?.progress ?? 0, leader);
     // Otherwise an observer would close this connection as idle.
     if (leader !== undefined && (this.#syncer?.provider === leader || this.#fetcher.dependsOn(leader)))
       this.#bonds.connectToLeader(leader.peer);

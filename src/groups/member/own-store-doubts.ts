@@ -1,0 +1,100 @@
+import { describePeer } from "../../discovery/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { type MemberId, majority } from "../../raft/index.ts";
+import type { Storage } from "../../storage/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { peerOf } from "../log/member-id.ts";
+import { isQuarantineReason } from "../peers/known-stores.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+
+/** A member that rejects this store does so again at each dial, which is at most five seconds later. */
+const DOUBT_MS = 15_000;
+/** A dialer rejects a store only after this member has adopted the link, so a younger connection proves nothing. */
+const ACCEPTED_AFTER_MS = 1_000;
+/** A store that this process created is given up only after it has been rejected this long. The time doubles, because a copy may keep displacing it. */
+const OWN_CREATION_MS = 30_000;
+
+interface Member {
+  readonly raftNode: RaftNode | undefined;
+  readonly formation: { onDoubted(by: PeerId): void };
+}
+
+/**
+ * Reacts when other members reject this member's store as stale.
+ *
+ * Since 0.5.0 they have checked that the other voters are a quorum (`StaleStores`). Earlier versions reject the store regardless, so this member checks
+ * that itself. Until then it stays out of elections, because two stale stores could elect each other.
+ */
+export class OwnStoreDoubts {
+  readonly #c: MemberContext;
+  readonly #storage: () => Storage | undefined;
+  readonly #member: Member;
+  readonly #doubts = new Map<
+    PeerId,
+    { readonly storage: Storage; readonly sinceMs: number; readonly lastMs: number }
+  >();
+  #ownCreationMs = OWN_CREATION_MS;
+
+  constructor(context: MemberContext, storage: () => Storage | undefined, member: Member) {
+    this.#c = context;
+    this.#storage = storage;
+    this.#member = member;
+  }
+
+  /** A store that this process created is no copy. Its rejection may be a late one, for the previous store. */
+  get isDoubted(): boolean {
+    return this.#doubts.size > 0 && (this.#storage()?.openingCount ?? 0) > 1;
+  }
+
+  onRejected(by: PeerId, reason: string): void {
+    const storage = this.#storage();
+    if (storage === undefined) return;
+    if (isQuarantineReason(reason, storage.storeId)) return this.#member.formation.onDoubted(by);
+    if (isQuarantineReason(reason)) return;
+    const lastMs = this.#c.env.clock.monotonicMs();
+    const known = this.#doubts.get(by);
+    this.#doubts.set(by, { storage, sinceMs: known?.storage === storage ? known.sinceMs : lastMs, lastMs });
+    this.tick();
+  }
+
+  tick(): void {
+    if (this.#doubts.size === 0) return;
+    const { env, bonds, problems } = this.#c;
+    const nowMs = env.clock.monotonicMs();
+    for (const [peer, { storage, lastMs }] of this.#doubts) {
+      const connectedMs = nowMs - (bonds.get(peer)?.sinceUs ?? Number.POSITIVE_INFINITY) / 1_000;
+      if (storage !== this.#storage() || nowMs - lastMs > DOUBT_MS || connectedMs > ACCEPTED_AFTER_MS)
+        this.#doubts.delete(peer);
+    }
+    const [first] = this.#doubts;
+    if (first === undefined) return problems.end("store-rolled-back", "");
+    const [by, { sinceMs, lastMs }] = first;
+    if (!this.isDoubted && lastMs - sinceMs < this.#ownCreationMs) return;
+    if (!this.#areOthersQuorum) return this.#report(by);
+    if (!this.isDoubted) this.#ownCreationMs *= 2;
+    problems.withdraw("store-rolled-back", "");
+    this.#member.formation.onDoubted(by);
+  }
+
+  /** Counts the voters that reject this store, and those that have a leader without it. A stale store that is rejected too has none. */
+  get #areOthersQuorum(): boolean {
+    const { raftNode } = this.#member;
+    if (raftNode?.role !== "voter") return true;
+    const { bonds, selfId } = this.#c;
+    const isServing = (voter: MemberId): boolean => {
+      const bond = bonds.get(peerOf(voter));
+      return bond?.member === voter && (bond.status.leader ?? selfId) !== selfId;
+    };
+    const others = raftNode.voters.filter((voter) => this.#doubts.has(peerOf(voter)) || isServing(voter));
+    return others.length >= majority(raftNode.voters.length);
+  }
+
+  #report(by: PeerId): void {
+    const { name, directory, problems } = this.#c;
+    const who = describePeer(by, directory.get(by));
+    const what = `this node's store of group \`${name}\` is an older copy, which ${who} rejects although the group needs its vote`;
+    problems.begin("store-rolled-back", "", `${what}: start the missing voters, or upgrade or restart that node`, {
+      quietMs: ACCEPTED_AFTER_MS,
+    });
+  }
+}
