@@ -77,8 +77,8 @@ export interface MemberContext {
   isLeaving(): boolean;
   /** This member sees a successor that covers its commands, so it neither campaigns nor votes. */
   abstains(): boolean;
-  /** A member rejects this store as stale, so it must stay out of elections. */
-  isStoreDoubted(): boolean;
+  /** False while a different member rejects this store as stale. */
+  mayElectWith(peer: PeerId): boolean;
   /** The store outlives the process. */
   readonly isDurable: boolean;
   /** `draining`: this member is closing, and its node may still have work to record. */

@@ -462,7 +462,7 @@ export class GroupMember implements OwningMember {
       onStop: (cause) => this.shutdown.stop(cause),
       isLeaving: () => this.leaveProtocol.isLeaving,
       abstains: () => this.#raftNode !== undefined && successorsOf(this.#raftNode, this.bonds.all).length > 0,
-      isStoreDoubted: () => this.#ownStoreDoubts.isDoubted,
+      mayElectWith: (peer) => this.#ownStoreDoubts.mayElectWith(peer),
       isDurable: options.storage.isDurable,
       closeStage: () => this.closeProtocol.stage,
       onCloseVerdict: (verdict) => this.closeProtocol.onVerdict(verdict),

@@ -3,6 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type MemberId, majority } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
+import { isNewer } from "../formation/successor-rule.ts";
 import { peerOf } from "../log/member-id.ts";
 import { isQuarantineReason } from "../peers/known-stores.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
@@ -41,9 +42,14 @@ export class OwnStoreDoubts {
     this.#member = member;
   }
 
+  /** False if this member must ignore the peer in elections. A member that has rejected this store knows better, and may be elected once it connects. */
+  mayElectWith(peer: PeerId): boolean {
+    return this.#doubts.size === 0 || !this.#mayBeCopy || this.#doubts.has(peer);
+  }
+
   /** A store that this process created is no copy. Its rejection may be a late one, for the previous store. */
-  get isDoubted(): boolean {
-    return this.#doubts.size > 0 && (this.#storage()?.openingCount ?? 0) > 1;
+  get #mayBeCopy(): boolean {
+    return (this.#storage()?.openingCount ?? 0) > 1;
   }
 
   onRejected(by: PeerId, reason: string): void {
@@ -59,21 +65,31 @@ export class OwnStoreDoubts {
 
   tick(): void {
     if (this.#doubts.size === 0) return;
-    const { env, bonds, problems } = this.#c;
-    const nowMs = env.clock.monotonicMs();
-    for (const [peer, { storage, lastMs }] of this.#doubts) {
-      const connectedMs = nowMs - (bonds.get(peer)?.sinceUs ?? Number.POSITIVE_INFINITY) / 1_000;
-      if (storage !== this.#storage() || nowMs - lastMs > DOUBT_MS || connectedMs > ACCEPTED_AFTER_MS)
-        this.#doubts.delete(peer);
-    }
+    const { bonds, problems } = this.#c;
+    for (const [peer, { storage }] of this.#doubts)
+      if (storage !== this.#storage() || this.#isSettledWith(peer)) this.#doubts.delete(peer);
     const [first] = this.#doubts;
     if (first === undefined) return problems.end("store-rolled-back", "");
+    if ([...this.#doubts.keys()].some((peer) => bonds.get(peer) !== undefined)) return;
     const [by, { sinceMs, lastMs }] = first;
-    if (!this.isDoubted && lastMs - sinceMs < this.#ownCreationMs) return;
+    if (!this.#mayBeCopy && lastMs - sinceMs < this.#ownCreationMs) return;
     if (!this.#areOthersQuorum) return this.#report(by);
-    if (!this.isDoubted) this.#ownCreationMs *= 2;
+    if (!this.#mayBeCopy) this.#ownCreationMs *= 2;
     problems.withdraw("store-rolled-back", "");
     this.#member.formation.onDoubted(by);
+  }
+
+  /** True once the peer has accepted this store, and no election can lose its entries. Its silence settles nothing for a store that may be a copy. */
+  #isSettledWith(peer: PeerId): boolean {
+    const bond = this.#c.bonds.get(peer);
+    if (bond === undefined) return !this.#mayBeCopy && !this.#isRejectedBy(peer);
+    if (this.#c.env.clock.monotonicMs() - bond.sinceUs / 1_000 < ACCEPTED_AFTER_MS) return false;
+    const own = this.#member.raftNode?.driver.raft.last;
+    return own === undefined || bond.status.leader !== undefined || !isNewer(bond.status.last, own);
+  }
+
+  #isRejectedBy(peer: PeerId): boolean {
+    return this.#c.env.clock.monotonicMs() - (this.#doubts.get(peer)?.lastMs ?? Number.NEGATIVE_INFINITY) < DOUBT_MS;
   }
 
   /** Counts the voters that reject this store, and those that have a leader without it. A stale store that is rejected too has none. */
@@ -85,7 +101,7 @@ export class OwnStoreDoubts {
       const bond = bonds.get(peerOf(voter));
       return bond?.member === voter && (bond.status.leader ?? selfId) !== selfId;
     };
-    const others = raftNode.voters.filter((voter) => this.#doubts.has(peerOf(voter)) || isServing(voter));
+    const others = raftNode.voters.filter((voter) => this.#isRejectedBy(peerOf(voter)) || isServing(voter));
     return others.length >= majority(raftNode.voters.length);
   }
 
@@ -93,7 +109,7 @@ export class OwnStoreDoubts {
     const { name, directory, problems } = this.#c;
     const who = describePeer(by, directory.get(by));
     const what = `this node's store of group \`${name}\` is an older copy, which ${who} rejects although the group needs its vote`;
-    problems.begin("store-rolled-back", "", `${what}: start the missing voters, or upgrade or restart that node`, {
+    problems.begin("store-rolled-back", "", `${what}: start the missing voters, and upgrade or restart that node`, {
       quietMs: ACCEPTED_AFTER_MS,
     });
   }

@@ -666,7 +666,7 @@ export class RaftNode {
       if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
       // Without replies, this member's own campaigns never get past the pre-vote.
       if (ELECTION_MESSAGES.has(message.type) && this.#c.abstains()) continue;
-      if (!this.#rollbackGuard.admits(message)) continue;
+      if (!this.#rollbackGuard.admits(bond.peer, message)) continue;
       if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
         this.#onlineAt = { term: message.term, index: message.commit };
       }

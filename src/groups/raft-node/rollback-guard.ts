@@ -1,3 +1,4 @@
+import type { PeerId } from "../../identity/index.ts";
 import type { AppendRequest, Index, MemberId, Raft, RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
@@ -7,7 +8,7 @@ const GAP_MS = 2_000;
 
 /** Guards against a store that was rolled back, which its member cannot know. To the sender, a message that is ignored here is lost. */
 export class RollbackGuard {
-  readonly #c: Pick<MemberContext, "env" | "bonds" | "isStoreDoubted">;
+  readonly #c: Pick<MemberContext, "env" | "bonds" | "mayElectWith">;
   readonly #raft: Raft;
   readonly #incarnation: IncarnationId;
   /** Since when no append has continued the log. */
@@ -26,10 +27,10 @@ export class RollbackGuard {
   }
 
   /** Called for each incoming message. @returns false if Raft must not get it */
-  admits(message: RaftMessage): boolean {
+  admits(from: PeerId, message: RaftMessage): boolean {
     if (message.type === "append") this.#onAppend(message);
     if (message.type === "append" || message.type === "append-reply" || message.type === "snapshot") return true;
-    if (this.#c.isStoreDoubted()) return false;
+    if (!this.#c.mayElectWith(from)) return false;
     return !(message.type === "pre-vote-reply" && message.granted && this.#lacksCommittedEntries);
   }
 

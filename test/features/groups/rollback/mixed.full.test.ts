@@ -75,9 +75,12 @@ scenario("two stores that one member of the release rejects stay, and wait for i
     victim.options = {};
     await victim.start();
   }
-  await nodes.sleep(40_000);
+  await nodes.sleep(12_000);
   await told(nodes, victims[0].name, "store-rolled-back", /upgrade or restart that node$/);
-  await restart(survivor, {});
+  survivor.kill();
+  await nodes.sleep(25_000);
+  survivor.options = {};
+  await survivor.start();
   await expectFullVoter(nodes, victims[0]);
   expectStores(victims, storeIds);
 });
