@@ -62,6 +62,12 @@ test("a healthy network", () => {
   deepEqual([groups[0]?.leader, groups[0]?.votersConnected], ["ada", 3]);
 });
 
+test("a voter that lags is not healthy, although all voters are connected", () => {
+  const lagging = lost("cyd", { code: "voter-lagging", message: "voter `cyd` lags behind" });
+  const { verdict, problems } = clusterStatusOf(survey([report("ada", [orders([])], [lagging])]));
+  deepEqual([verdict, problems.map(({ message }) => message)], ["degraded", ["ada: voter `cyd` lags behind"]]);
+});
+
 test("an advisory problem is listed last and changes no verdict, even if its code is unknown", () => {
   const advisories = [{ code: "from-the-future", key: "", group: hash("orders"), message: "x", sinceMs: 0 }];
   const statusOf = (...input: Parameters<typeof report>): unknown => {
