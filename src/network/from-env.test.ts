@@ -192,3 +192,13 @@ test("`advertise` with a wildcard or port 0 gets a warning", async () => {
     ["the wildcard 0.0.0.0", "port 0", "the wildcard ::"],
   );
 });
+
+test("MOSAIK_FORMATION takes a word, or the ordinal or name of a pod", async () => {
+  const formationOf = async (MOSAIK_FORMATION: string) =>
+    (await optionsFromEnv({}, { MOSAIK_FORMATION })).options.formation;
+  const given = ["", "allowed", "never\r\n", '"never"', "0", " 12 ", "web-3", "shop-v2-10"];
+  deepEqual(await Promise.all(given.map(formationOf)), [undefined, "allowed", "never", "never", 0, 12, 3, 10]);
+  for (const text of ["false", "-1", "1.5", "web-7d9f8-x2k4q", "$(POD_NAME)"])
+    await rejects(formationOf(text), { code: "bad-option", message: /MOSAIK_FORMATION must be/ });
+  equal((await optionsFromEnv({ formation: "allowed" }, { MOSAIK_FORMATION: "wrong" })).options.formation, "allowed");
+});

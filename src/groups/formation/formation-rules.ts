@@ -100,6 +100,16 @@ export function decideFormation(view: FormationView): FormationStep {
   return { type: "found", voters: voters.map(({ peer, status }) => memberId(peer, status.storeId)), afterDelays: rank };
 }
 
+/**
+ * Decides whether a free member may accept a genesis that names it. Its sender may have asked other addresses than this member, or none, so the member
+ * needs its own answers, and none of them may show an open incarnation.
+ */
+export function mayAcceptGenesis(view: FormationView): boolean {
+  const { isAsking, neverForms } = view.self.status;
+  const { type } = decideFormation(view);
+  return isAsking !== true && neverForms !== true && type !== "follow" && type !== "undecided";
+}
+
 /** Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because it is about to lead. */
 function contendersOf({ self, others }: FormationView): number {
   return others.filter(

@@ -21,6 +21,7 @@ import {
   type FormationStep,
   type FormationView,
   isBeingRestored,
+  mayAcceptGenesis,
   type Seen,
   seesOtherMembers,
   startsWithState,
@@ -47,7 +48,6 @@ export interface GroupFormationOptions {
   readonly context: MemberContext;
   readonly directory: PeerDirectory;
   readonly expect: number | undefined;
-  readonly neverForms: boolean;
   readonly discard: IncarnationId | undefined;
   readonly lost: LostMembers;
   /** An export to form the group from. */
@@ -304,17 +304,16 @@ export class GroupFormation {
     const { incarnation, voters } = decodeGenesis(entry.data);
     const storage = this.#storage;
     if (storage === undefined || this.#raftNode !== undefined || this.#o.expect === undefined) return;
-    if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId)) || this.#o.neverForms) return;
+    if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId))) return;
     const { roles, bonds } = this.#o.context;
     const verdicts = voters.map((voter) => roles.verdictOf("vote", peerOf(voter)).type);
     this.#held = undefined;
     // The sender may not know of the member that rejected this one, which may be serving the group.
     const apart = bonds.keptApart.map(({ why, isStray }) => (isStray === true ? "stray" : why));
     if (verdicts.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
-    // The sender may have asked other addresses than this member, or none. A member that was admitted while the entry was held may serve the group too.
     if (this.wait.silent.length > 0) this.#hasty = incarnation;
-    const seesGroup = ["follow", "undecided"].includes(this.#decideNextStep().type);
-    const mayBeServed = seesGroup || this.wait.silent.length > 0 || (wasHeld && bonds.awaited.length > 0);
+    // A member that was admitted while the entry was held may be serving the group.
+    const mayBeServed = !mayAcceptGenesis(this.#formationView()) || (wasHeld && bonds.awaited.length > 0);
     if (verdicts.includes("undecided") || apart.length > 0 || mayBeServed) this.#held = entry;
     if (this.#held !== undefined) return;
     if (this.isRestoring) {

@@ -1,6 +1,7 @@
 // A member forms a group only once every bootstrap address and every member has answered, or has been silent for half a minute.
 import { equal, match, ok, rejects, throws } from "node:assert/strict";
 import { defineLocks, defineMap, type Network } from "../../../src/index.ts";
+import { SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { areJoining, join, OLD, oldGroup, startCutOff } from "./silence-kit.ts";
 
@@ -165,4 +166,22 @@ scenario("a waiting call does not open a group before all its initial members ha
   await nodes.sleep(4_000);
   late.resume();
   await Promise.all(calls);
+});
+
+scenario("a member that is still reading its log does not count as having answered", async (nodes) => {
+  const disk = new SimDisk("a", nodes.world.random.fork("disk"));
+  const [a] = (await nodes.join(["a"], { expect: 1 }, { disk })) as [Counters];
+  await a.execute({ add: 7 });
+  await nodes.network("a").close();
+  const stores = disk.storage(nodes.world.env("a"));
+  const open: StorageFactory["open"] = async (group) => {
+    const store = await stores.open(group);
+    const read = store.getRange.bind(store);
+    return Object.assign(store, {
+      getRange: (...range: Parameters<typeof read>) => nodes.sleep(8_000).then(() => read(...range)),
+    });
+  };
+  await nodes.join(["a"], { expect: 1 }, { disk, storage: { isDurable: true, open } });
+  const groups = await nodes.join(NEW);
+  for (const group of groups) equal((await group.query("value")).result, 7);
 });

@@ -1,12 +1,13 @@
 /**
  * The formation of a group, as a set of states and the steps between them. The set is small enough to be explored whole.
  *
- * The decisions of a member come from the product's own functions (`decideFormation`, `shouldSetAside`). This file adds the world around them, which
- * is harsher than a real one:
+ * The decisions of a member come from the product's own functions (`decideFormation`, `mayAcceptGenesis`, `shouldSetAside`). This file adds the
+ * world around them, which is harsher than a real one:
  *
  * - There is no network. A genesis, a vote or an append may arrive at any time or never.
  * - A member sees anything that another member ever said, or nothing (see `views.ts`). So each status may be late by any time, and each partition
  *   occurs.
+ * - A member that started before the group existed may have had all its answers back then, so only the answers of late members are fresh.
  *
  * Raft is reduced to what formation needs: terms, votes one by one, the log rule, acknowledgements that outlive the store that gave them, commits of
  * the current term only, and logs that are truncated.
@@ -18,6 +19,7 @@ import {
   follower,
   forFellows,
   hasMajority,
+  hasStarted,
   hasVoter,
   historyOf,
   type Incarnation,
@@ -48,6 +50,7 @@ export class Steps extends Array<Step> {
 export function stepsFrom(state: State, setting: Setting): Steps {
   const steps = new Steps();
   state.nodes.forEach((node, self) => {
+    if (!hasStarted(state, setting, self)) return;
     if (node.lives.length === 0) found(state, setting, self, steps);
     adopt(state, setting, self, steps);
     node.lives.forEach((life, place) => {
@@ -76,7 +79,8 @@ interface Place {
 }
 
 function found(state: State, setting: Setting, self: number, steps: Steps): void {
-  for (const choice of formationChoices(state, self, setting.expect)) {
+  for (const choice of formationChoices(state, self, setting)) {
+    if (choice.type === "accept") continue;
     if (choice.type === "follow") {
       const life = { ...newLife(choice.incarnation), isReader: true, wasOpen: true };
       steps.push({
@@ -100,6 +104,7 @@ function found(state: State, setting: Setting, self: number, steps: Steps): void
 function adopt(state: State, setting: Setting, self: number, steps: Steps): void {
   const { store, lives } = state.nodes[self] as Node;
   if (lives.length > 0 && setting.rules.oneIncarnation) return;
+  if (lives.length === 0 && !formationChoices(state, self, setting).some(({ type }) => type === "accept")) return;
   state.incarnations.forEach(({ voters }, incarnation) => {
     if (!voters.some((voter) => voter.node === self && voter.store === store)) return;
     if (lives.some((life) => life.incarnation === incarnation)) return;
@@ -226,7 +231,7 @@ function leave({ state, setting, self, place, life, steps }: Place): void {
 }
 
 function mayLeave(state: State, setting: Setting, self: number, place: number, life: Life): boolean {
-  const { rules, expect } = setting;
+  const { rules } = setting;
   const { voters, isDissolved } = incarnationOf(state, life);
   if (life.isReader || isOpen(life.log)) {
     const others = voters.filter(({ node }) => node !== self);
@@ -238,7 +243,7 @@ function mayLeave(state: State, setting: Setting, self: number, place: number, l
     }
     if (life.isReader || rules.openStays) return false;
   }
-  return (isDissolved && life.role !== "leader") || mayGiveUp(state, self, place, expect);
+  return (isDissolved && life.role !== "leader") || mayGiveUp(state, self, place, setting);
 }
 
 /** A crash that keeps the store. */

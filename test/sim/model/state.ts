@@ -44,6 +44,23 @@ export interface Setting {
   readonly storesMax: number;
   /** The last term of an incarnation. The genesis is of term 1. */
   readonly termMax: number;
+  /** By node. Default: all are `current`. */
+  readonly kinds?: readonly Kind[];
+  /** The nodes from this one on start only after a command was acknowledged. Default: none. */
+  readonly lateFrom?: number;
+  /** Every silence ends before a member stops waiting for answers. Otherwise it may stop at any time. */
+  readonly isSilenceShort?: boolean;
+}
+
+/** `released`: runs 0.4.0, which waits for no answers. `never`: has `formation: "never"`. */
+export type Kind = "current" | "released" | "never";
+
+export function isLate({ lateFrom = Number.POSITIVE_INFINITY }: Setting, node: number): boolean {
+  return node >= lateFrom;
+}
+
+export function hasStarted(state: State, setting: Setting, node: number): boolean {
+  return !isLate(setting, node) || state.incarnations.some(({ acknowledged }) => acknowledged !== "");
 }
 
 /** The part of one store in one incarnation. */

@@ -1,14 +1,22 @@
-import { decideFormation, type Seen, shouldSetAside } from "../../../src/groups/formation/formation-rules.ts";
+import {
+  decideFormation,
+  mayAcceptGenesis,
+  type Seen,
+  shouldSetAside,
+} from "../../../src/groups/formation/formation-rules.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { incarnation as incarnationId, peer, statusOf, store as storeId } from "../../support/groups/kit.ts";
 import {
+  hasStarted,
   hasVoter,
   historyOf,
   type Incarnation,
+  isLate,
   isOpen,
   type Life,
   type Node,
+  type Setting,
   type State,
   type Voter,
 } from "./state.ts";
@@ -23,6 +31,7 @@ export interface History {
 }
 
 export type Choice =
+  | { readonly type: "accept" }
   | { readonly type: "found"; readonly voters: readonly Voter[] }
   | { readonly type: "follow"; readonly incarnation: number };
 
@@ -37,8 +46,8 @@ const choices = new Map<string, readonly Choice[]>();
 const givesUp = new Map<string, boolean>();
 
 /** The decisions that a free member may take, over all views that it may have. Each voter in them is a store that existed. */
-export function formationChoices(state: State, self: number, expect: number): readonly Choice[] {
-  let key = `${expect}/${self}${historyKey(state)}`;
+export function formationChoices(state: State, self: number, setting: Setting): readonly Choice[] {
+  let key = `${settingKey(state, setting)}/${self}${historyKey(state)}`;
   for (const index of state.incarnations.keys()) key += hasVoter(state, index) ? "v" : "-";
   const known = choices.get(key);
   if (known !== undefined) return known;
@@ -49,22 +58,21 @@ export function formationChoices(state: State, self: number, expect: number): re
   const extinct = sinceLoss
     .filter(({ incarnation }) => !hasVoter(state, incarnation))
     .map(({ incarnation }) => INCARNATIONS[incarnation] as NonNullable<MemberStatus["incarnation"]>);
-  const own = seen(self, { store });
-  const given = views(state, self).flatMap((others) => [
-    { others, extinct: [], declined: [] },
+  const kind = setting.kinds?.[self] ?? "current";
+  const mustAsk = kind === "current" && setting.isSilenceShort === true && isLate(setting, self);
+  const own = withKind(setting, self, seen(self, { store }));
+  const given = views(state, self, setting).flatMap((others) => [
+    { others, extinct: [] },
     { others, extinct },
   ]);
   for (const { others, extinct } of given) {
-    const step = decideFormation({
-      self: own,
-      expect,
-      others,
-      awaited: [],
-      isDiscoveryComplete: true,
-      guides: [],
-      extinct,
-      declined: [],
-    });
+    const isAsking = mustAsk && !haveAllAnswered(state, self, others);
+    const view = {
+      self: { ...own, status: { ...own.status, isAsking } },
+      ...{ expect: setting.expect, others, awaited: [], isDiscoveryComplete: true, guides: [], extinct, declined: [] },
+    };
+    if (kind === "released" || mayAcceptGenesis(view)) found.set("accept", { type: "accept" });
+    const step = decideFormation(view);
     if (step.type === "found") {
       const voters = step.voters.map((member) => MEMBERS.get(member) as Voter);
       found.set(step.voters.join(), { type: "found", voters });
@@ -77,13 +85,35 @@ export function formationChoices(state: State, self: number, expect: number): re
   return result;
 }
 
+/** True if the view has a status of every other node, and shows each open store as open. Such a store was open before a late member started. */
+function haveAllAnswered({ nodes }: State, self: number, others: readonly Seen[]): boolean {
+  return nodes.every(({ lives }, node) => {
+    const status = others.find(({ peer }) => peer === PEERS[node])?.status;
+    return node === self || (status !== undefined && (status.isOpen || lives[0]?.wasOpen !== true));
+  });
+}
+
+/** A free member that never forms is not eligible. It reports `isUnfit` to 0.4.0 members, which has the same effect. */
+function withKind({ kinds }: Setting, node: number, one: Seen): Seen {
+  if (kinds?.[node] !== "never" || one.status.role !== "free") return one;
+  return { ...one, status: { ...one.status, neverForms: true, isEligible: false } };
+}
+
+function settingKey(state: State, setting: Setting): string {
+  const { expect, kinds, lateFrom, isSilenceShort, nodes } = setting;
+  return lateFrom === undefined && kinds === undefined
+    ? `${expect}`
+    : `${expect}/${kinds}/${lateFrom}/${isSilenceShort}/${hasStarted(state, setting, nodes - 1)}`;
+}
+
 /** This voter sets its store aside in at least one of the views that it may have, once its patience is over. */
-export function mayGiveUp(state: State, self: number, place: number, expect: number): boolean {
+export function mayGiveUp(state: State, self: number, place: number, setting: Setting): boolean {
+  const { expect } = setting;
   const { store, lives } = state.nodes[self] as Node;
   const life = lives[place] as Life;
   const isLeader = life.role === "leader";
   const { voters } = state.incarnations[life.incarnation] as Incarnation;
-  let key = `${expect}/${self}${place}${isLeader}`;
+  let key = `${settingKey(state, setting)}/${self}${place}${isLeader}`;
   for (const voter of voters) key += `,${voter.node}.${voter.store}`;
   key += historyKey(state);
   const known = givesUp.get(key);
@@ -92,17 +122,17 @@ export function mayGiveUp(state: State, self: number, place: number, expect: num
   const own = seen(self, { store, life: historyOf(life), isOpen: isOpen(life.log), isLed: isLeader });
   const incarnation = INCARNATIONS[life.incarnation] as NonNullable<MemberStatus["incarnation"]>;
   const view = { incarnation, voters: names, expect, self: own, isLeader, hasLeader: isLeader, isGraceOver: true };
-  const result = views(state, self).some((others) => shouldSetAside({ ...view, others }));
+  const result = views(state, self, setting).some((others) => shouldSetAside({ ...view, others }));
   givesUp.set(key, result);
   return result;
 }
 
 /** All views of the other nodes. A view has nothing of a node, or anything that the node ever said. */
-function views(state: State, self: number): readonly (readonly Seen[])[] {
+function views(state: State, self: number, setting: Setting): readonly (readonly Seen[])[] {
   let all: Seen[][] = [[]];
   state.nodes.forEach((node, index) => {
-    if (index === self) return;
-    const said = everSaid(node, index);
+    if (index === self || !hasStarted(state, setting, index)) return;
+    const said = everSaid(node, index).map((one) => withKind(setting, index, one));
     all = all.flatMap((view) => [view, ...said.map((one) => [...view, one])]);
   });
   return all;
