@@ -69,7 +69,7 @@ describe("among fewer than 2n members at most one incarnation serves, and no com
 
 describe("as many new members as `expect` join a group that serves", () => {
   const scaleUp = (late: readonly Kind[], isSilenceShort: boolean): Exploration<Violation> =>
-    run({ nodes: 4, expect: 2, storesMax: 1, lateFrom: 2, kinds: ["released", "current", ...late], isSilenceShort });
+    run({ nodes: 4, expect: 2, lateFrom: 2, kinds: ["released", "current", ...late], isSilenceShort });
   const cases: readonly (readonly [late: readonly Kind[], isSilenceShort: boolean, isSafe: boolean])[] = [
     [["current", "current"], true, true],
     [["current", "released"], true, true],
