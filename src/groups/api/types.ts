@@ -315,7 +315,7 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * afterwards (`when.online`).
    *
    * Commands that only the lost members held are lost. Commands that failed with `outcome-unknown` may be applied, but
-   * no command is applied twice. A lost member that returns joins the new group if it has no additional entries, and
+   * no command is applied twice. A lost member that returns joins the new group if it has no additional commands, and
    * otherwise causes a split brain (`when.rival`).
    *
    * A member that has just started first searches for other members, up to its timeout. Aborting has no effect once the

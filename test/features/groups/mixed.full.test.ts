@@ -1,10 +1,11 @@
 // The recorded name and codec next to the real code of 0.3.0, and after a rollback to it. It needs the git history.
-import { equal, rejects } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { createNode } from "../../../src/network/index.ts";
 import { SimDisk } from "../../../src/storage/sim/sim-disk.ts";
 import { releaseOf } from "../../compat/builds/builds.ts";
 import { exportOf } from "../../released/stored-nodes.ts";
-import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { counted, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { TwoGroups } from "../../support/groups/two-groups.ts";
 import { type Account, account, BE, balanceOf, deposit, LE, type Settings } from "./account.ts";
 
 const release = await releaseOf("0.3.0");
@@ -73,4 +74,37 @@ scenario("the release and this code restore each other's backups", async (nodes)
     from = await exportOf(group);
   }
   equal(await balanceOf(await starter(nodes, { from })("ada")), 9);
+});
+
+const WITHOUT_STANDING = { node: { create: (await releaseOf("0.4.0")).createNode } };
+
+scenario("a returned voter of 0.4.0 and a current one both join the recovered group", async (nodes) => {
+  const fleet = new TwoGroups(nodes);
+  const names = ["ada", "bob", "cyd"];
+  await fleet.start(["ada", "bob"]);
+  await fleet.start(["cyd"], WITHOUT_STANDING);
+  await fleet.group("ada").execute({ add: 5 });
+  await nodes.sleep(1_000);
+  fleet.kill(["bob", "cyd"]);
+  await nodes.within(20_000, fleet.group("ada").when.noQuorum());
+  await fleet.group("ada").recover({ acceptDataLoss: true });
+  await fleet.group("ada").execute({ add: 6 });
+  await fleet.start(["bob"]);
+  await fleet.start(["cyd"], WITHOUT_STANDING);
+  await fleet.untilReady(names);
+  for (const name of names) equal(await counted(fleet.group(name), "strong"), 11);
+});
+
+scenario("a young group and an older one of 0.4.0, which reports no age, both stay ready", async (nodes) => {
+  const fleet = new TwoGroups(nodes);
+  const names = ["ada", "bob"];
+  await fleet.start(["ada"], { ...WITHOUT_STANDING, join: { expect: 1 } });
+  await fleet.group("ada").execute({ add: 5 });
+  await nodes.sleep(10_000);
+  await fleet.start(["bob", "cyd"], { apartFrom: ["ada"], join: { expect: 2 } });
+  await fleet.group("bob").execute({ add: 100 }, { timeoutMs: 90_000 });
+  nodes.heal();
+  await fleet.until(() => fleet.reporting("rival", names).length === 2);
+  deepEqual(fleet.ready(names), names);
+  await fleet.endAsRivals();
 });

@@ -3,10 +3,9 @@ import { deepEqual, equal, notEqual, rejects } from "node:assert/strict";
 import { mosaikError } from "../../../src/env/index.ts";
 import type { StorageFactory } from "../../../src/storage/index.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
-import { Counter, type Counters, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { Counter, type Counters, type Nodes, scenario } from "../../support/groups/nodes.ts";
 
 const FORCED = { acceptDataLoss: true, force: true } as const;
-const RIVAL = "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
 
 /** Ada has a disk that may lack the room to open a store. The others are in memory. */
 class Cast {
@@ -67,7 +66,6 @@ async function three(cast: Cast, nodes: Nodes): Promise<Counters> {
 }
 
 scenario("a leaving member waits for the store of the group that it recovers, and is its last voter", async (nodes) => {
-  expectErrors(nodes, RIVAL, RIVAL, RIVAL);
   const cast = new Cast(nodes);
   const ada = await three(cast, nodes);
   const former = cast.incarnation("ada");
@@ -96,7 +94,6 @@ scenario("a leaving member waits for the store of the group that it recovers, an
 scenario(
   "a leaving member stays if it has no disk space for the store of the group that it recovers",
   async (nodes) => {
-    expectErrors(nodes, RIVAL, RIVAL, RIVAL);
     const cast = new Cast(nodes);
     const ada = await three(cast, nodes);
     const refused = cast.fill();
@@ -108,8 +105,6 @@ scenario(
     await nodes.within(5_000, recovery);
     await nodes.within(10_000, ada.when.online());
     equal((await nodes.within(10_000, ada.execute({ add: 1 }))).result, 6);
-    // Each member looks for rivals once a second.
-    await nodes.sleep(2_000);
   },
 );
 

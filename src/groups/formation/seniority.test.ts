@@ -1,0 +1,55 @@
+import { equal } from "node:assert/strict";
+import { it } from "node:test";
+import { statusOf } from "../../../test/support/groups/kit.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { encodeIncarnation } from "../log/start-positions.ts";
+import type { Standing } from "../peers/standing-codec.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import { Seniority } from "./seniority.ts";
+
+const MINUTE_MS = 60_000;
+const idOf = (start: number) => encodeIncarnation(new Uint8Array(16), { start, hasState: false, raisesTerms: true });
+// The wall clock of the older group's creator was ahead.
+const [OURS, THEIRS] = [idOf(1e15), idOf(2e15)];
+
+/**
+ * An initial member whose group meets a serving one with commands at a bootstrap address, `afterMs` after it formed.
+ *
+ * @param standing - what the other leader reports. Undefined for 0.4.0
+ */
+function meet(afterMs: number, standing: Partial<Standing> | undefined) {
+  let nowMs = 0;
+  const peer = UniqueId.from("leader") as PeerId;
+  const reported = standing && { standing: { isAgeExact: true, ...standing } as Standing };
+  const serving = { role: "voter", isEligible: true, isServing: true, leader: peer, position: 1 } as const;
+  const bond = { peer, status: statusOf({ incarnation: THEIRS, ...serving, ...reported }) };
+  const all: (typeof bond)[] = [];
+  const context = { env: { clock: { monotonicUs: () => nowMs * 1_000 } }, bonds: { all, get: () => all[0] } };
+  const seniority = new Seniority(context as never, { get: () => undefined, bootstrapPeers: [peer] });
+  const raftNode = { incarnation: OURS, role: "voter", isOpen: false, timeMs: 0 } as RaftNode;
+  seniority.update(raftNode);
+  nowMs = afterMs;
+  all.push(bond);
+  seniority.record(bond);
+  return (laterMs = 0): boolean => {
+    nowMs += laterMs;
+    seniority.update(raftNode);
+    return seniority.outrankedBy === THEIRS;
+  };
+}
+
+it("a group that meets an older one within its first hour is outranked, also after that hour", () => {
+  const isOutranked = meet(59 * MINUTE_MS, { ageMs: 90 * MINUTE_MS });
+  equal(isOutranked(), true);
+  equal(isOutranked(120 * MINUTE_MS), true);
+});
+
+it("a group that is more than an hour old when they meet is not", () => {
+  equal(meet(61 * MINUTE_MS, { ageMs: 90 * MINUTE_MS })(), false);
+});
+
+it("similar ages, a member of 0.4.0 and a rival that defers too all leave the order in doubt", () => {
+  equal(meet(MINUTE_MS, { ageMs: MINUTE_MS + 1_000 })(), false);
+  equal(meet(MINUTE_MS, undefined)(), false);
+  equal(meet(MINUTE_MS, { ageMs: 90 * MINUTE_MS, senior: OURS })(), false);
+});
