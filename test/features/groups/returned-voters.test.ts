@@ -84,8 +84,9 @@ scenario("a leader with an uncommitted command that the recovered group lacks do
   nodes.heal();
   nodes.cut(["bob"], ["cyd"]);
   const write = bob.execute({ add: 100 }, { timeoutMs: 60_000 });
+  write.catch(() => undefined);
   await nodes.sleep(300);
-  equal(bob.position, 1);
+  deepEqual([bob.isLeader, bob.position], [true, 1]);
   nodes.heal();
   equal((await write).result, 105);
   await fleet.until(() => fleet.reporting("rival", ALL).length === 3);

@@ -1,3 +1,4 @@
+import { ok } from "node:assert/strict";
 import type { RoleOptions } from "../../../src/groups/index.ts";
 import { NetworkHealth } from "../../../src/http/health.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
@@ -69,7 +70,7 @@ export class TwoGroups {
   async until(condition: () => boolean, withinMs = 60_000): Promise<void> {
     const endMs = this.#nodes.nowMs() + withinMs;
     while (!condition()) {
-      if (this.#nodes.nowMs() > endMs) throw new Error(`not within ${withinMs} ms: ${condition}`);
+      ok(this.#nodes.nowMs() <= endMs, `not within ${withinMs} ms: ${condition}`);
       await this.#nodes.sleep(100);
     }
   }
