@@ -69,6 +69,8 @@ interface DialState {
   absences: number;
   timer: Timer | undefined;
   controller: AbortController | undefined;
+  /** The dial in flight has sent its hello. Until then it may wait in the listen backlog of a busy peer, whose own dial is faster. */
+  hasSentHello?: boolean;
   /** A dial was answered, rejected or failed since the peer's entry last changed. */
   wasTried: boolean;
   /** The last dial or hello showed that the peer has exited, or will not connect to this member. */
@@ -292,7 +294,7 @@ export class Bonds {
     if (this.#areObserverSlotsFull(stream.remoteId, said.status)) return CROWDED;
     if (this.#o.selfId < stream.remoteId) {
       const crossed = bond?.link.isInitiator === true && this.#ageMs(bond) < LIMITS.handshakeTimeoutMs;
-      if (attempt?.controller !== undefined || crossed) {
+      if ((attempt?.controller !== undefined && attempt.hasSentHello === true) || crossed) {
         return { refuse: CLOSE.groupAlreadyBonded, reason: "duplicate connection: the peer with the lower id dials" };
       }
     }
@@ -447,6 +449,7 @@ export class Bonds {
     }
     const controller = new AbortController();
     attempt.controller = controller;
+    attempt.hasSentHello = false;
     const startUs = this.#o.env.clock.monotonicUs();
     const knewOfRelays = this.#o.directory.hasRelays;
     if (knewOfRelays) attempt.firstUs ??= startUs;
@@ -460,6 +463,7 @@ export class Bonds {
           sections: () => this.#handshake.sections,
           payload: (stream) => {
             dialled = stream;
+            attempt.hasSentHello = true;
             return this.#handshake.make(stream, "dial");
           },
         }),

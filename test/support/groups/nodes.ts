@@ -75,6 +75,8 @@ export class Nodes {
   slownessUs = 0;
   /** Limits the rate at which each connection delivers to these nodes, in bytes per second. */
   readonly rates = new Map<string, number>();
+  /** New connections to these nodes get no answer, while open ones and their own dials work. */
+  readonly backlogged = new Set<string>();
   readonly #addresses = new Map<string, string>();
   readonly #names = new Map<string, string>();
   readonly #networks = new Map<string, Network>();
@@ -90,6 +92,7 @@ export class Nodes {
       conditions: {
         delayUs: () => this.slownessUs + 100 + random.below(400),
         bytesPerSecond: (_, to) => [...this.rates].find(([name]) => this.#addresses.get(name) === to)?.[1],
+        dropsDial: (_, to) => [...this.backlogged].some((name) => this.#addresses.get(name) === to),
         isBlocked: (from, to) => this.#blocked.has(`${from}>${to}`),
       },
     });
