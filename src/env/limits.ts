@@ -34,7 +34,7 @@ export const LIMITS = {
   // ── Links ──
   /** Frames that one link handles before it yields to the others. A small frame takes about 2 us. */
   framesBeforeRestMax: 1_024,
-  /** Dial, TLS and hello together. */
+  /** TCP and TLS together, and then again the hello. */
   handshakeTimeoutMs: 5_000,
   /** Time for both ends of a circuit to send their tokens to the relay. */
   relayTokenMs: 5_000,

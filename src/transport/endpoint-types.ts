@@ -104,8 +104,8 @@ export interface Endpoint {
    * the same event-loop tick in which it receives the link.
    *
    * A limited number of dials run at the same time (`DialLimiter`). Once a dial has its turn, it tries the next address
-   * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs`. The peer's
-   * relays come last (`Routes`).
+   * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs` to connect, and as long
+   * for the hello. The peer's relays come last (`Routes`).
    *
    * `payload` and `sections` of our hello are called when the connection is open, since they may need `exportKey`. The
    * peer's version is unknown at that time. So the payload keeps the layout that 0.1.0 reads, and new fields go into

@@ -522,16 +522,12 @@ class LinkEndpoint implements CountingEndpoint {
 
   async #dialOnce(protocol: Protocol, options: AttemptOptions, connect: Connect): Promise<Link> {
     const { signal, onAnswer, payload, sections } = options;
-    const { env } = this.#options;
-    const deadlineUs = env.clock.monotonicUs() + LIMITS.handshakeTimeoutMs * 1000;
     const connection = await connect({ signal, onAnswer });
     onAnswer();
-    const leftMs = Math.max(1, (deadlineUs - env.clock.monotonicUs()) / 1000);
     try {
       this.#requireAdmitted(connection);
       const link = await initiateLink(connection, {
         ...this.#linkOptions(protocol, signal),
-        handshakeTimeoutMs: leftMs,
         payload: payload?.(connection) ?? NOTHING,
         sections: sections?.(connection),
       });

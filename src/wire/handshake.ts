@@ -40,8 +40,6 @@ export interface LinkOptions {
   readonly proofs: LinkProofs;
   /** Reveals nothing to a peer without a valid proof, not even whether its network name was right. */
   readonly isDiscreet?: boolean;
-  /** Longest wait for the peer's hello. Default: `LIMITS.handshakeTimeoutMs`. */
-  readonly handshakeTimeoutMs?: number;
   /** Whether an unresponsive peer's process may still be alive. Asked each time `LinkHandlers.onUnresponsive` returns true. Default: false. */
   readonly mayBeBlocked?: (link: Link, silentMs: number) => boolean;
   /** Aborts the handshake. Has no effect once the link exists. */
@@ -157,7 +155,7 @@ class Handshake implements ChannelSink {
       sink: this,
       onBug: options.onBug,
     });
-    this.#timer = options.env.after(options.handshakeTimeoutMs ?? LIMITS.handshakeTimeoutMs, () =>
+    this.#timer = options.env.after(LIMITS.handshakeTimeoutMs, () =>
       this.#channel.close(CLOSE.handshakeTimeout, "timed out waiting for a hello"),
     );
     this.#endListening = whenAborted(options.signal, (reason) => {

@@ -102,9 +102,9 @@ describe("the hello", () => {
 
   it("has its time: a peer that says nothing is cut off", async () => {
     const bench = new Bench();
-    const initiated = Promise.allSettled([bench.initiate({ handshakeTimeoutMs: 700 })]);
+    const initiated = Promise.allSettled([bench.initiate()]);
     bench.bob.start({ onData: () => {}, onEnd: () => {}, onDrain: () => {}, onClose: () => {} });
-    await bench.world.advance(699);
+    await bench.world.advance(LIMITS.handshakeTimeoutMs - 1);
     equal(bench.ada.writes.length, 1);
     await bench.world.advance(1);
     const [result] = await initiated;

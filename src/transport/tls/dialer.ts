@@ -8,6 +8,7 @@ import type { CircuitRoute } from "../relay-splices.ts";
 import { type Address, DialError, type HostProbe, type Protocol } from "../types.ts";
 import { TlsConnection } from "./connection.ts";
 import { systemResolver } from "./host-resolver.ts";
+import type { LateHandshakes, Opened } from "./late-handshakes.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 import { SharedBufferReader, type SocketReader } from "./socket-reader.ts";
 import { checkPeer } from "./verify-peer.ts";
@@ -24,6 +25,7 @@ export interface DialerOptions {
    */
   readonly bindHost: string | undefined;
   readonly sockets: OpenSockets;
+  readonly late: LateHandshakes;
 }
 
 export interface DialTarget {
@@ -192,10 +194,12 @@ function checked(
 
 /** Options of `tls.connect`: those for a new TCP socket, or one that is already connected. */
 type Tcp = HostAndPort | { readonly socket: Socket };
-type Opened = readonly [TLSSocket, SocketReader];
 
 function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAddress: Address): Promise<Opened> {
-  const { env, timeoutMs, context, sockets } = options;
+  const { env, timeoutMs, context, sockets, late } = options;
+  const key = `${remoteAddress} ${target.protocol}`;
+  const finished = "socket" in tcp ? undefined : late.take(key);
+  if (finished !== undefined) return Promise.resolve(finished);
   const failed = (problem: string, cause?: unknown): DialError =>
     isConnected
       ? new DialError("handshake-failed", `${target.address}: ${problem}`, cause)
@@ -206,7 +210,8 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
     isConnected = true;
     target.onAnswer?.();
   };
-  return withDeadline<Opened>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
+  let endWait = (): void => {};
+  const opening = withDeadline<Opened>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
     const shared = new SharedBufferReader();
     // A separate object, because Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
     const connecting = {
@@ -243,8 +248,17 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
       socket.off("close", onEarlyClose);
       resolve([socket, reads]);
     });
-    return () => socket.destroy();
+    endWait = late.waitFor(key, (earlier) => {
+      resolve(earlier);
+      socket.destroy();
+    });
+    return () => {
+      const hasTimedOutInBacklog = isConnected && !target.signal.aborted && !("socket" in tcp);
+      if (hasTimedOutInBacklog) late.keep(key, [socket, reads]);
+      else socket.destroy();
+    };
   });
+  return opening.finally(endWait);
 }
 
 /**

@@ -24,6 +24,7 @@ import { Acceptor, type AcceptorOptions } from "./acceptor.ts";
 import { makeCredentials, makeSecureContext } from "./certificate.ts";
 import type { TlsConnection } from "./connection.ts";
 import { type DialerOptions, dialAddress, dialThrough, probeHost, resolveHost, sendToken } from "./dialer.ts";
+import { LateHandshakes } from "./late-handshakes.ts";
 import { OpenSockets } from "./open-sockets.ts";
 import { joinLegs, type TcpLeg } from "./relay-leg.ts";
 import { resolveService } from "./resolve-srv.ts";
@@ -63,6 +64,7 @@ class TlsTransport implements Transport {
   readonly #limits: TransportLimits;
   readonly #listen: { readonly host: string; readonly port: number };
   readonly #sockets = new OpenSockets();
+  readonly #late: LateHandshakes;
   readonly #connections = new Set<TlsConnection>();
   readonly #dials = new OpenWaits();
   readonly #splices: RelaySplices<TcpLeg>;
@@ -92,6 +94,7 @@ class TlsTransport implements Transport {
     this.#env = env;
     this.#identity = identity;
     this.#limits = transportLimits(limits);
+    this.#late = new LateHandshakes(env);
     this.#splices = new RelaySplices(env, joinLegs);
   }
 
@@ -260,6 +263,7 @@ class TlsTransport implements Transport {
       timeoutMs: this.#limits.handshakeTimeoutMs,
       bindHost: this.#localHostForDials(),
       sockets: this.#sockets,
+      late: this.#late,
     };
   }
 
