@@ -63,6 +63,8 @@ for (const [kind, snapshot] of Object.entries(SNAPSHOTS)) {
     await addFive(nodes, leader);
     for (const rollBack of rollBacks) rollBack();
     for (const victim of victims) await victim.start();
+    await nodes.sleep(3_000);
+    expectStores(victims, storeIds);
     await told(nodes, leader.name, "store-rolled-back", /is an older copy/);
     await victims[1].ready();
     await expectFullVoter(nodes, victims[0], leader);
