@@ -82,6 +82,20 @@ spec:
     spec:
       # Allows 5 s for preStop, 10 s for in-flight requests and 20 s for `network.close()` with running jobs.
       terminationGracePeriodSeconds: 35
+      # A zone or a host that fails should take only one member with it.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: checkout
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: checkout
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -99,10 +113,13 @@ spec:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
-          # The autoscaler's target is a percentage of this request.
           resources:
+            # The autoscaler's target is a percentage of this request.
             requests:
               cpu: 500m
+            # Fits one group with 64 MiB of data, the default `maxBytes`. For other sizes, see docs/operating/limits.md.
+            limits:
+              memory: 1Gi
           env:
             - name: MOSAIK_SECRET
               valueFrom:
@@ -118,6 +135,11 @@ spec:
             # The number of members needed to form the group, and of the votes that it keeps. Set it to `minReplicas`.
             - name: MOSAIK_EXPECT
               value: "3"
+            # Only the first three pods may form the group, so pods that a scale-up adds never form a second one.
+            - name: MOSAIK_FORMATION
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             - name: MOSAIK_DATA_DIR
               value: /data
           ports:

@@ -58,6 +58,20 @@ spec:
     spec:
       # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for `network.close()`.
       terminationGracePeriodSeconds: 30
+      # A zone or a host that fails should take only one member with it.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: orders
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: orders
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -75,6 +89,10 @@ spec:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
+          resources:
+            # Fits one group with 64 MiB of data, the default `maxBytes`. For other sizes, see docs/operating/limits.md.
+            limits:
+              memory: 1Gi
           env:
             - name: MOSAIK_SECRET
               valueFrom:
@@ -90,6 +108,11 @@ spec:
             # The number of members needed to form the group. Do not change it when you scale.
             - name: MOSAIK_EXPECT
               value: "3"
+            # Only the first three pods may form the group, so pods that a scale-up adds never form a second one.
+            - name: MOSAIK_FORMATION
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             - name: MOSAIK_DATA_DIR
               value: /data
           ports:

@@ -60,6 +60,20 @@ spec:
     spec:
       # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for `network.close()`.
       terminationGracePeriodSeconds: 30
+      # A zone or a host that fails should take only one member with it.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: visits
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: visits
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -74,6 +88,10 @@ spec:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
+          resources:
+            # Fits one group with 64 MiB of data, the default `maxBytes`. For other sizes, see docs/operating/limits.md.
+            limits:
+              memory: 1Gi
           env:
             - name: MOSAIK_SECRET
               valueFrom:

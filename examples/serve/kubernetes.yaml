@@ -58,8 +58,14 @@ spec:
     spec:
       # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for the member to close.
       terminationGracePeriodSeconds: 30
-      # A host that fails should take only one server with it.
+      # A zone or a host that fails should take only one member with it.
       topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: shop
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
@@ -84,6 +90,10 @@ spec:
             allowPrivilegeEscalation: false
             capabilities:
               drop: [ALL]
+          resources:
+            # Fits one group with 64 MiB of data, the default `maxBytes`. For other sizes, see docs/operating/limits.md.
+            limits:
+              memory: 1Gi
           env:
             - name: MOSAIK_SECRET
               valueFrom:
@@ -103,6 +113,11 @@ spec:
             # The service name resolves to all pods, so it does not change when you scale.
             - name: MOSAIK_BOOTSTRAP
               value: shop:7000
+            # Only the first three pods may form the group, so pods that a scale-up adds never form a second one.
+            - name: MOSAIK_FORMATION
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             - name: MOSAIK_DATA_DIR
               value: /data
           ports:

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { DEFAULT_EXPECT } from "../../../src/cli/run-member.ts";
 import { post, TOKEN } from "../../features/cli/serve-kit.ts";
-import { ask, Cluster, check, type Member, untilReady, untilVoters } from "./members.ts";
+import { ask, Cluster, check, type Member, POD_NAME, untilReady, untilVoters } from "./members.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -69,9 +69,11 @@ function readObjects(path: string): ReadonlyMap<string, Yaml> {
 }
 
 function variablesOf(pods: Yaml | undefined): Variables {
-  const variables = at(pods, `${CONTAINER}.env`) as { name: string; value?: string }[];
-  // What has no value here comes from a Secret.
-  return Object.fromEntries(variables.map(({ name, value = "sixteen characters or more" }) => [name, value]));
+  const variables = at(pods, `${CONTAINER}.env`) as Yaml[];
+  // What has neither a value nor a field comes from a Secret.
+  const valueIn = (variable: Yaml) =>
+    at(variable, "value") ?? at(variable, "valueFrom.fieldRef.fieldPath") ?? "sixteen characters or more";
+  return Object.fromEntries(variables.map((variable) => [at(variable, "name"), valueIn(variable)]));
 }
 
 function readUnit(path: string): ReadonlyMap<string, readonly string[]> {
@@ -94,6 +96,11 @@ const compose = at(parseYaml(read("examples/compose/compose.yaml")), "services.v
 const shop = readObjects("examples/serve/kubernetes.yaml");
 const unit = readUnit("examples/systemd/orders.service");
 
+/** What docs/operating/limits.md says that a group needs at the default `maxBytes`. */
+const [, NEEDED_MEMORY_MIB, NEEDED_DISK_MIB] =
+  /default `maxBytes` \| (\d+) MiB \| (\d+) MiB \|/.exec(read("docs/operating/limits.md")) ?? [];
+const mebibytesOf = (quantity: Yaml | undefined): number => Number(/^(\d+)Gi$/.exec(`${quantity}`)?.[1]) * 1_024;
+
 async function end(member: Member): Promise<void> {
   member.process.kill("SIGTERM");
   deepEqual(await member.ended, [0, null]);
@@ -114,7 +121,13 @@ describe("the manifests fit together", () => {
       const labels = at(pods, "spec.template.metadata.labels");
       const budget = objects.get(`PodDisruptionBudget ${name}`);
       equal(at(budget, "spec.maxUnavailable"), "1");
+      const spread = at(pods, "spec.template.spec.topologySpreadConstraints") as Yaml[];
+      deepEqual(
+        spread.map((constraint) => at(constraint, "topologyKey")),
+        ["topology.kubernetes.io/zone", "kubernetes.io/hostname"],
+      );
       for (const selector of [
+        ...spread.map((constraint) => at(constraint, "labelSelector.matchLabels")),
         at(peers, "spec.selector"),
         at(clients, "spec.selector"),
         at(pods, "spec.selector.matchLabels"),
@@ -135,6 +148,7 @@ describe("the manifests fit together", () => {
       equal(expect, at(pods, "spec.replicas") ?? at(autoscaler, "spec.minReplicas"));
       equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), `/readyz?group=${group}`);
       equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
+      ok(mebibytesOf(at(pods, `${CONTAINER}.resources.limits.memory`)) >= Number(NEEDED_MEMORY_MIB));
     });
   }
 
@@ -145,8 +159,17 @@ describe("the manifests fit together", () => {
       equal(at(set, "spec.podManagementPolicy"), "Parallel");
       equal(at(set, `${CONTAINER}.volumeMounts.0.mountPath`), variablesOf(set)["MOSAIK_DATA_DIR"]);
       equal(at(set, `${CONTAINER}.volumeMounts.0.name`), at(set, "spec.volumeClaimTemplates.0.metadata.name"));
+      ok(
+        mebibytesOf(at(set, "spec.volumeClaimTemplates.0.spec.resources.requests.storage")) >= Number(NEEDED_DISK_MIB),
+      );
     }
     equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_DATA_DIR"], undefined);
+  });
+
+  it("a pod's name decides whether it may form the group, except in a Deployment, whose pods have no ordinals", () => {
+    for (const [name, objects] of Object.entries({ orders, checkout, shop }))
+      equal(variablesOf(objects.get(`StatefulSet ${name}`))["MOSAIK_FORMATION"], POD_NAME);
+    equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_FORMATION"], undefined);
   });
 
   it("only the autoscaler sets the size of its StatefulSet, by a resource that the pods request", () => {
@@ -306,11 +329,12 @@ describe("members run with the environment of their manifest", () => {
   it("`mosaik serve`: Compose and Kubernetes run the same command, and one server may be down", async () => {
     const set = shop.get("StatefulSet shop");
     const command = at(set, `${CONTAINER}.command`) as string[];
-    const [shared = ""] = read("examples/serve/compose.yaml").replace(" &server", "").split("\nservices:");
-    const server = at(parseYaml(shared), "x-server");
+    const [anchor = ""] = read("examples/serve/compose.yaml").replace(" &server", "").split("\nservices:");
+    const server = at(parseYaml(anchor), "x-server");
     deepEqual(at(server, "command"), command);
+    const { MOSAIK_FORMATION: _onlyForPods, ...shared } = variablesOf(set);
     const names = (env: unknown) => new Set(Object.keys(env as Variables).map((name) => name.replace(/_FILE$/, "")));
-    deepEqual(names(at(server, "environment")), names(variablesOf(set)));
+    deepEqual(names(at(server, "environment")), names(shared));
 
     await using cluster = await Cluster.of({ ...variablesOf(set), MOSAIK_HTTP_TOKEN: TOKEN }, "src/cli/index.ts");
     const args = command.slice(1).map((word) => word.replace("[::]:8080", "127.0.0.1:0"));

@@ -15,6 +15,9 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const PROBE_EVERY_MS = 50;
 const PROBES_MAX = 1_200;
 
+/** Stands for the name of a StatefulSet's pod in a manifest's environment. Member 1 has the ordinal 0. */
+export const POD_NAME = "metadata.name";
+
 export interface Member {
   readonly process: ChildProcess;
   readonly url: string;
@@ -62,7 +65,7 @@ export class Cluster implements AsyncDisposable {
     this.#hosts[name] = [...new Set([...(this.#hosts[name] ?? []), address])];
     writeFileSync(this.#path("hosts"), JSON.stringify(this.#hosts));
     const child = spawn(process.execPath, ["--import", this.#path("names.mjs"), this.#path("main.mjs"), ...args], {
-      env: this.#envOf(number, address),
+      env: this.#envOf(number, name, address),
       stdio: ["ignore", "pipe", "inherit"],
     });
     const member = { process: child, url: "", ended: once(child, "close") };
@@ -81,10 +84,11 @@ export class Cluster implements AsyncDisposable {
     rmSync(this.#folder, { recursive: true });
   }
 
-  #envOf(number: number, address: string): NodeJS.ProcessEnv {
+  #envOf(number: number, name: string, address: string): NodeJS.ProcessEnv {
     const { MOSAIK_BOOTSTRAP = "", MOSAIK_DATA_DIR, MOSAIK_SECRET_FILE, ...env } = this.#env;
     return {
       ...env,
+      ...(env["MOSAIK_FORMATION"] === POD_NAME ? { MOSAIK_FORMATION: `${name}-${number - 1}` } : {}),
       ...(MOSAIK_DATA_DIR === undefined ? {} : { MOSAIK_DATA_DIR: this.#path(`data-${number}`) }),
       ...(MOSAIK_SECRET_FILE === undefined ? {} : { MOSAIK_SECRET_FILE: this.#path("secret") }),
       MOSAIK_LISTEN: `${address}:${this.#port}`,
