@@ -7,7 +7,7 @@ import type { StoreId } from "../../storage/index.ts";
 import { ENTRY_COMMANDS, ENTRY_CONFIGURATION, ENTRY_SESSION, encodeConfiguration } from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";
-import type { Standing } from "../peers/standing-codec.ts";
+import type { PrecedenceStatus } from "../peers/precedence-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { Seen } from "./formation-rules.ts";
 import { mayFollow, mayGiveWay } from "./give-way-rule.ts";
@@ -26,8 +26,8 @@ function memberWith(kind: number, base = 0): RaftNode {
 }
 
 function seen(name: string, change: Partial<MemberStatus> = {}): Seen {
-  const standing = { hasAnswered: false } as Standing;
-  return { peer: peerOf(name), status: statusOf({ incarnation: OURS, storeId, term: 3, standing, ...change }) };
+  const precedence = { hasAnswered: false } as PrecedenceStatus;
+  return { peer: peerOf(name), status: statusOf({ incarnation: OURS, storeId, term: 3, precedence, ...change }) };
 }
 
 it("a leader gives way only if every former voter reports from its term that it answered no read", () => {
@@ -39,7 +39,7 @@ it("a leader gives way only if every former voter reports from its term that it 
 });
 
 it("a leader does not give way while a member of 0.4.0 follows it, because that member would be left behind", () => {
-  const { standing: _standing, ...status } = seen("learner").status;
+  const { precedence: _precedence, ...status } = seen("learner").status;
   equal(mayGiveWay(memberWith(ENTRY_NOOP), [seen("former"), { peer: peerOf("learner"), status }]), false);
 });
 

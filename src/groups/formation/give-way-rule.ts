@@ -1,7 +1,7 @@
 import type { Entry, MemberId, Raft } from "../../raft/index.ts";
 import { ENTRY_COMMANDS, ENTRY_SESSION, votersOf } from "../log/entry-codec.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
-import type { GaveWay } from "../peers/standing-codec.ts";
+import type { GaveWay } from "../peers/precedence-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { Seen } from "./formation-rules.ts";
 
@@ -18,12 +18,12 @@ export function mayGiveWay(leader: RaftNode, others: readonly Seen[]): boolean {
   const { incarnation, term, self, driver, replica } = leader;
   const entries = entriesIfBlank(driver.raft);
   if (entries === undefined || leader.hasAnswered || replica.index < driver.raft.last.index) return false;
-  if (others.some(({ status }) => status.incarnation === incarnation && status.standing === undefined)) return false;
+  if (others.some(({ status }) => status.incarnation === incarnation && status.precedence === undefined)) return false;
   const hasAnsweredNothing = (voter: MemberId): boolean => {
     const status = others.find(({ peer }) => peer === peerOf(voter))?.status;
-    if (status?.standing === undefined) return false;
-    if (status.standing.gaveWay?.incarnation === incarnation) return true;
-    return memberId(peerOf(voter), status.storeId) === voter && status.term >= term && !status.standing.hasAnswered;
+    if (status?.precedence === undefined) return false;
+    if (status.precedence.gaveWay?.incarnation === incarnation) return true;
+    return memberId(peerOf(voter), status.storeId) === voter && status.term >= term && !status.precedence.hasAnswered;
   };
   return entries
     .flatMap((entry) => votersOf(entry) ?? [])

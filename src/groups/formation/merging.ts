@@ -7,7 +7,7 @@ import { startOf } from "../log/start-positions.ts";
 import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
-import type { GaveWay } from "../peers/standing-codec.ts";
+import type { GaveWay } from "../peers/precedence-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { openOnes, type Seen } from "./formation-rules.ts";
 import { mayFollow, mayGiveWay } from "./give-way-rule.ts";
@@ -129,7 +129,7 @@ export class Merging {
     // Only a member itself can compare its log with a successor, and it takes a moment to report the result.
     const isSuccessor = status.origins.some((origin) => origin.incarnation === raftNode.incarnation);
     const isOrigin = raftNode.replica.origins.some((origin) => origin.incarnation === incarnation);
-    if (isSuccessor || (isOrigin && status.standing !== undefined)) return !this.#isSeenFor(incarnation, MERGE_MS);
+    if (isSuccessor || (isOrigin && status.precedence !== undefined)) return !this.#isSeenFor(incarnation, MERGE_MS);
     // A restored group has a position before it ever serves, and may be about to give way.
     const mayBeUnused = role === "voter" && (leader ?? peer) === peer && !isServing;
     const isUsedThere = isServing ? position > 0 : position > startOf(incarnation).position && !mayBeUnused;
@@ -182,7 +182,7 @@ export class Merging {
     const raftNode = this.#o.raftNode();
     if (raftNode === undefined || this.#o.context.isLeaving()) return;
     for (const { peer, status } of bonds.all) {
-      const decision = status.standing?.gaveWay;
+      const decision = status.precedence?.gaveWay;
       if (decision === undefined || !mayFollow(raftNode, decision) || roles.refuses("vote", peer)) continue;
       this.#gaveWay = decision;
       return this.#o.onTaken(raftNode, decision.into);

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { statusOf } from "../../../test/support/groups/kit.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { encodeIncarnation } from "../log/start-positions.ts";
-import type { Standing } from "../peers/standing-codec.ts";
+import type { PrecedenceStatus } from "../peers/precedence-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { Seniority } from "./seniority.ts";
 
@@ -15,12 +15,12 @@ const [OURS, THEIRS] = [idOf(1e15), idOf(2e15)];
 /**
  * An initial member whose group meets a serving one with commands at a bootstrap address, `afterMs` after it formed.
  *
- * @param standing - what the other leader reports. Undefined for 0.4.0
+ * @param precedence - what the other leader reports. Undefined for 0.4.0
  */
-function meet(afterMs: number, standing: Partial<Standing> | undefined) {
+function meet(afterMs: number, precedence: Partial<PrecedenceStatus> | undefined) {
   let nowMs = 0;
   const peer = UniqueId.from("leader") as PeerId;
-  const reported = standing && { standing: { isAgeExact: true, ...standing } as Standing };
+  const reported = precedence && { precedence: { isAgeExact: true, ...precedence } as PrecedenceStatus };
   const serving = { role: "voter", isEligible: true, isServing: true, leader: peer, position: 1 } as const;
   const bond = { peer, status: statusOf({ incarnation: THEIRS, ...serving, ...reported }) };
   const all: (typeof bond)[] = [];

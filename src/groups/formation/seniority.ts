@@ -45,9 +45,9 @@ export class Seniority {
   }
 
   /** Notes the status of a member, when it arrives. */
-  record({ status: { incarnation, standing } }: Seen): void {
-    if (incarnation === undefined || standing === undefined) return;
-    this.ages.record(incarnation, standing.ageMs, standing.isAgeExact);
+  record({ status: { incarnation, precedence } }: Seen): void {
+    if (incarnation === undefined || precedence === undefined) return;
+    this.ages.record(incarnation, precedence.ageMs, precedence.isAgeExact);
     const isInUse = (one: IncarnationId): boolean =>
       one === this.#raftNode?.incarnation || this.#c.bonds.all.some(({ status }) => status.incarnation === one);
     this.ages.retain(isInUse);
@@ -59,14 +59,14 @@ export class Seniority {
     if (raftNode === undefined) return;
     const { incarnation } = raftNode;
     const bonds = this.#c.bonds.all;
-    const announcer = bonds.find(({ status }) => status.incarnation === incarnation && status.standing?.senior);
-    const announced = announcer?.status.standing?.senior;
+    const announcer = bonds.find(({ status }) => status.incarnation === incarnation && status.precedence?.senior);
+    const announced = announcer?.status.precedence?.senior;
     const candidate = this.#senior ?? announced ?? this.#findSenior(raftNode);
     this.#senior = candidate !== undefined && this.#isReachable(candidate) ? candidate : undefined;
     const senior = this.#senior ?? announced;
     // One of the two groups has its own age wrong, and without either no node would be ready.
     const isDisputed = ({ status }: Seen): boolean =>
-      status.incarnation === senior && status.standing?.senior === incarnation;
+      status.incarnation === senior && status.precedence?.senior === incarnation;
     this.#outrankedBy = senior === undefined || bonds.some(isDisputed) ? undefined : senior;
   }
 

@@ -3,7 +3,7 @@ import { holdsCommands } from "../log/entry-codec.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";
 
 /** The part of a status that describes the incarnation and its origins. */
-type Lineage = Pick<MemberStatus, "incarnation" | "leader" | "last" | "origins" | "standing">;
+type Lineage = Pick<MemberStatus, "incarnation" | "leader" | "last" | "origins" | "precedence">;
 
 /**
  * True if the incarnation of `later` was recovered from a log that holds all committed entries of this member, whose
@@ -11,10 +11,10 @@ type Lineage = Pick<MemberStatus, "incarnation" | "leader" | "last" | "origins" 
  *
  * By Raft's election rule, a log holds all committed entries of another one if it ends in a later term, or in the same term and not before it.
  */
-export function isSucceeded({ incarnation, leader, last, standing }: Lineage, later: Lineage): boolean {
+export function isSucceeded({ incarnation, leader, last, precedence }: Lineage, later: Lineage): boolean {
   const origin = later.origins.find((one) => one.incarnation === incarnation);
   if (origin === undefined || later.incarnation === incarnation) return false;
-  return standing?.isYielding === true || (leader === undefined && !isNewer(last, origin.last));
+  return precedence?.isYielding === true || (leader === undefined && !isNewer(last, origin.last));
 }
 
 /**

@@ -25,5 +25,5 @@ export function isYielding(raftNode: RaftNode, others: readonly Seen[]): boolean
   const { leader, isLeader, incarnation } = raftNode;
   if (isLeader || leader === undefined) return true;
   const status = others.find(({ peer }) => peer === leader)?.status;
-  return status !== undefined && (status.incarnation !== incarnation || status.standing?.isYielding === true);
+  return status !== undefined && (status.incarnation !== incarnation || status.precedence?.isYielding === true);
 }

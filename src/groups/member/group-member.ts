@@ -152,10 +152,8 @@ export class GroupMember implements OwningMember {
     });
     this.diskSpace = new DiskFullTracker({ scope: this.#scope, onChange: () => this.#update() });
     const nowUs = (): number => env.clock.monotonicUs();
-    this.stats = new MemberStats(
-      nowUs,
-      options.probe?.onMember?.(options.selfId, options.name, () => this.#roleText),
-    );
+    const timeline = options.probe?.onMember?.(selfId, options.name, () => this.#roleText);
+    this.stats = new MemberStats(nowUs, timeline);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
     this.proposer = new Proposer(drawKey, nowUs, () => this.offline, options.runtime.mayUseReserve);
     this.reads = new ReadRequests(
@@ -306,7 +304,7 @@ export class GroupMember implements OwningMember {
       expect: this.#o.expect ?? 0,
       neverForms: this.#o.neverForms,
       isAsking: this.formation.wait.silent.length > 0,
-      standing: this.#precedence.standing(this.#raftNode),
+      precedence: this.#precedence.statusOf(this.#raftNode),
       ...statusOfRaftNode(this.#raftNode),
       ...(this.formation.isBindingRestored ? { isOpen: true } : {}),
       ...(this.formation.isFormingAlone ? { leader: this.#o.selfId } : {}),

@@ -1,7 +1,7 @@
 import type { MemberContext } from "../driver/member-context.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import { isYielding } from "../formation/successors.ts";
-import type { Standing } from "../peers/standing-codec.ts";
+import type { PrecedenceStatus } from "../peers/precedence-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { DeployReadiness } from "./deploy-readiness.ts";
@@ -44,7 +44,7 @@ export class Precedence {
   }
 
   /** @param raftNode - may be newer than the last view */
-  standing(raftNode: RaftNode | undefined): Standing {
+  statusOf(raftNode: RaftNode | undefined): PrecedenceStatus {
     const { seniority, merging } = this.#o.formation;
     const isCurrent = raftNode === this.#raftNode;
     return {

@@ -116,7 +116,7 @@ const closeFields = record({
   expect: fc.nat(5),
   votersExpect: fc.nat(5),
 });
-const standing = record({
+const precedence = record({
   ageMs: arbitraryNumber,
   isAgeExact: fc.boolean(),
   hasAnswered: fc.boolean(),
@@ -127,9 +127,9 @@ const standing = record({
   }),
 });
 const status: fc.Arbitrary<MemberStatus> = fc
-  .tuple(earlierStatus, closeFields, standing)
-  .map(([a, b, standing]) => ({ ...a, ...b, standing }));
-const STANDING = {
+  .tuple(earlierStatus, closeFields, precedence)
+  .map(([a, b, precedence]) => ({ ...a, ...b, precedence }));
+const PRECEDENCE = {
   ageMs: 9,
   isAgeExact: true,
   hasAnswered: false,
@@ -432,7 +432,7 @@ describe("frames of a bond", () => {
       const { kind, payload } = encodeFrame(value);
       return decodeFrame(kind, Uint8Array.of(...payload, 7));
     };
-    const told: BondFrame = { type: "status", status: statusOf({ ...CLOSING, standing: STANDING }) };
+    const told: BondFrame = { type: "status", status: statusOf({ ...CLOSING, precedence: PRECEDENCE }) };
     deepEqual(grown(told), told);
     const time: BondFrame = {
       type: "group-time",
@@ -485,9 +485,9 @@ describe("frames of a bond", () => {
     deepEqual(decodeFrame(earlier.kind, earlier.payload), { type: "status", status: statusOf({}) });
   });
 
-  it("a status of 0.4.0 has no standing, and later ones append it", () => {
+  it("a status of 0.4.0 has no precedence, and later ones append it", () => {
     const earlier = encodeFrame({ type: "status", status: statusOf(CLOSING) });
-    const later = encodeFrame({ type: "status", status: statusOf({ ...CLOSING, standing: STANDING }) });
+    const later = encodeFrame({ type: "status", status: statusOf({ ...CLOSING, precedence: PRECEDENCE }) });
     deepEqual([...later.payload], [...earlier.payload, 5, 9]);
     deepEqual(decodeFrame(earlier.kind, earlier.payload), { type: "status", status: statusOf(CLOSING) });
   });

@@ -3,8 +3,8 @@ import type { Index, LogPosition, Term } from "../../raft/index.ts";
 import type { IncarnationId, StoreId } from "../../storage/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type FormerIncarnation, readOrigins, writeOrigins } from "../replica/snapshot-format.ts";
+import { isSamePrecedence, type PrecedenceStatus, readPrecedence, writePrecedence } from "./precedence-codec.ts";
 import { readLogPosition, writeLogPosition } from "./raft-codec.ts";
-import { isSameStanding, readStanding, type Standing, writeStanding } from "./standing-codec.ts";
 
 /**
  * A member's role in its incarnation, as set by the configuration in the log.
@@ -79,7 +79,7 @@ export interface MemberStatus {
   /** It is free, and waits for addresses or members that have not answered. Versions before 0.5.0 do not wait. */
   readonly isAsking?: boolean;
   /** Absent for versions before 0.5.0. */
-  readonly standing?: Standing;
+  readonly precedence?: PrecedenceStatus;
 }
 
 /** `running`: the node has workers, servers or locks. `draining`: it, a worker or a server is closing, and has not recorded its work yet. */
@@ -145,7 +145,7 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.work === b.work &&
     a.isAsking === b.isAsking &&
     a.votersExpect === b.votersExpect &&
-    isSameStanding(a.standing, b.standing) &&
+    isSamePrecedence(a.precedence, b.precedence) &&
     a.reachesVoters === b.reachesVoters
   );
 }
@@ -196,7 +196,7 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
     (posesAsUnfit ? FORMING_FLAG.fit : 0);
   writer.u8(formingFlags | (isClosing ? CLOSE_FLAG.closing : 0) | (work === "none" ? 0 : CLOSE_FLAG[work]));
   writer.u8(expect).u8(votersExpect);
-  if (status.standing !== undefined) writeStanding(writer, status.standing);
+  if (status.precedence !== undefined) writePrecedence(writer, status.precedence);
 }
 
 /** @throws DecodeError */
@@ -248,7 +248,7 @@ export function readStatus(reader: ByteReader): MemberStatus {
       isWritingSnapshot: (moreFlags & MORE_FLAG.writingSnapshot) !== 0,
     }),
     ...(reader.remaining > 0 && readCloseFields(reader)),
-    ...(reader.remaining > 0 && { standing: readStanding(reader) }),
+    ...(reader.remaining > 0 && { precedence: readPrecedence(reader) }),
   };
 }
 

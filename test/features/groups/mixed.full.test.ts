@@ -76,13 +76,13 @@ scenario("the release and this code restore each other's backups", async (nodes)
   equal(await balanceOf(await starter(nodes, { from })("ada")), 9);
 });
 
-const WITHOUT_STANDING = { node: { create: (await releaseOf("0.4.0")).createNode } };
+const ON_0_4_0 = { node: { create: (await releaseOf("0.4.0")).createNode } };
 
 scenario("a returned voter of 0.4.0 and a current one both join the recovered group", async (nodes) => {
   const fleet = new TwoGroups(nodes);
   const names = ["ada", "bob", "cyd"];
   await fleet.start(["ada", "bob"]);
-  await fleet.start(["cyd"], WITHOUT_STANDING);
+  await fleet.start(["cyd"], ON_0_4_0);
   await fleet.group("ada").execute({ add: 5 });
   await nodes.sleep(1_000);
   fleet.kill(["bob", "cyd"]);
@@ -90,7 +90,7 @@ scenario("a returned voter of 0.4.0 and a current one both join the recovered gr
   await fleet.group("ada").recover({ acceptDataLoss: true });
   await fleet.group("ada").execute({ add: 6 });
   await fleet.start(["bob"]);
-  await fleet.start(["cyd"], WITHOUT_STANDING);
+  await fleet.start(["cyd"], ON_0_4_0);
   await fleet.untilReady(names);
   for (const name of names) equal(await counted(fleet.group(name), "strong"), 11);
 });
@@ -98,7 +98,7 @@ scenario("a returned voter of 0.4.0 and a current one both join the recovered gr
 scenario("a young group and an older one of 0.4.0, which reports no age, both stay ready", async (nodes) => {
   const fleet = new TwoGroups(nodes);
   const names = ["ada", "bob"];
-  await fleet.start(["ada"], { ...WITHOUT_STANDING, join: { expect: 1 } });
+  await fleet.start(["ada"], { ...ON_0_4_0, join: { expect: 1 } });
   await fleet.group("ada").execute({ add: 5 });
   await nodes.sleep(10_000);
   await fleet.start(["bob", "cyd"], { apartFrom: ["ada"], join: { expect: 2 } });

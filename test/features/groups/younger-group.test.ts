@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMap } from "../../../src/collections/index.ts";
 import { counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { over, told } from "../../support/groups/problem-kit.ts";
 import { TwoGroups } from "../../support/groups/two-groups.ts";
 
 const OLD = ["ada", "bob", "cyd"];
@@ -108,6 +108,7 @@ scenario(
     await meetAsRivals(nodes, fleet);
     deepEqual(fleet.ready(ALL), OLD);
     for (const name of OLD) await nodes.network(name).close();
+    await over(nodes, "dan", "outranked");
     await fleet.untilReady(NEW);
     await fleet.endAsRivals();
   },

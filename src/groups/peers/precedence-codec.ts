@@ -10,7 +10,7 @@ export interface GaveWay {
 }
 
 /** The part of a status that decides between two incarnations of a group. */
-export interface Standing {
+export interface PrecedenceStatus {
   /** The least age that its incarnation can have. A change alone causes no status. */
   readonly ageMs: number;
   /** Members have counted that age since the group formed. */
@@ -27,7 +27,7 @@ export interface Standing {
 
 const FLAG = { ageExact: 1, answered: 2, yielding: 4, senior: 8, gaveWay: 16 } as const;
 
-export function isSameStanding(a: Standing | undefined, b: Standing | undefined): boolean {
+export function isSamePrecedence(a: PrecedenceStatus | undefined, b: PrecedenceStatus | undefined): boolean {
   return (
     a?.isAgeExact === b?.isAgeExact &&
     a?.isYielding === b?.isYielding &&
@@ -36,21 +36,21 @@ export function isSameStanding(a: Standing | undefined, b: Standing | undefined)
   );
 }
 
-export function writeStanding(writer: ByteWriter, standing: Standing): void {
-  const { senior, gaveWay } = standing;
+export function writePrecedence(writer: ByteWriter, precedence: PrecedenceStatus): void {
+  const { senior, gaveWay } = precedence;
   const flags =
-    (standing.isAgeExact ? FLAG.ageExact : 0) |
-    (standing.hasAnswered ? FLAG.answered : 0) |
-    (standing.isYielding ? FLAG.yielding : 0) |
+    (precedence.isAgeExact ? FLAG.ageExact : 0) |
+    (precedence.hasAnswered ? FLAG.answered : 0) |
+    (precedence.isYielding ? FLAG.yielding : 0) |
     (senior === undefined ? 0 : FLAG.senior) |
     (gaveWay === undefined ? 0 : FLAG.gaveWay);
-  writer.u8(flags).varint(standing.ageMs);
+  writer.u8(flags).varint(precedence.ageMs);
   if (senior !== undefined) writer.id(senior);
   if (gaveWay !== undefined) writer.id(gaveWay.incarnation).varint(gaveWay.term).id(gaveWay.into);
 }
 
 /** @throws DecodeError */
-export function readStanding(reader: ByteReader): Standing {
+export function readPrecedence(reader: ByteReader): PrecedenceStatus {
   const flags = reader.u8();
   const has = (flag: number): boolean => (flags & flag) !== 0;
   const id = (): IncarnationId => reader.id() as IncarnationId;
