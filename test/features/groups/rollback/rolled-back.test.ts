@@ -1,7 +1,7 @@
 // Stores that go back in time: a volume snapshot is put back, or a copy of a volume runs next to its original.
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
-import { told } from "../../../support/groups/problem-kit.ts";
+import { over, told } from "../../../support/groups/problem-kit.ts";
 import { addFive, expectFullVoter, expectStores, PATIENT, type Pod, runClone, startPods } from "./kit.ts";
 
 const SNAPSHOTS = {
@@ -83,6 +83,25 @@ for (const [kind, snapshot] of Object.entries(SNAPSHOTS)) {
     await expectFullVoter(nodes, victim, pods[(at + 1) % 3]);
   });
 }
+
+scenario(
+  "a store that stays is reported for five minutes, and is not quarantined when the quorum returns",
+  async (nodes) => {
+    const [leader, victim, third] = await startPods(nodes, PATIENT);
+    const { storeId } = victim;
+    const rollBack = victim.snapshot();
+    await addFive(nodes, leader);
+    third.kill();
+    rollBack();
+    await victim.start();
+    await told(nodes, leader.name, "store-rolled-back", /is an older copy/);
+    await third.start();
+    await nodes.sleep(295_000);
+    deepEqual(leader.problems, ["store-rolled-back"]);
+    await over(nodes, leader.name, "store-rolled-back", 6_000);
+    equal(victim.storeId, storeId);
+  },
+);
 
 scenario("under a new leader, which has no evidence, a rolled-back store catches up and stays", async (nodes) => {
   const [leader, victim, third] = await startPods(nodes);
