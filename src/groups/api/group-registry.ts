@@ -73,6 +73,7 @@ export const THIS_CODE: GroupCode = {
     GROUP_FEATURE.stateSync |
     GROUP_FEATURE.hibernation |
     GROUP_FEATURE.spreading |
+    GROUP_FEATURE.voteSwaps |
     GROUP_FEATURE.termBase,
   logFormat: LOG_FORMAT,
 };

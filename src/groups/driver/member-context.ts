@@ -56,6 +56,8 @@ export interface MemberContext {
   readonly maxVoters: number;
   /** The number of members needed to form the group. Undefined for a member that never votes. */
   readonly expect?: number | undefined;
+  /** This member is never an initial member. */
+  readonly neverForms?: boolean;
   readonly snapshotEveryEntries: number | undefined;
   /** Whole states are compared this often. Default: ten minutes. */
   readonly compareEveryMs?: number | undefined;

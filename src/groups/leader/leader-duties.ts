@@ -11,6 +11,7 @@ import { peerOf } from "../log/member-id.ts";
 import type { Support } from "../log/version-agreement.ts";
 import type { Bond } from "../peers/bond.ts";
 import type { BondFrame } from "../peers/frames.ts";
+import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import type { Replica } from "../replica/replica.ts";
 import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
 import type { CommitPace } from "./commit-pace.ts";
@@ -20,7 +21,9 @@ import { LivenessCheck } from "./liveness-check.ts";
 import { MachineRecorder } from "./machine-recorder.ts";
 import { MemberHistory } from "./member-history.ts";
 import { RestoreGate } from "./restore-gate.ts";
+import { Seniority } from "./seniority.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
+import type { Claim } from "./vote-swap-rule.ts";
 import { floorOf, type MembershipChange } from "./voter-change-rule.ts";
 import { type GroupView, isHeir, VoterManager } from "./voter-manager.ts";
 
@@ -53,6 +56,7 @@ export class LeaderDuties {
   readonly chosen: ChosenLeader;
   readonly history: MemberHistory;
   readonly #o: LeaderDutiesOptions;
+  readonly #seniority: Seniority;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
   /** The vacancy status last sent to each member in this term, and the store that it had then. A new store forgets it. */
@@ -79,6 +83,7 @@ export class LeaderDuties {
     const nowMs = (): number => options.context.env.clock.monotonicUs() / 1_000;
     this.history = new MemberHistory(nowMs, () => options.driver.raft.voters);
     this.recordOwnStatus();
+    this.#seniority = new Seniority(options.driver.raft);
     this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member), nowMs);
     this.#sessionExpiry = this.#newSessionExpiry();
   }
@@ -167,12 +172,14 @@ export class LeaderDuties {
   /** Advances time and runs the work that is due. */
   tick(count: number): void {
     if (this.#o.driver.isLeader) this.#transferIfDiskFull();
+    if (!this.#o.context.isObserver) this.#seniority.readLog();
     if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
     this.#expireSessions(count, this.#appender);
     this.#agreeOnVersion(this.#appender);
     const { raft } = this.#o.driver;
     const { configurationIndex, commit } = raft.status();
     const isSettled = configurationIndex <= commit && raft.termAt(commit) === raft.term;
+    if (isSettled && this.isServing && this.#mayAppend) this.#recordSeniority(this.#appender);
     const change = this.#voterManager.tick(count, this.#groupView());
     this.#announceVacancies(raft.term, this.#voterManager);
     if (isSettled) this.#releaseLeavingMembers(raft.voters);
@@ -181,6 +188,7 @@ export class LeaderDuties {
       this.#changeVotersIfResponsive(count, change, this.#appender, this.#voterManager);
     // A transfer takes several round trips, so the votes of the others move first.
     if (change === undefined && isSettled) this.#transferIfClosing();
+    if (isSettled) this.#transferIfDisplaced(this.#voterManager);
     this.#graceTicks -= count;
     if (this.#graceTicks < 0) this.#transferIfReluctant();
   }
@@ -363,7 +371,37 @@ export class LeaderDuties {
       floor: this.floor,
       neverLeads: context.timing.neverLeads === true,
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
+      rankOf: (peer) => this.#seniority.rankOf(peer),
+      claims: this.#claims(),
     };
+  }
+
+  #claims(): ReadonlyMap<MemberId, Claim> {
+    const { context, self } = this.#o;
+    const claimOf = (peer: PeerId, neverForms = false, neverLeads = false, isWilling = true): Claim => {
+      return { neverForms, neverLeads, isWilling, rank: this.#seniority.rankOf(peer) };
+    };
+    const claims = new Map([[self, claimOf(context.selfId, context.neverForms, context.timing.neverLeads)]]);
+    for (const { member, peer, status, link } of context.bonds.all) {
+      if ((link.features & GROUP_FEATURE.voteSwaps) === 0 || !status.reachesVoters || status.isFull) continue;
+      claims.set(member, claimOf(peer, status.neverForms, status.neverLeads, !status.isReluctant));
+    }
+    return claims;
+  }
+
+  #recordSeniority(appender: LeaderAppender): void {
+    const { context, driver, self, incarnation } = this.#o;
+    const others = context.bonds.all.filter(({ status }) => status.isEligible && status.incarnation === incarnation);
+    const members = [self, ...others.map(({ member }) => member)];
+    const record = this.#seniority.takeRecord(members.filter((member) => !this.history.isVolatile(member)));
+    if (record === undefined) return;
+    appender.recordSeniority(record);
+    driver.wake();
+  }
+
+  #transferIfDisplaced({ swapper }: VoterManager): void {
+    const heirs = swapper.heirs.flatMap((heir) => this.#bondOf(heir) ?? []);
+    if (heirs.some((heir) => this.handOverIfSmooth(heir))) swapper.onTransferStarted();
   }
 
   /** True if a member can apply the log, and may vote. Undefined while either is not known. */
@@ -394,7 +432,11 @@ export class LeaderDuties {
     logger.info(fields, change.type === "add" ? "adding a voter" : "removing a voter");
     if (change.type === "remove") voterManager.onRemoved(change, this.history);
     else voterManager.onAdded(change);
+    voterManager.swapper.onChanged(change);
     appender.changeVoters(change.voters);
+    // A removed voter gets no more entries, not even this one. The verdict makes it fetch them, so that its calls need not wait for an election timeout.
+    if (change.type === "remove" && change.displaced !== undefined)
+      this.#bondOf(change.member)?.send({ type: "close-verdict", term: appender.term, isVoter: false, isNeeded: true });
     this.#o.driver.wake();
   }
 

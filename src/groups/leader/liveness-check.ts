@@ -95,9 +95,11 @@ export class LivenessCheck {
 }
 
 /**
- * The number of voters that must answer. A fourth voter needs all four: only one of four may be dead, so a dead one has to go first.
+ * The number of voters that must answer. A fourth voter needs all four: only one of four may be dead, so a dead one has to go first. A swap needs all
+ * as well, because nothing is lost if it waits.
  */
-function neededOf({ type, voters, isUrgent }: MembershipChange): number {
+function neededOf({ type, member, voters, isUrgent, displaced }: MembershipChange): number {
+  if (displaced !== undefined && (type === "add" || member === displaced)) return voters.length;
   const majority = Math.floor(voters.length / 2) + 1;
   return type === "add" && isUrgent !== true && voters.length % 2 === 0 ? voters.length : majority;
 }

@@ -32,6 +32,8 @@ export interface MembershipView {
   readonly votersNeeded?: number | undefined;
   /** Undefined in a group without `require`. */
   readonly succession?: Succession | undefined;
+  /** `VoteSwapper` has added a voter, and is about to remove one. */
+  readonly isSwapping?: boolean;
 }
 
 /** What a leader needs to move the votes of members that close. */
@@ -65,6 +67,8 @@ export interface MembershipChange {
   readonly voters: readonly MemberId[];
   /** The change moves the vote of a member that is closing, so it cannot wait for missing voters. */
   readonly isUrgent?: boolean;
+  /** Set for the steps of a swap: the voter whose vote goes to a member with a better claim. */
+  readonly displaced?: MemberId;
 }
 
 /**
@@ -212,7 +216,7 @@ function resizing(view: MembershipView): MembershipChange | undefined {
     voters.length > LIMITS.votersMax || (succession !== undefined && isEven && voters.length > maxVoters);
   // A voter that leaves or closes gets one voter more on purpose, and a restored group grows to `expect` whatever `maxVoters` is.
   const isPlanned = view.leaving.has(self) || view.closes !== undefined || view.votersNeeded !== undefined;
-  const isSurplus = isTooMany && !isPlanned;
+  const isSurplus = isTooMany && !isPlanned && view.isSwapping !== true;
   return isSurplus ? removal(voters, others.find((voter) => !heard.has(voter)) ?? others.at(-1)) : growth(view);
 }
 
@@ -265,6 +269,6 @@ function removal(
   return { type: "remove", member, newcomer, voters: voters.filter((voter) => voter !== member) };
 }
 
-function isHeardByMajority(voters: readonly MemberId[], heard: ReadonlySet<MemberId>): boolean {
+export function isHeardByMajority(voters: readonly MemberId[], heard: ReadonlySet<MemberId>): boolean {
   return voters.filter((voter) => heard.has(voter)).length * 2 > voters.length;
 }

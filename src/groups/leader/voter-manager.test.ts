@@ -38,6 +38,8 @@ function view(change: Partial<GroupView>): GroupView {
     neverLeads: false,
     floor: 3,
     isDiscovered: () => true,
+    rankOf: () => 0,
+    claims: new Map(),
     maxVoters: 5,
     ...change,
   };

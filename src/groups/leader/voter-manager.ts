@@ -7,6 +7,8 @@ import type { RemovalAnswer } from "../peers/frame-codecs.ts";
 import { isStaying, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import type { MemberHistory } from "./member-history.ts";
+import { byClaim, type Claim } from "./vote-swap-rule.ts";
+import { SWAP_AFTER_TICKS, type SwapperView, VoteSwapper } from "./vote-swapper.ts";
 import {
   addable,
   type Closes,
@@ -69,6 +71,10 @@ export interface GroupView {
   readonly roles?: Pick<RolePermissions, "refuses"> | undefined;
   /** True while discovery lists the peer. Discovery drops a killed process after about 10 s. */
   isDiscovered(peer: PeerId): boolean;
+  /** See `Seniority.rankOf`. */
+  rankOf(peer: PeerId): number;
+  /** See `SwapView`. */
+  readonly claims: ReadonlyMap<MemberId, Claim>;
 }
 
 /** The last report of a member, the commit index at that moment, and the ticks since then. */
@@ -83,6 +89,7 @@ interface MemberReport {
  * partitioned or suspended does not mistake others for dead.
  */
 export class VoterManager {
+  readonly swapper = new VoteSwapper();
   readonly #timing: VoterManagerTiming;
   readonly #reachableTicks = new Map<MemberId, number>();
   readonly #reports = new Map<PeerId, MemberReport>();
@@ -119,7 +126,7 @@ export class VoterManager {
 
   /** All voters are connected, and no learner will get a vote unless something changes. */
   get isComplete(): boolean {
-    return this.#isComplete;
+    return this.#isComplete && !this.swapper.isExpected;
   }
 
   /** The voters will change if those that are closing stay a little longer. */
@@ -161,6 +168,7 @@ export class VoterManager {
       ),
       heard: new Set(living),
       maxVoters: view.maxVoters,
+      isSwapping: this.swapper.isInFlight,
       // A leader that inherits an even number assumes that its predecessor started a succession, unless the group was formed with that many.
       succession: view.roles && {
         unfit,
@@ -169,7 +177,9 @@ export class VoterManager {
       },
     };
     this.#isMovingVotes = mayMoveVotes(view, membership);
-    return decideMembership(membership);
+    const change = decideMembership(membership);
+    const swapStep = this.swapper.tick(count, this.#swapperView(view, membership, readers), change !== undefined);
+    return change ?? swapStep;
   }
 
   /**
@@ -221,6 +231,18 @@ export class VoterManager {
     if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
   }
 
+  #swapperView(view: GroupView, membership: MembershipView, learners: readonly MemberId[]): SwapperView {
+    const { self, progress, commit, claims } = view;
+    const upToDate = progress.filter(
+      ({ state, match }) => state === "replicate" && match + CAUGHT_UP_ENTRIES >= commit,
+    );
+    const healthy = [self, ...upToDate.map(({ member }) => member)].filter(
+      (voter) => membership.heard.has(voter) && claims.has(voter),
+    );
+    const claimants = membership.spares.filter((one) => (this.#reachableTicks.get(one) ?? 0) >= SWAP_AFTER_TICKS);
+    return { ...membership, claims, learners, claimants, healthy: new Set(healthy) };
+  }
+
   /** The other voters that answered just now. A close cannot wait for a quiet moment, so a busy voter counts for longer then, while it is connected. */
   #heardVoters({ voters, progress, others, history }: GroupView): readonly MemberId[] {
     const isAnyClosing =
@@ -252,13 +274,13 @@ export class VoterManager {
    * Learners that have caught up, most useful first and silent ones last. This includes a peer whose previous store is still a voter: that store counts as dead and is removed
    * first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
    */
-  #caughtUpLearners({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
+  #caughtUpLearners({ others, incarnation, commit, voters, canVote, votersNeeded, rankOf }: GroupView): MemberId[] {
     return candidatesOf({ others, incarnation, canVote })
       .filter(({ status }) => status.role === "reader")
       .filter(({ status }) => votersNeeded === undefined || status.index > 0)
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
-      .sort(byUse)
+      .sort((a, b) => byUse(a, b, rankOf))
       .map(memberOf)
       .sort((a, b) => Number(this.#silent.has(a)) - Number(this.#silent.has(b)));
   }
@@ -447,9 +469,11 @@ function mayMoveVotes(view: GroupView, membership: MembershipView): boolean {
   return decideMembership({ ...membership, spares: learners, heard, closes: later }) !== undefined;
 }
 
-/** Members that could lead come first. */
-function byUse(a: GroupView["others"][number], b: GroupView["others"][number]): number {
-  return Number(a.status.neverLeads) - Number(b.status.neverLeads) || (memberOf(a) < memberOf(b) ? -1 : 1);
+/** Members that could lead come first, and then those with the best claim. */
+function byUse(a: GroupView["others"][number], b: GroupView["others"][number], rankOf: GroupView["rankOf"]): number {
+  const claimOf = ({ peer, status }: typeof a) => ({ neverForms: status.neverForms === true, rank: rankOf(peer) });
+  const order = Number(a.status.neverLeads) - Number(b.status.neverLeads) || byClaim(claimOf(a), claimOf(b));
+  return order || (memberOf(a) < memberOf(b) ? -1 : 1);
 }
 
 function memberOf({ peer, status }: { readonly peer: PeerId; readonly status: MemberStatus }): MemberId {

@@ -141,7 +141,7 @@ export const BOND_FRAMES = {
   released: exact(27, { incarnation }),
   /** Sent by the leader of `term`. `isVacant` is true if the receiver could get a vote, or if the number of voters is about to grow. */
   vacancy: extensible(55, { term: number, isVacant: bool }),
-  /** Sent by the leader of `term` to a member that is closing. `isNeeded` is true while votes can still move, and `isVoter` if it keeps its own. */
+  /** Sent by the leader of `term` to a member that is closing or displaced. `isNeeded` is true while votes can still move, and `isVoter` if it has one. */
   "close-verdict": extensible(71, { term: number, isNeeded: bool, isVoter: bool }),
   /** Sent by a member without a leader: the voters at the end of its log, and their node names as far as it knows them. */
   "last-voters": extensible(73, {

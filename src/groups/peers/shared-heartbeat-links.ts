@@ -24,6 +24,8 @@ export const GROUP_FEATURE = {
   hibernation: 64,
   /** The member takes part in spreading leaders, and tells the target of a leadership transfer if it was requested. Since 0.3.0. */
   spreading: 128,
+  /** As the leader, the member moves votes to the members that joined first. Since 0.5.0. */
+  voteSwaps: 256,
 } as const;
 
 /** A link with a longer queue carries no heartbeats for other groups, because they could arrive too late. */

@@ -88,7 +88,7 @@ export class RaftNode {
   readonly #linked = new Map<PeerId, { readonly bond: Bond; readonly member: MemberId }>();
   /** This member has caught up with the leader of this term once it applied `index`. */
   #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
-  /** The leader of this term has removed this closing voter, and sends it no more entries, not even that one. */
+  /** The leader of this term has removed this voter, and sends it no more entries, not even that one. */
   #removedInTerm: Term | undefined;
   #reportedCommit: Index = 0;
   #ticksUnheard = 0;
@@ -640,6 +640,8 @@ export class RaftNode {
   /** Fetches entries, unless this member gets them from its leader. */
   #updateFetcher(): void {
     const { raft, refusal, isOverfull, isDiskStuck } = this.driver;
+    // The same leader may promote this member again.
+    if (this.role !== "voter") this.#removedInTerm = undefined;
     // A leader stops sending to a voter that cannot store its term or its entries, but the voter's own calls still need them.
     const isVoter = this.role === "voter" && this.#removedInTerm !== raft.term;
     const isFed = isVoter && raft.leader !== undefined && !(isDiskStuck && !this.isLeader);

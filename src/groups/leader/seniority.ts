@@ -1,0 +1,84 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { Index, MemberId, Raft, Term } from "../../raft/index.ts";
+import { votersOf } from "../log/entry-codec.ts";
+import { peerOf } from "../log/member-id.ts";
+import { encodeSeniority, SENIORS_MAX, seniorityIn } from "../log/seniority-record.ts";
+
+/** No peer is added while this many listed ones are present. A full list then drops only peers from its second half, so a restart costs no early rank. */
+const PRESENT_MAX = SENIORS_MAX / 2;
+
+type Log = Pick<Raft, "base" | "commit" | "entry" | "snapshot" | "term" | "voters">;
+
+/**
+ * The order in which the peers with a disk first joined the group. The leader records it in the log, so that it outlasts leaders and restarts and
+ * depends on no clock. Snapshots have no space for it, so the leader repeats the record once a snapshot covers it.
+ */
+export class Seniority {
+  readonly #raft: Log;
+  #peers: readonly PeerId[] = [];
+  /** The index of the last committed record. 0 if there is none. */
+  #recordIndex: Index = 0;
+  #readIndex: Index = 0;
+  /** The term in which this member appended a record that is not committed yet. */
+  #pendingIn: Term | undefined;
+
+  constructor(raft: Log) {
+    this.#raft = raft;
+  }
+
+  /** 0 for the peer that joined first. All unlisted peers share the last rank. */
+  rankOf(peer: PeerId): number {
+    const rank = this.#peers.indexOf(peer);
+    return rank < 0 ? SENIORS_MAX : rank;
+  }
+
+  /** Reads the entries that were committed since the last call. Followers do so too, because their logs may be compacted before they lead. */
+  readLog(): void {
+    const { base, commit } = this.#raft;
+    for (let index = commit; index > Math.max(this.#readIndex, base.index); index--) {
+      const entry = this.#raft.entry(index);
+      const peers = entry && seniorityIn(entry);
+      if (peers === undefined) continue;
+      this.#peers = peers;
+      this.#recordIndex = index;
+      this.#pendingIn = undefined;
+      break;
+    }
+    this.#readIndex = commit;
+  }
+
+  /**
+   * The record that the leader must append now, if any. It must have committed an entry of its own term.
+   *
+   * @param present - the connected members that have a disk and may vote, the leader included
+   */
+  takeRecord(present: readonly MemberId[]): Uint8Array | undefined {
+    const { voters, snapshot, term } = this.#raft;
+    const isFirst = this.#recordIndex === 0;
+    // Votes cannot move until there is a learner.
+    if (this.#pendingIn === term || (isFirst && present.every((member) => voters.includes(member)))) return undefined;
+    const peers = withNewcomers(isFirst ? this.#earliestKnown() : this.#peers, present.map(peerOf));
+    if (peers === this.#peers && this.#recordIndex > (snapshot?.index ?? 0)) return undefined;
+    this.#pendingIn = term;
+    return encodeSeniority(peers);
+  }
+
+  /** The initial members if the log still names them, and then the current voters. */
+  #earliestKnown(): readonly PeerId[] {
+    const { base, voters } = this.#raft;
+    const genesis = base.index === 0 ? this.#raft.entry(1) : undefined;
+    return [...new Set([...((genesis && votersOf(genesis)) ?? []), ...voters].map(peerOf))];
+  }
+}
+
+/** Appends the unlisted peers. A full list drops its last absent one for each. Returns `listed` itself if nothing changes. */
+function withNewcomers(listed: readonly PeerId[], present: readonly PeerId[]): readonly PeerId[] {
+  let peers = listed;
+  const newcomers = present.filter((peer) => !listed.includes(peer));
+  const free = Math.max(0, PRESENT_MAX - (present.length - newcomers.length));
+  for (const newcomer of newcomers.slice(0, free)) {
+    const dropped = peers.length < SENIORS_MAX ? undefined : peers.findLast((peer) => !present.includes(peer));
+    peers = [...peers.filter((peer) => peer !== dropped), newcomer];
+  }
+  return peers;
+}

@@ -1,0 +1,67 @@
+import { LIMITS } from "../../env/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import { addable, type DiskView } from "./voter-change-rule.ts";
+
+/** What decides whether a member should vote instead of another. */
+export interface Claim {
+  readonly neverForms: boolean;
+  /** See `Seniority.rankOf`. */
+  readonly rank: number;
+  readonly neverLeads: boolean;
+  /** It is as good a leader as any. */
+  readonly isWilling: boolean;
+}
+
+export interface SwapView extends DiskView {
+  readonly self: MemberId;
+  /** The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or later. */
+  readonly claims: ReadonlyMap<MemberId, Claim>;
+}
+
+/** `newcomer` gets the vote of `displaced`. */
+export interface Swap {
+  readonly newcomer: MemberId;
+  readonly displaced: MemberId;
+  /** If the leader is displaced: the voters that could lead instead, best first. Only another leader can remove it. */
+  readonly heirs: readonly MemberId[];
+}
+
+/** Sorts members that may form the group first, and then those that joined first. Those are the ones that a fleet starts again after a full stop. */
+export function byClaim(a: Pick<Claim, "neverForms" | "rank">, b: Pick<Claim, "neverForms" | "rank">): number {
+  return Number(a.neverForms) - Number(b.neverForms) || a.rank - b.rank;
+}
+
+/**
+ * Finds the learner with the best claim, and the voter with the worst claim whose vote it may take. A pure function.
+ *
+ * Each swap needs a strictly better claim, and all leaders see the same claims, so votes never move back and forth. All voters must be able to take part,
+ * because a leader before 0.5.0 would keep both votes or remove the wrong one.
+ */
+export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | undefined {
+  const { self, voters, floor, claims } = view;
+  if (voters.length < floor || voters.length > LIMITS.votersMax) return undefined;
+  if (!voters.every((voter) => claims.has(voter))) return undefined;
+  const claimOf = (member: MemberId): Claim => claims.get(member) as Claim;
+  const bestFirst = (members: readonly MemberId[]): MemberId[] =>
+    members.filter((member) => claims.has(member)).sort((a, b) => byClaim(claimOf(a), claimOf(b)));
+  const ranked = bestFirst(voters);
+  const heirs = ranked.filter((voter) => voter !== self && claimOf(voter).isWilling);
+  const movable = ranked.filter((voter) => voter !== self || heirs.length > 0);
+  for (const newcomer of bestFirst(learners)) {
+    const displaced = movable.findLast((voter) => mayDisplace(view, newcomer, voter));
+    if (displaced !== undefined) return { newcomer, displaced, heirs: displaced === self ? heirs : [] };
+  }
+  return undefined;
+}
+
+function mayDisplace(view: SwapView, learner: MemberId, voter: MemberId): boolean {
+  const { voters, volatile, claims } = view;
+  const [claim, held] = [claims.get(learner), claims.get(voter)] as [Claim, Claim];
+  if (byClaim(claim, held) >= 0) return false;
+  // A member without a disk has no rank, because it never returns.
+  if (volatile.has(voter) && claim.neverForms === held.neverForms) return false;
+  if (volatile.has(learner) && (!volatile.has(voter) || addable(view, [learner]).length === 0)) return false;
+  // Every quorum must keep a voter that may lead.
+  const mayLead = voters.filter((one) => one !== voter && claims.get(one)?.neverLeads === false);
+  return !claim.neverLeads || held.neverLeads || mayLead.length * 2 > voters.length;
+}
