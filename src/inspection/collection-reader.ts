@@ -201,24 +201,36 @@ export class CollectionReader {
 
   /** @throws ReadError */
   async #findMembers(signal: AbortSignal, endMs: number | undefined): Promise<void> {
-    const stateOf = (report: ReceivedReport): string | undefined =>
-      report.groups.find(({ id }) => id === this.#group)?.state;
-    const isMember = (report: ReceivedReport): boolean => !["closed", undefined].includes(stateOf(report));
-    const survey = await this.#surveyor.poll({ isEnough: isMember, leftMs: endMs && endMs - this.#nowMs });
-    const { reports, unasked } = survey;
+    const isEnough = (report: ReceivedReport): boolean => isMember(report, this.#group);
+    const survey = await this.#surveyor.poll({ isEnough, leftMs: endMs && endMs - this.#nowMs });
     signal.throwIfAborted();
-    if (reports.length === 0) {
-      const reasons = unasked.map(({ address, message }) => `${address} ${message}`).join("; ");
-      const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
-      throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
-    }
     this.#nameOf = nodeNames(survey);
-    const members = reports.filter(isMember);
-    if (members.length === 0) throw noMemberIn(survey, (id) => this.nameOf(id));
+    const members = membersIn(survey, this.#group);
     // A member without a leader can only serve stale data.
-    const isOnline = (report: ReceivedReport): boolean => stateOf(report) === "online";
+    const isOnline = (report: ReceivedReport): boolean => stateOf(report, this.#group) === "online";
     this.#members = [...members.filter(isOnline), ...members.filter((report) => !isOnline(report))];
   }
+}
+
+/** The reports of a group's members. @throws ReadError if there is none */
+export function membersIn(survey: Survey, group: UniqueId): readonly ReceivedReport[] {
+  const { reports, unasked } = survey;
+  if (reports.length === 0) {
+    const reasons = unasked.map(({ address, message }) => `${address} ${message}`).join("; ");
+    const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
+    throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
+  }
+  const members = reports.filter((report) => isMember(report, group));
+  if (members.length === 0) throw noMemberIn(survey, nodeNames(survey));
+  return members;
+}
+
+function stateOf({ groups }: ReceivedReport, group: UniqueId): string | undefined {
+  return groups.find(({ id }) => id === group)?.state;
+}
+
+function isMember(report: ReceivedReport, group: UniqueId): boolean {
+  return !["closed", undefined].includes(stateOf(report, group));
 }
 
 /** No node that answered is in the group. The others may be. */
@@ -239,7 +251,7 @@ function noMemberIn({ reports, unasked, leftOut }: Survey, nameOf: (id: string) 
 }
 
 /** A refusal that all members would repeat. */
-function finalFailureOf({ code }: VisitError): ReadFailure | undefined {
+export function finalFailureOf({ code }: VisitError): ReadFailure | undefined {
   if (code === REFUSAL.notProved) return "secret";
   if (code === REFUSAL.notAdmitted) return "group-not-admitted";
   return code === REFUSAL.noCollections ? "no-collections" : undefined;

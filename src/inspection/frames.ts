@@ -70,6 +70,8 @@ export const TOPIC = {
   content: 6,
   /** Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. */
   jobs: 7,
+  /** Plans or runs the recovery of an in-memory group. The question has a `RecoveryRequest`. This is the only topic that changes anything. */
+  recovery: 8,
 } as const;
 
 /** Why a question is not answered. */
@@ -80,6 +82,8 @@ export const REFUSAL = {
   notProved: 403,
   /** The node does not know the topic. */
   noAnswer: 404,
+  /** The member keeps its data on disk, so only an operator on its host may recover it. */
+  onDisk: 405,
   /** The group runs a custom state machine, so it has no collections. */
   noCollections: 409,
   /** The node is not in the group. */
@@ -97,6 +101,15 @@ export interface Question {
   readonly since: number;
   /** Only for `TOPIC.content` and `TOPIC.jobs`. */
   readonly read?: ReadRequest | undefined;
+  /** Only for `TOPIC.recovery`. */
+  readonly recovery?: RecoveryRequest | undefined;
+}
+
+const RECOVERY_STEPS = ["plan", "run", "force"] as const;
+
+export interface RecoveryRequest extends Pick<ReadRequest, "group" | "proof"> {
+  /** `plan` changes nothing. `force` runs even if no other node responds. */
+  readonly step: (typeof RECOVERY_STEPS)[number];
 }
 
 /** Which content of a collection is wanted. */
@@ -137,8 +150,9 @@ export function decodeShown(payload: Uint8Array): ShownTickets {
   return { tickets, tags };
 }
 
-export function encodeQuestion({ id, topic, since, read }: Question): Uint8Array {
+export function encodeQuestion({ id, topic, since, read, recovery }: Question): Uint8Array {
   const writer = new ByteWriter(64).varint(id).u8(topic).varint(since);
+  if (recovery !== undefined) writer.id(recovery.group).bytes(recovery.proof).u8(RECOVERY_STEPS.indexOf(recovery.step));
   if (read === undefined) return writer.finish();
   const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
@@ -153,10 +167,18 @@ export function decodeQuestion(payload: Uint8Array): Question {
   const reader = new ByteReader(payload);
   const question = { id: reader.varint(), topic: reader.u8(), since: reader.varint() };
   if (question.topic === TOPIC.content) return { ...question, read: readRequest(reader) };
+  if (question.topic === TOPIC.recovery) return { ...question, recovery: readRecovery(reader) };
   if (question.topic !== TOPIC.jobs) return question;
   const read = readRequest(reader);
   const page = { state: reader.text(LIMITS.nameBytesMax), offset: reader.varint(), limit: reader.varint() };
   return { ...question, read: { ...read, page } };
+}
+
+function readRecovery(reader: ByteReader): RecoveryRequest {
+  const [group, proof] = [reader.id(), reader.bytes(LIMITS.helloProofBytesMax).slice()];
+  const step = RECOVERY_STEPS[reader.u8()];
+  if (step === undefined) throw new DecodeError("unknown step of a recovery");
+  return { group, proof, step };
 }
 
 function readRequest(reader: ByteReader): ReadRequest {

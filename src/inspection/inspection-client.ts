@@ -20,7 +20,9 @@ import {
   INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
   parseAnswer,
+  type Question,
   type ReadRequest,
+  type RecoveryRequest,
   type ShownTickets,
   TOPIC,
 } from "./frames.ts";
@@ -234,6 +236,10 @@ export class InspectionLink {
    * @throws VisitError
    */
   ask(topic: number, since = 0, read?: ReadRequest, onPiece = (): void => {}): Promise<unknown> {
+    return this.#sendQuestion({ topic, since, read }, onPiece);
+  }
+
+  #sendQuestion(question: Omit<Question, "id">, onPiece = (): void => {}): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (this.#close !== undefined) return reject(refusedBy(this.#close));
       const id = ++this.#questions;
@@ -241,7 +247,7 @@ export class InspectionLink {
       const shown = this.#toShow();
       if (shown !== undefined && shown !== this.#shown) this.#link.send(INSPECTION_FRAME.tickets, shown);
       this.#shown = shown;
-      this.#link.send(INSPECTION_FRAME.ask, encodeQuestion({ id, topic, since, read }));
+      this.#link.send(INSPECTION_FRAME.ask, encodeQuestion({ ...question, id }));
     });
   }
 
@@ -257,9 +263,19 @@ export class InspectionLink {
     secret: Secret | undefined,
     onPiece?: () => void,
   ): Promise<ReadCollection> {
-    const proof = secret?.prove(this.#selfId, exportedFor(this.#link, request.group)) ?? new Uint8Array(0);
+    const proof = this.#proofOf(secret, request.group);
     const topic = request.page === undefined ? TOPIC.content : TOPIC.jobs;
     return readCollection(await this.ask(topic, 0, { ...request, proof }, onPiece));
+  }
+
+  /** Plans or runs a recovery, and returns what the node sent, unchecked. @throws VisitError */
+  recover(request: Omit<RecoveryRequest, "proof">, secret: Secret | undefined): Promise<unknown> {
+    const recovery = { ...request, proof: this.#proofOf(secret, request.group) };
+    return this.#sendQuestion({ topic: TOPIC.recovery, since: 0, recovery });
+  }
+
+  #proofOf(secret: Secret | undefined, group: UniqueId): Uint8Array {
+    return secret?.prove(this.#selfId, exportedFor(this.#link, group)) ?? new Uint8Array(0);
   }
 
   /**

@@ -90,7 +90,15 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
             needsProof: () => secret !== "",
             problems: new Problems(clock, silentLogger),
           };
-          new InspectionServer({ clock, scope, ...gate, documentFor: tell, read, onBug }).offer(endpoint);
+          new InspectionServer({
+            clock,
+            scope,
+            ...gate,
+            documentFor: tell,
+            read,
+            recover: async () => [],
+            onBug,
+          }).offer(endpoint);
           await endpoint.listen();
           closing.push(() => scope.close());
           return endpoint.address;

@@ -5,6 +5,7 @@ import { tlsTransport } from "../transport/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import { InspectionClient } from "./inspection-client.ts";
 import type { NodeSearch } from "./node-search.ts";
+import { RemoteRecovery } from "./remote-recovery.ts";
 import { Surveyor } from "./survey.ts";
 
 export interface SurveyTarget {
@@ -31,6 +32,8 @@ export interface OpenSurvey {
   groupId(name: string): UniqueId;
   /** @param secret - that of the group, if it has one. @throws `bad-option` for a secret of wrong form */
   reader(group: string, secret: string | undefined): CollectionReader;
+  /** @param secret - as for `reader` */
+  recovery(group: string, secret: string | undefined): RemoteRecovery;
   close(): Promise<void>;
 }
 
@@ -60,6 +63,7 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     groupId: (name) => idOfName(id, name),
     reader: (group, own) =>
       new CollectionReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
+    recovery: (group, own) => new RemoteRecovery(env, surveyor, idOfName(id, group), secretsOf(own)[0]),
     close: () => inspector.close(),
   };
 }

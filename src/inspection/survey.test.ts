@@ -68,6 +68,7 @@ async function survey(
         needsProof: () => hellos.push(name) > 0,
         problems: new Problems(env.clock, silentLogger),
         onBug,
+        recover: async () => [],
         read: async () => [],
         documentFor: () => reportOf(name),
       }).offer(endpoint);

@@ -40,7 +40,7 @@ import {
 } from "../groups/index.ts";
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
-import { AdminServer, performTask } from "../operate/index.ts";
+import { AdminServer, performRemoteRecovery, performTask } from "../operate/index.ts";
 import { CircuitProvider } from "../relay/index.ts";
 import { type LoadSearch, loadRealSearch, rendezvousOf, type Searcher } from "../rendezvous/index.ts";
 import { ServiceRegistry, type Services } from "../services/index.ts";
@@ -306,6 +306,7 @@ export class Node {
       services: this.#services,
       collections: (group, listedMax) => this.#collections.overviewOf(group, listedMax),
       read: (...asked) => this.#collections.read(...asked),
+      recover: performRemoteRecovery.bind(undefined, { directory, logger, knownVoters: this.#rememberedVoters.voters }),
       inspect: () => this.inspect(),
       metrics: (groupLabel) => this.#metrics.text(groupLabel),
     });

@@ -8,7 +8,7 @@ export { askNode } from "./admin-client.ts";
 export { AdminServer } from "./admin-server.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
 export { type OperatedNode, performTask } from "./perform-task.ts";
-export type { RecoveryPlan } from "./recover.ts";
+export { performRemoteRecovery, type RecoveryPlan } from "./recover.ts";
 export type { RemovalPlan } from "./remove-voter.ts";
 export { checkBackup, checkRoomFor, type FoundGroup } from "./restore.ts";
 export { RestoreFolder, readPieces } from "./restore-folder.ts";

@@ -1,3 +1,4 @@
+import type { Logger } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
 import { reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 
@@ -13,7 +14,7 @@ export interface RecoveryPlan {
   /** Voters that have to be connected before the group takes writes. */
   readonly votersNeeded: number;
   /** Why it would be rejected now. `peers` are the members that prevent it. */
-  readonly refusal:
+  readonly refusal?:
     | { readonly reason: string; readonly message: string; readonly peers: readonly string[] }
     | undefined;
 }
@@ -45,4 +46,16 @@ export async function recover(
   await member.formation.recovery.run(isForced ? "no-answer" : "none", TIMEOUT_MS, signal);
   // The new history starts at a much higher position, and the operator wants to know how much of the old one was kept.
   return { group: name, position: member.raftNode?.replica.origins.at(-1)?.position ?? member.position };
+}
+
+/** Runs a step of `mosaik recover` for a client that has reached this node over the network, and is authorized. @throws as `recover` */
+export async function performRemoteRecovery(
+  node: Voters & { readonly logger: Logger },
+  joined: JoinedMember,
+  step: "plan" | "run" | "force",
+  signal: AbortSignal,
+): Promise<object> {
+  if (step === "plan") return { plan: planRecovery(node, joined) };
+  node.logger.info({ group: joined.name, isForced: step === "force" }, "an operator on the network requested: recover");
+  return recover(joined, step === "force", signal);
 }

@@ -17,13 +17,13 @@ export interface VoterReport {
   readonly name: string;
   /** The name, with a port or a short id if several voters share it. Nodes of version 0.2.0 do not send it. */
   readonly label?: string | undefined;
-  readonly address: string | undefined;
+  readonly address?: string | undefined;
   readonly isThisNode: boolean;
   readonly isConnected: boolean;
   /** The wall clock at the last sign of life of a voter that is not connected. */
-  readonly heardMs: number | undefined;
+  readonly heardMs?: number | undefined;
   /** The last entry of its log, if it is connected. */
-  readonly last: { readonly index: number; readonly term: number } | undefined;
+  readonly last?: { readonly index: number; readonly term: number } | undefined;
 }
 
 /** Sorted by name. */

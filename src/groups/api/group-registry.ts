@@ -29,7 +29,7 @@ import type { AnyMachine, NoMachine } from "../machine/types.ts";
 import { GroupMember, type JoinOptions } from "../member/group-member.ts";
 import { inspectMember } from "../member/inspect.ts";
 import type { MemberHooks } from "../member/member-hooks.ts";
-import { assertSameRule, checkGroupRule } from "../peers/access-rule-options.ts";
+import { assertSameRule, checkGroupRule, type GroupRole } from "../peers/access-rule-options.ts";
 import { GROUP_PROTOCOL, type LinkDecision } from "../peers/bonds.ts";
 import { decodeHello } from "../peers/frames.ts";
 import { GROUP_FEATURE, SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
@@ -90,7 +90,7 @@ export interface JoinedMember {
   /** The group has a secret or a `require` rule for membership, so only members may see its name and content. */
   readonly isHidden: boolean;
   /** Checks an inspection client against `require`, like a joining peer. Admits everyone if there is no rule. Resolves within `LIMITS.evaluateMsMax`. */
-  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict>;
+  decide(shown: Credentials, role?: GroupRole): PeerVerdict | Promise<PeerVerdict>;
   readonly member: GroupMember;
 }
 
@@ -410,7 +410,7 @@ function describe({ member, options }: Joined): JoinedMember {
     get isHidden() {
       return member.isHidden;
     },
-    decide: (shown) => member.roles.decide(shown),
+    decide: (shown, role) => member.roles.decide(shown, role),
   };
 }
 

@@ -99,11 +99,11 @@ export class RolePermissions {
     return isVoter ? ADMITTED : this.verdictOf("write", peer);
   }
 
-  /** Whether an inspection client, which has no discovery entry, may see what members see. */
-  decide(shown: Credentials): PeerVerdict | Promise<PeerVerdict> {
-    if (!this.has("member")) return ADMITTED;
+  /** Whether an inspection client, which has no discovery entry, satisfies the rule of this one role. */
+  decide(shown: Credentials, role: GroupRole = "member"): PeerVerdict | Promise<PeerVerdict> {
+    if (!this.has(role)) return ADMITTED;
     if (this.#isClosed) return CLOSED;
-    return this.#watches.member?.decide(shown) ?? ADMITTED;
+    return this.#watches[role]?.decide(shown) ?? ADMITTED;
   }
 
   /** Asks the validators about a peer ahead of time, so that its first command does not wait for them. */

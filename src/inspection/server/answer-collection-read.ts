@@ -72,20 +72,12 @@ export async function readFor(
   node: ReadableNode,
   signal: AbortSignal,
 ): Promise<Iterable<string>> {
-  const { groups, read } = node;
-  const joined = groups.members.find(({ id }) => id === group);
-  if (joined === undefined) throw new ReadRefusal(REFUSAL.notHere, "this node is not in the group");
-  // Peers need the same proof to join the group.
-  const { secrets } = joined;
-  const exported = exportedFor(link, group);
-  if (secrets.length > 0 && !secrets.some((secret) => secret.verify(link.remoteId, exported, proof))) {
-    throw new ReadRefusal(REFUSAL.notProved, "the group secret is missing or wrong");
-  }
-  await checkAdmitted(joined, shown, node);
+  const joined = findProvedGroup(link, { group, proof }, node);
+  await checkRole(joined, "member", shown, node);
   try {
-    const content = await read(group, request, signal);
+    const content = await node.read(group, request, signal);
     // A read may wait long for a change, and the visitor may be revoked meanwhile.
-    await checkAdmitted(joined, shown, node);
+    await checkRole(joined, "member", shown, node);
     if (content !== undefined) return textOf(content);
   } catch (error) {
     signal.throwIfAborted();
@@ -95,9 +87,30 @@ export async function readFor(
   throw new ReadRefusal(REFUSAL.noCollections, "the group runs a custom state machine, so it has no collections");
 }
 
-/** Peers need the same tickets to join the group. @throws ReadRefusal, which reveals nothing about the rule */
-async function checkAdmitted(joined: JoinedMember, shown: Credentials, node: ReadableNode): Promise<void> {
-  const { type } = await decideOn(() => joined.decide(shown), node, EVALUATE_MS);
+/** Finds the group, and checks the proof of its secret, which peers also need to join it. @throws ReadRefusal */
+export function findProvedGroup(
+  link: InspectorLink["link"],
+  { group, proof }: Pick<ReadRequest, "group" | "proof">,
+  { groups }: Pick<ReadableNode, "groups">,
+): JoinedMember {
+  const joined = groups.members.find(({ id }) => id === group);
+  if (joined === undefined) throw new ReadRefusal(REFUSAL.notHere, "this node is not in the group");
+  const { secrets } = joined;
+  const exported = exportedFor(link, group);
+  if (secrets.length > 0 && !secrets.some((secret) => secret.verify(link.remoteId, exported, proof))) {
+    throw new ReadRefusal(REFUSAL.notProved, "the group secret is missing or wrong");
+  }
+  return joined;
+}
+
+/** Peers need the same tickets for this role. @throws ReadRefusal, which reveals nothing about the rule */
+export async function checkRole(
+  joined: JoinedMember,
+  role: Parameters<JoinedMember["decide"]>[1],
+  shown: Credentials,
+  node: Pick<ReadableNode, "clock" | "scope">,
+): Promise<void> {
+  const { type } = await decideOn(() => joined.decide(shown, role), node, EVALUATE_MS);
   if (type === "refused") throw new ReadRefusal(REFUSAL.notAdmitted, "the group does not admit this peer");
   if (type === "undecided") throw new ReadRefusal(REFUSAL.notCurrent, "the group cannot validate tickets right now");
 }

@@ -15,6 +15,7 @@ import {
   type Question,
   REFUSAL,
   type ReadRequest,
+  type RecoveryRequest,
 } from "../frames.ts";
 import { type InspectorLink, ReadRefusal } from "./answer-collection-read.ts";
 import { credentialsOf, InspectorGate, type InspectorGateOptions, NOT_LOCAL } from "./inspector-gate.ts";
@@ -24,6 +25,12 @@ export interface InspectionServerOptions extends InspectorGateOptions {
   readonly documentFor: (topic: number, since: number, inspector: PeerId) => object | undefined;
   /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
   readonly read: (inspector: InspectorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
+  /** Plans or runs a recovery. @throws as `read` */
+  readonly recover: (
+    inspector: InspectorLink,
+    request: RecoveryRequest,
+    signal: AbortSignal,
+  ) => Promise<Iterable<string>>;
   /** Undefined unless this node is a relay. */
   readonly relay?: Pick<RelayServer, "openCircuit" | "carries"> | undefined;
   /** Called if `tell` throws. That is a bug, but the node keeps running. */
@@ -194,11 +201,17 @@ class InspectorSession {
     });
   }
 
-  #onQuestion({ id, topic, since, read }: Question): void {
+  #onQuestion({ id, topic, since, read, recovery }: Question): void {
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#entry.onActive();
     this.#restartIdleTimer();
-    if (read !== undefined) return this.#streamCollection(id, read);
+    const inspector = { link: this.#link, shown: this.#shown };
+    if (read !== undefined) return this.#streamAnswer(id, (signal) => this.#o.read(inspector, read, signal));
+    if (recovery !== undefined) {
+      // Copying a large state may take longer than the idle timeout.
+      this.#idle?.cancel();
+      return this.#streamAnswer(id, (signal) => this.#o.recover(inspector, recovery, signal));
+    }
     this.#link.pause();
     const { clock } = this.#o;
     const sinceUs = clock.monotonicUs();
@@ -216,7 +229,7 @@ class InspectorSession {
     });
   }
 
-  #streamCollection(id: number, request: ReadRequest): void {
+  #streamAnswer(id: number, makeParts: (signal: AbortSignal) => Promise<Iterable<string>>): void {
     const reading = new AbortController();
     const { signal } = reading;
     this.#reading = reading;
@@ -224,7 +237,7 @@ class InspectorSession {
       const { clock } = this.#o;
       let busyUs = 0;
       try {
-        const parts = await this.#o.read({ link: this.#link, shown: this.#shown }, request, signal);
+        const parts = await makeParts(signal);
         let sinceUs = clock.monotonicUs();
         // Each part is made when the loop asks for it.
         for (const part of parts) {
@@ -241,6 +254,7 @@ class InspectorSession {
         if (!(cause instanceof ReadRefusal)) this.#o.onBug(cause);
         const { code, message } = cause instanceof ReadRefusal ? cause : { code: REFUSAL.noAnswer, message: "a bug" };
         this.#rejectQuestion(id, code, message);
+        this.#restartIdleTimer();
       }
       this.#reading = undefined;
       this.#throttle(busyUs);

@@ -8,6 +8,7 @@ import { flatPoints, type ReportedHistory } from "../history-codec.ts";
 import { HistoryRecorder } from "../history-recorder.ts";
 import { SecretHistory } from "./access-report.ts";
 import { type ReadableNode, readFor } from "./answer-collection-read.ts";
+import { type RecoverableNode, recoverFor } from "./answer-recovery.ts";
 import { type ReportedNode, reportGroup, reportOf } from "./build-node-report.ts";
 import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
 import { RecentServiceCounts } from "./recent-service-counts.ts";
@@ -16,7 +17,8 @@ import { RecentStreamCounts } from "./recent-stream-counts.ts";
 /** A node that visitors may ask. */
 export interface InspectedNode
   extends Omit<ReportedNode, "history" | "streamHistory" | "serviceHistory" | "secretHistory" | "links">,
-    ReadableNode {
+    ReadableNode,
+    RecoverableNode {
   readonly groups: ReportedNode["groups"];
   readonly scope: Scope;
   readonly logger: Logger;
@@ -66,6 +68,7 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
     onBug,
     documentFor: report,
     read,
+    recover: (link, request, signal) => recoverFor(link, request, node, signal),
     relay,
   }).offer(endpoint);
 }
