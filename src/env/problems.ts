@@ -22,6 +22,7 @@ export type ProblemCode =
   | "store-rolled-back"
   | "group-full"
   | "restore-failed"
+  | "auto-recovered"
   | "ended"
   | "refused"
   | "ticket"

@@ -115,6 +115,14 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "never",
     timeline: () => ["a backup could not be restored", "the failed restore is no longer pending"],
   },
+  "auto-recovered": {
+    severity: "advisory",
+    shared: "always",
+    timeline: () => [
+      "the group was recovered automatically, and may have lost writes",
+      "the warning about the recovery expired",
+    ],
+  },
   ended: {
     severity: "problem",
     shared: "never",

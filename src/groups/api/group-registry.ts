@@ -35,6 +35,7 @@ import { decodeHello } from "../peers/frames.ts";
 import { GROUP_FEATURE, SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
 import { GroupHandle } from "./group-handle.ts";
 import {
+  autoRecoverOf,
   checkJoinFields,
   discardOf,
   expectOf,
@@ -315,6 +316,7 @@ export class GroupRegistry implements Groups {
     const isObserver = options.leadership === "observer";
     const runtime = runtimeOf(options.machine ?? noMachine);
     const secrets = secretsOf(options.secret);
+    const storage = this.#storageOf(options.storage);
     const { version, commandNames, signature } = runtime;
     const formation = checkFormation(options.formation) ?? this.#context.formation;
     const neverForms = !isObserver && !mayForm(formation, expectOf(options));
@@ -345,7 +347,8 @@ export class GroupRegistry implements Groups {
       neverForms,
       expect: isObserver ? undefined : expectOf(options),
       maxVoters: maxVotersOf(options.maxVoters),
-      storage: this.#storageOf(options.storage),
+      storage,
+      autoRecovers: autoRecoverOf(options.autoRecover, storage) && !isObserver,
       isCustomStorage: typeof options.storage === "object",
       discard: discardOf(options.discard),
       from: sourceOf(options),

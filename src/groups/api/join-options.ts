@@ -10,13 +10,15 @@ import {
   parseNumber,
 } from "../../env/index.ts";
 import { type Secret, secretsOf, UniqueId } from "../../identity/index.ts";
-import type { IncarnationId } from "../../storage/index.ts";
+import type { IncarnationId, StorageFactory } from "../../storage/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
 import { type CheckedRule, checkGroupRule } from "../peers/access-rule-options.ts";
 import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
 
 const JOIN_OPTIONS =
-  "machine expect formation leadership timeoutMs secret require maxVoters storage discard from tuning".split(" ");
+  "machine expect formation leadership timeoutMs secret require maxVoters storage autoRecover discard from tuning".split(
+    " ",
+  );
 const IN_CREATE = "pass it to `Network.create(name, options)`";
 const MACHINE = "pass a state machine as `{ machine: Counter, expect: 3 }`";
 const EXPECT = "use `expect` to set how many members are needed to form the group";
@@ -133,6 +135,17 @@ export function snapshotEveryOf({ tuning }: OpenOptions): number | undefined {
   const every = parseNumber(given);
   if (Number.isInteger(every) && (every as number) >= 8 && (every as number) <= 100_000_000) return every as number;
   throw badOption("tuning.snapshotEveryEntries", `must be an integer from 8 to 100000000, got ${kindOf(every)}`);
+}
+
+export function autoRecoverOf(given: unknown, storage: StorageFactory): boolean {
+  if (given === undefined || given === false) return false;
+  if (given !== true) throw badOption("autoRecover", `must be true or false, got ${kindOf(given)}`);
+  if (storage.isDurable)
+    throw badOption(
+      "autoRecover",
+      'is only for in-memory groups, because voters on disk can return: remove it, or pass `storage: "memory"`',
+    );
+  return true;
 }
 
 export function discardOf(discard: unknown): IncarnationId | undefined {

@@ -108,6 +108,11 @@ export type OpenOptions = Options<{
    * for custom storage. If that storage is durable, `Network.create` needs an `identity` or a `dataDir`.
    */
   storage: "file" | "memory" | StorageFactory;
+  /**
+   * Recovers an in-memory group automatically once most of its voters have exited, after `tuning.removeDeadAfterMs`. The last acknowledged writes may
+   * be lost, and a partition can still cause a split brain, so use it for caches and sessions, and never for locks. Set it on all members. Default: false.
+   */
+  autoRecover: boolean;
   /** Timeouts and sizes, for unusually slow or fast networks and disks. */
   tuning: GroupTuning;
 }>;

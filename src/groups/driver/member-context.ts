@@ -143,6 +143,8 @@ export type MemberOptions = Pick<
     readonly neverForms: boolean;
     /** A store of this incarnation is quarantined at startup. */
     readonly discard: IncarnationId | undefined;
+    /** The option `autoRecover`. Default: false. */
+    readonly autoRecovers?: boolean | undefined;
     /** An export to form the group from. */
     readonly from: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
     /** The backups waiting to be restored on this node. Default: none. */

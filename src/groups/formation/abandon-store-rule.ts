@@ -4,6 +4,7 @@ import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
+import { isCandidate } from "./auto-recovery.ts";
 import {
   haveOthersLeft,
   isGone,
@@ -20,7 +21,7 @@ import { successorsOf } from "./successors.ts";
 
 /** An incarnation is abandoned after this time if it does not open, has no leader, or was recovered elsewhere. */
 const ABANDON_AFTER_MS = 10_000;
-/** An observer without a leader dials the last addresses of its missing voters this often. */
+/** A member without a leader dials the last addresses of its missing voters this often. */
 const PROBE_EVERY_MS = 5_000;
 
 interface ReviewOptions {
@@ -66,13 +67,13 @@ export class AbandonStoreRule {
   }
 
   /**
-   * Dials the in-memory voters that discovery dropped for being unresponsive, while a new member waits. Their hosts may be back by now, and a refused
-   * connection or a different peer at their address proves that they have exited.
+   * Dials the in-memory voters that discovery dropped for being unresponsive, while a new member or `autoRecover` waits. Their hosts may be back by
+   * now, and a refused connection or a different peer at their address proves that they have exited.
    */
   probeVoters({ voters, incarnation }: RaftNode): void {
     const { context, directory, lost } = this.#o;
-    if (!context.isObserver || !this.isLeaderlessForLong) return;
-    if (this.#nowUs() - this.#probedUs < PROBE_EVERY_MS * 1_000 || !this.#seesNewMember(incarnation)) return;
+    if (!this.isLeaderlessForLong || this.#nowUs() - this.#probedUs < PROBE_EVERY_MS * 1_000) return;
+    if (!(context.isObserver ? this.#seesNewMember(incarnation) : isCandidate(this.#o.self().status))) return;
     this.#probedUs = this.#nowUs();
     for (const voter of voters) {
       const peer = peerOf(voter);
@@ -135,7 +136,7 @@ export class AbandonStoreRule {
       !this.#isLeaderlessFor(timing.removeDeadAfterMs)
     )
       return false;
-    if (this.#seesVoter(raftNode)) return false;
+    if (this.#seesVoter(raftNode) || this.#awaitsAutoRecovery(raftNode)) return false;
     return raftNode.role === "reader" || !raftNode.hasCommands;
   }
 
@@ -154,6 +155,11 @@ export class AbandonStoreRule {
     if (lost.all.length === 0 || voters.filter(hasExited).length * 2 < voters.length || this.#seesVoter(raftNode))
       return false;
     return this.#seesNewMember(incarnation);
+  }
+
+  #awaitsAutoRecovery({ incarnation }: RaftNode): boolean {
+    const members = [this.#o.self(), ...this.#o.others()];
+    return members.some(({ status }) => status.incarnation === incarnation && isCandidate(status));
   }
 
   #seesNewMember(incarnation: IncarnationId): boolean {

@@ -24,6 +24,7 @@ import { Proposer } from "../driver/proposer.ts";
 import type { NoLeaderReason } from "../driver/proposer-errors.ts";
 import { ReadRequests } from "../driver/read-requests.ts";
 import { TICK_MS } from "../driver/ticks.ts";
+import { AutoRecovery } from "../formation/auto-recovery.ts";
 import { GroupFormation } from "../formation/group-formation.ts";
 import { LostMembers } from "../formation/lost-members.ts";
 import { exportState } from "../formation/state-export.ts";
@@ -179,7 +180,13 @@ export class GroupMember implements OwningMember {
     this.readiness = new DeployReadiness(context);
     this.#precedence = new Precedence({ ...parts, readiness: this.readiness });
     const rivals = (): readonly IncarnationId[] => this.events.rivals;
-    this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
+    this.health = new Health({
+      ...parts,
+      group: options.name,
+      customCalls: this.#customCalls,
+      lost: this.#lost,
+      rivals,
+    });
     this.leaveProtocol = new LeaveProtocol(parts);
     this.closeProtocol = new CloseProtocol({ ...parts, work: given.work ?? (() => "none") });
     this.voterRemoval = new VoterRemoval(context, this);
@@ -305,6 +312,7 @@ export class GroupMember implements OwningMember {
       neverForms: this.#o.neverForms,
       isAsking: this.formation.wait.silent.length > 0,
       precedence: this.#precedence.statusOf(this.#raftNode),
+      ...(this.#o.autoRecovers === true && { autoRecovers: true }),
       ...statusOfRaftNode(this.#raftNode),
       ...(this.formation.isBindingRestored ? { isOpen: true } : {}),
       ...(this.formation.isFormingAlone ? { leader: this.#o.selfId } : {}),
@@ -469,6 +477,9 @@ export class GroupMember implements OwningMember {
 
   /** The parts that get each view, in this order. */
   #makeParts(): readonly MemberPart[] {
+    const { directory, autoRecovers } = this.#o;
+    const { recovery } = this.formation;
+    const recovering = { context: this.#context, directory, lost: this.#lost, recovery, status: () => this.status() };
     return [
       // The status includes its result.
       this.#precedence,
@@ -479,6 +490,7 @@ export class GroupMember implements OwningMember {
       this.#leaderRoute,
       this.spreading,
       this.formation,
+      ...(autoRecovers === true ? [new AutoRecovery(recovering)] : []),
       this.readiness,
       this.closeProtocol,
       // Last, because the application's conditions read all other parts.

@@ -7,6 +7,7 @@ import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
 import { restoresBefore, type Seen } from "../formation/formation-rules.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
+import type { LostMembers } from "../formation/lost-members.ts";
 import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
@@ -40,6 +41,7 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds
   readonly group: string;
   readonly member: OwningMember;
   readonly formation: Pick<GroupFormation, "restore" | "wait">;
+  readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
   /** Other incarnations of this group that serve too. */
@@ -101,7 +103,7 @@ export class Health {
 
   /** The reason why this member is not online. */
   get offline(): OfflineReason {
-    const { group, expect, groupId, directory, isObserver, roles } = this.#o;
+    const { group, expect, groupId, directory, isObserver, roles, lost } = this.#o;
     const unanswered = this.#storeHangReason;
     if (unanswered !== undefined && this.#o.member.raftNode === undefined) return { code: "waiting", text: unanswered };
     if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuckText };
@@ -125,6 +127,7 @@ export class Health {
       group,
       expect,
       voters,
+      isInMemory: this.#unreachableVoters.every((voter) => lost.has(voter) || lost.isVolatile(voter)),
       members,
       known,
       isUnfit,

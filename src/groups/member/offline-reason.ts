@@ -14,6 +14,8 @@ export interface OfflineView {
   readonly expect: number | undefined;
   /** Undefined while there is no group yet, and for an observer, which does not know the voters. */
   readonly voters: { readonly count: number; readonly missing: readonly MissingVoter[] } | undefined;
+  /** The missing voters kept their data in memory, so a restart does not bring them back. Default: false. */
+  readonly isInMemory?: boolean;
   /** The number of connected members that can vote. */
   readonly members: number;
   /** This member may not vote, so it does not count toward `expect`. Default: false. */
@@ -29,6 +31,9 @@ export interface OfflineReason {
   /** The cause and the remedy. Errors and the log use the same words. */
   readonly text: string;
 }
+
+const FIX_IN_MEMORY =
+  "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover` or call `recover`";
 
 /** Explains why the group has no leader, as far as this member knows. */
 export function whyOffline(view: OfflineView): OfflineReason {
@@ -47,7 +52,8 @@ export function whyOffline(view: OfflineView): OfflineReason {
     const needed = majorityOf(count);
     if (seen >= needed) return { code: "waiting", text: `group ${name} is electing a leader` };
     const lost = `group ${name} has no quorum: ${seen} of ${count} voters reachable, ${needed} needed`;
-    const fix = "restart them, or call `recover` if they are permanently lost";
+    const fix =
+      view.isInMemory === true ? FIX_IN_MEMORY : "restart them, or call `recover` if they are permanently lost";
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
   if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };

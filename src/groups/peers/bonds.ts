@@ -231,7 +231,7 @@ export class Bonds {
     if (this.#observerPeers !== undefined) return this.#updateObserverPeers(this.#observerPeers);
     const ids = new Set(this.#wantedPeers());
     for (const [peer, attempt] of [...this.#attempts]) {
-      if (ids.has(peer)) continue;
+      if (ids.has(peer) || attempt.lastAddresses !== undefined) continue;
       attempt.timer?.cancel();
       attempt.controller?.abort();
       this.#attempts.delete(peer);
@@ -255,10 +255,9 @@ export class Bonds {
     if (!this.#bonds.has(leader)) this.refresh();
   }
 
-  /** Makes an observer dial, once, a peer that discovery has dropped. The way the dial fails may prove that the peer has exited. */
+  /** Dials, once, a peer that discovery has dropped. The way the dial fails may prove that the peer has exited. */
   probe(peer: PeerId, lastAddresses: readonly string[]): void {
-    if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
-      return;
+    if (this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer)) return;
     this.#startDialAttempt(peer, 0, { ...FIRST_DIAL, lastAddresses });
   }
 
@@ -514,6 +513,7 @@ export class Bonds {
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     const isAwaited = this.#awaitsRelay(attempt) || (this.#hurries > 0 && !attempt.isAnswered);
     if (this.#observerPeers !== undefined) this.#abandonPeer(peer, error, this.#observerPeers);
+    else if (attempt.lastAddresses !== undefined) this.#attempts.delete(peer);
     else this.#backOff(peer, attempt, attempt.failures, isAwaited ? RETRY_AWAITED_MS : RETRY_MS);
     this.#o.handlers.onAttempted(peer, error);
   }

@@ -80,6 +80,8 @@ export interface MemberStatus {
   readonly isAsking?: boolean;
   /** Absent for versions before 0.5.0. */
   readonly precedence?: PrecedenceStatus;
+  /** It joined with `autoRecover`. Versions before 0.5.0 do not report this. */
+  readonly autoRecovers?: boolean;
 }
 
 /** `running`: the node has workers, servers or locks. `draining`: it, a worker or a server is closing, and has not recorded its work yet. */
@@ -110,7 +112,7 @@ const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32, takesTurns: 64, w
 /** `rules` uses the flags 4, 8 and 16 of that byte. */
 const RULES = { shift: 2, mask: 7 } as const;
 /** The third byte of flags. */
-const CLOSE_FLAG = { closing: 1, running: 2, draining: 4 } as const;
+const CLOSE_FLAG = { closing: 1, running: 2, draining: 4, autoRecovers: 64 } as const;
 /** More flags of that byte. With `fit`, the flag `unfit` is set only so that earlier versions do not name the member as an initial one. */
 const FORMING_FLAG = { neverForms: 8, asking: 16, fit: 32 } as const;
 
@@ -193,6 +195,7 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
   const formingFlags =
     (status.neverForms === true ? FORMING_FLAG.neverForms : 0) |
     (status.isAsking === true ? FORMING_FLAG.asking : 0) |
+    (status.autoRecovers === true ? CLOSE_FLAG.autoRecovers : 0) |
     (posesAsUnfit ? FORMING_FLAG.fit : 0);
   writer.u8(formingFlags | (isClosing ? CLOSE_FLAG.closing : 0) | (work === "none" ? 0 : CLOSE_FLAG[work]));
   writer.u8(expect).u8(votersExpect);
@@ -259,6 +262,7 @@ function readCloseFields(reader: ByteReader): Partial<MemberStatus> {
     ...((flags & FORMING_FLAG.neverForms) !== 0 && { neverForms: true }),
     ...((flags & FORMING_FLAG.asking) !== 0 && { isAsking: true }),
     ...((flags & FORMING_FLAG.fit) !== 0 && { isUnfit: false }),
+    ...((flags & CLOSE_FLAG.autoRecovers) !== 0 && { autoRecovers: true }),
     isClosing: (flags & CLOSE_FLAG.closing) !== 0,
     work: (flags & CLOSE_FLAG.draining) !== 0 ? "draining" : running,
     expect: reader.u8(),

@@ -1,0 +1,148 @@
+import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
+import { MosaikError, whenAborted } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import { peerOf } from "../log/member-id.ts";
+import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
+import type { MemberView } from "../raft-node/member-view.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { Seen } from "./formation-rules.ts";
+import { Inquiry } from "./inquiry.ts";
+import type { LostMembers } from "./lost-members.ts";
+import type { Recovery } from "./recovery.ts";
+import { isNewer } from "./successor-rule.ts";
+
+/** The time that an attempt has to search for other members, and the pause after one that failed. */
+const ATTEMPT_MS = 10_000;
+/** How long the node reports that writes may be missing. */
+const REPORTED_MS = 3_600_000;
+
+export interface AutoRecoveryOptions {
+  readonly context: MemberContext;
+  readonly directory: PeerDirectory;
+  readonly lost: LostMembers;
+  readonly recovery: Recovery;
+  readonly status: () => MemberStatus;
+}
+
+/**
+ * Implements `autoRecover`: runs `recover` once an in-memory group has had no leader for `removeDeadAfterMs` and provably cannot elect one. Silence
+ * proves nothing, so it waits without a time limit for every voter, bootstrap address and advertised member, and reports which.
+ */
+export class AutoRecovery {
+  readonly #o: AutoRecoveryOptions;
+  #leaderless: { readonly raftNode: RaftNode; readonly sinceMs: number } | undefined;
+  #inquiry: Inquiry | undefined;
+  #attempt: AbortController | undefined;
+  #failure: { readonly message: string; readonly atMs: number } | undefined;
+
+  constructor(options: AutoRecoveryOptions) {
+    this.#o = options;
+    whenAborted(options.context.scope.signal, () => this.#endInquiry());
+  }
+
+  /** Called on every change, and once a second while there is no leader. */
+  onView({ raftNode, leader, isClosed }: MemberView): void {
+    const { problems, name, timing } = this.#o.context;
+    const isDown = raftNode?.isOpen === true && leader === undefined && !isClosed && isCandidate(this.#o.status());
+    if (!isDown) this.#leaderless = undefined;
+    else if (this.#leaderless?.raftNode !== raftNode) this.#leaderless = { raftNode, sinceMs: this.#nowMs };
+    if (this.#leaderless === undefined || this.#nowMs - this.#leaderless.sinceMs < timing.removeDeadAfterMs) {
+      this.#endInquiry();
+      this.#attempt?.abort();
+      return problems.end("waiting", "recovery");
+    }
+    const obstacle = this.#findObstacle(this.#leaderless.raftNode);
+    if (obstacle === undefined) return this.#startAttempt();
+    this.#attempt?.abort();
+    const text = `group \`${name}\` is not recovered automatically yet, because ${obstacle}`;
+    problems.begin("waiting", "recovery", text, { quietMs: ATTEMPT_MS });
+  }
+
+  #findObstacle(raftNode: RaftNode): string | undefined {
+    const objection = this.#objectionOfMembers(raftNode);
+    // Only answers from after the loss count.
+    if (objection !== undefined) this.#endInquiry();
+    if (objection !== undefined) return objection;
+    const { context, directory } = this.#o;
+    this.#inquiry ??= new Inquiry(context, directory, () => context.onChange());
+    const { silent } = this.#inquiry;
+    if (silent.length > 0) return noAnswerFrom(silent);
+    const failure = this.#failure;
+    return failure && this.#nowMs - failure.atMs < ATTEMPT_MS
+      ? `the last attempt failed: ${failure.message}`
+      : undefined;
+  }
+
+  #objectionOfMembers({ voters, self, incarnation }: RaftNode): string | undefined {
+    const { context, lost, recovery, status } = this.#o;
+    const { bonds, selfId, roles } = context;
+    const refusal = recovery.refusal();
+    if (refusal !== undefined) return refusal.message;
+    const isKnown = (voter: (typeof voters)[number]): boolean =>
+      voter === self || bonds.get(peerOf(voter))?.member === voter || lost.has(voter);
+    const silent = voters.filter((voter) => !isKnown(voter));
+    if (silent.length > 0) return noAnswerFrom(silent.map((voter) => this.#describe(peerOf(voter))));
+    const rival = bonds.all.find((one) => one.status.isServing && one.status.incarnation !== incarnation);
+    if (rival !== undefined) return `${this.#describe(rival.peer)} serves a different incarnation`;
+    const own = { peer: selfId, status: status() };
+    const members = bonds.all.filter((one) => one.status.incarnation === incarnation && roles.mayVote(one));
+    const first = members.find((one) => isCandidate(one.status) && recoversBefore(one, own));
+    return first && `${this.#describe(first.peer)} recovers it`;
+  }
+
+  #startAttempt(): void {
+    if (this.#attempt !== undefined) return;
+    const { context, recovery } = this.#o;
+    const attempt = new AbortController();
+    this.#attempt = attempt;
+    context.scope.spawn(async () => {
+      try {
+        await recovery.run("none", ATTEMPT_MS, attempt.signal);
+        this.#report();
+      } catch (cause) {
+        if (attempt.signal.aborted || context.scope.isClosed) return;
+        if (!MosaikError.is(cause)) throw cause;
+        this.#failure = { message: cause.message, atMs: this.#nowMs };
+      } finally {
+        this.#attempt = undefined;
+      }
+    });
+  }
+
+  #report(): void {
+    const { problems, name } = this.#o.context;
+    const cause = `group \`${name}\` lost most of its voters and was recovered automatically from this node`;
+    const text = `${cause}, so its last acknowledged writes may be missing: find out why those voters exited`;
+    problems.begin("auto-recovered", "", text, { lastsMs: REPORTED_MS });
+  }
+
+  #endInquiry(): void {
+    this.#inquiry?.end();
+    this.#inquiry = undefined;
+  }
+
+  #describe(peer: PeerId): string {
+    return describePeer(peer, this.#o.directory.get(peer) ?? this.#o.context.knownVoters.get(peer));
+  }
+
+  get #nowMs(): number {
+    return this.#o.context.env.clock.monotonicUs() / 1_000;
+  }
+}
+
+/** True if the member would recover its group automatically. */
+export function isCandidate(status: MemberStatus): boolean {
+  return status.autoRecovers === true && status.isOpen && !status.isUnfit && isStaying(status);
+}
+
+/** The newest log recovers, and then the lowest id. Voters come before learners, because all candidates are connected to the voters. */
+function recoversBefore(a: Seen, b: Seen): boolean {
+  if (isNewer(a.status.last, b.status.last)) return true;
+  if (isNewer(b.status.last, a.status.last)) return false;
+  return a.status.role === b.status.role ? a.peer < b.peer : a.status.role === "voter";
+}
+
+function noAnswerFrom(names: readonly string[]): string {
+  return `there is no answer from ${names.join(", ")}: if nothing runs there, run \`mosaik recover\``;
+}

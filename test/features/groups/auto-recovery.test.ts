@@ -1,0 +1,124 @@
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
+import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { Fleet, namesOf } from "./fleet-kit.ts";
+
+const DEAD_MS = 12_000;
+const OPTIONS = { expect: 3, autoRecover: true, tuning: { removeDeadAfterMs: DEAD_MS } };
+
+/** Members in memory that have acknowledged the value 7. */
+async function start(nodes: Nodes, count: number, options: object = {}): Promise<Record<string, Counters>> {
+  const names = namesOf(count);
+  const groups = await nodes.online(names, { ...OPTIONS, expect: count, ...options });
+  await groups[0]?.execute({ add: 7 });
+  await nodes.sleep(2_000);
+  return Object.fromEntries(names.map((name, at) => [name, groups[at] as Counters]));
+}
+
+const recoverers = ({ log }: Nodes): string[] =>
+  log.filter(({ message }) => message.startsWith("recovered:")).map(({ node }) => node);
+
+function problemsOf(nodes: Nodes, name: string, code: string): string {
+  const { problems } = nodes.network(name).status();
+  return problems.flatMap((problem) => (problem.code === code ? problem.message : [])).join("\n");
+}
+
+scenario("without `autoRecover` the survivor stays down, and its error advises what works", async (nodes) => {
+  const { a } = await start(nodes, 3, { autoRecover: undefined });
+  for (const name of "bc") nodes.kill(name);
+  await nodes.sleep(3 * DEAD_MS);
+  await rejects(
+    (a as Counters).execute({ add: 1 }),
+    /in-memory, so a restart does not bring them back.*`mosaik recover`/,
+  );
+});
+
+scenario(
+  "the survivor of three recovers after `removeDeadAfterMs`, and reports that writes may be missing",
+  async (nodes) => {
+    const { a } = await start(nodes, 3);
+    for (const name of "bc") nodes.kill(name);
+    const replacements = await nodes.join(["b", "c"], OPTIONS);
+    await nodes.sleep(DEAD_MS);
+    deepEqual(recoverers(nodes), []);
+    await nodes.within(10_000, (a as Counters).when.online());
+    match(problemsOf(nodes, "a", "auto-recovered"), /last acknowledged writes may be missing/);
+    for (const group of replacements) equal(await counted(group, "strong"), 7);
+    await nodes.within(
+      10_000,
+      nodes.until(() => a?.voters === 3),
+    );
+    equal(problemsOf(nodes, "a", "waiting"), "");
+  },
+);
+
+for (const isBehind of [false, true]) {
+  scenario(`of two survivors, only ${isBehind ? "the newer log" : "the lower id"} recovers`, async (nodes) => {
+    const groups = await start(nodes, 5);
+    await groups["c"]?.transferLeadership(nodes.network("c").peerId);
+    const [lower = "", higher = ""] = ["a", "b"].sort((x, y) =>
+      nodes.network(x).peerId < nodes.network(y).peerId ? -1 : 1,
+    );
+    if (isBehind) nodes.cut([lower], [higher, ..."cde"]);
+    await groups[higher]?.execute({ add: 1 });
+    await nodes.sleep(200);
+    // A reset would deliver the entries that the partition has held up.
+    for (const name of "cde") nodes.kill(name, { silent: true });
+    await nodes.sleep(11_000);
+    nodes.heal();
+    for (const name of "cde") await nodes.start(name);
+    await nodes.sleep(DEAD_MS + 10_000);
+    deepEqual(recoverers(nodes), [isBehind ? higher : lower]);
+    for (const name of "ab") equal(await counted(groups[name] as Counters, "strong"), 8);
+  });
+}
+
+scenario("a member that is only partitioned from the voters never recovers", async (nodes) => {
+  // The first node has no bootstrap address, so only the silence of the voters holds it back.
+  const { a } = await start(nodes, 3);
+  nodes.cut(["a"], ["b", "c"]);
+  await nodes.sleep(90_000);
+  deepEqual(recoverers(nodes), []);
+  match(problemsOf(nodes, "a", "waiting"), /no answer from .*10\.0\.0\.2/);
+  nodes.heal();
+  await nodes.within(30_000, (a as Counters).when.online());
+});
+
+scenario("voters whose hosts lost power count as lost once other nodes answer there", async (nodes) => {
+  const { a } = await start(nodes, 3);
+  for (const name of "bc") nodes.kill(name, { silent: true });
+  await nodes.sleep(60_000);
+  deepEqual(recoverers(nodes), []);
+  await nodes.join(["b", "c"], OPTIONS);
+  await nodes.within(30_000, (a as Counters).when.online());
+  equal(await counted(a as Counters, "strong"), 7);
+});
+
+scenario("a silent bootstrap address holds up the recovery without a time limit", async (nodes) => {
+  await nodes.start("beacon");
+  const { a } = await start(nodes, 3);
+  nodes.cut(["a", "b", "c"], ["beacon"]);
+  await nodes.sleep(60_000);
+  for (const name of "bc") nodes.kill(name);
+  await nodes.sleep(100_000);
+  deepEqual(recoverers(nodes), []);
+  match(problemsOf(nodes, "a", "waiting"), /no answer from .*10\.0\.0\.1:7000.*`mosaik recover`/);
+  nodes.heal();
+  await nodes.within(15_000, (a as Counters).when.online());
+});
+
+scenario("if all voters have exited, a learner recovers its copy instead of starting empty", async (nodes) => {
+  await start(nodes, 3, { maxVoters: 3 });
+  const learners = await nodes.online(["d", "e"], OPTIONS);
+  await nodes.sleep(2_000);
+  for (const name of "abc") nodes.kill(name);
+  await nodes.sleep(DEAD_MS + 10_000);
+  equal(recoverers(nodes).length, 1);
+  for (const group of learners) equal(await counted(group, "strong"), 7);
+});
+
+scenario("`autoRecover` must be a boolean, and the group in memory", async (nodes) => {
+  const { groups } = await new Fleet(nodes).boot("a");
+  throws(() => groups.join("counter", { ...OPTIONS, machine: Counter }), /only for in-memory groups/);
+  throws(() => groups.join("counter", { ...OPTIONS, autoRecover: "yes" as never }), /must be true or false/);
+  ok(groups.join("counter", { ...OPTIONS, storage: "memory" }));
+});
