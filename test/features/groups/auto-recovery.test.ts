@@ -73,8 +73,8 @@ for (const isBehind of [false, true]) {
 }
 
 scenario("a member that is only partitioned from the voters never recovers", async (nodes) => {
-  // The first node has no bootstrap address, so only the silence of the voters holds it back.
-  const { a } = await start(nodes, 3);
+  // The first node has no bootstrap address, and discovery drops the voters before the time is up. Only their silence holds it back.
+  const { a } = await start(nodes, 3, { tuning: { removeDeadAfterMs: 60_000 } });
   nodes.cut(["a"], ["b", "c"]);
   await nodes.sleep(90_000);
   deepEqual(recoverers(nodes), []);

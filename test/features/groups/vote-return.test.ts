@@ -28,6 +28,7 @@ scenario("a fleet that grew to eight and had a deploy returns from zero with its
     await fleet.start([name]);
   }
   await nodes.sleep(10_000);
+  deepEqual(fleet.voters.names.slice(0, 3), THREE);
   await fleet.close(namesOf(8));
   await fleet.start(THREE);
   equal(await counted(fleet.of("a"), "strong"), 7);
