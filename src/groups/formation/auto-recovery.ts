@@ -15,7 +15,7 @@ import { isNewer } from "./successor-rule.ts";
 /** The time that an attempt has to search for other members, and the pause after one that failed. */
 const ATTEMPT_MS = 10_000;
 /** How long the node reports that writes may be missing. */
-const REPORTED_MS = 3_600_000;
+const REPORTED_MS = 300_000;
 
 export interface AutoRecoveryOptions {
   readonly context: MemberContext;

@@ -23,7 +23,7 @@ import { MemberHistory } from "./member-history.ts";
 import { RestoreGate } from "./restore-gate.ts";
 import { Seniority } from "./seniority.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
-import type { Claim } from "./vote-swap-rule.ts";
+import type { VoteClaim } from "./vote-swap-rule.ts";
 import { floorOf, type MembershipChange } from "./voter-change-rule.ts";
 import { type GroupView, isHeir, VoterManager } from "./voter-manager.ts";
 
@@ -376,9 +376,9 @@ export class LeaderDuties {
     };
   }
 
-  #claims(): ReadonlyMap<MemberId, Claim> {
+  #claims(): ReadonlyMap<MemberId, VoteClaim> {
     const { context, self } = this.#o;
-    const claimOf = (peer: PeerId, neverForms = false, neverLeads = false, isWilling = true): Claim => {
+    const claimOf = (peer: PeerId, neverForms = false, neverLeads = false, isWilling = true): VoteClaim => {
       return { neverForms, neverLeads, isWilling, rank: this.#seniority.rankOf(peer) };
     };
     const claims = new Map([[self, claimOf(context.selfId, context.neverForms, context.timing.neverLeads)]]);

@@ -48,7 +48,7 @@ export class Seniority {
   }
 
   /**
-   * The record that the leader must append now, if any. It must have committed an entry of its own term.
+   * The record that the leader must append now, if any. It must have committed an entry in this term.
    *
    * @param present - the connected members that have a disk and may vote, the leader included
    */

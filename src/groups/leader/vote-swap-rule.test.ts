@@ -1,17 +1,17 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { MemberId } from "../../raft/index.ts";
-import { type Claim, findSwap } from "./vote-swap-rule.ts";
+import { findSwap, type VoteClaim } from "./vote-swap-rule.ts";
 
 /** Each member is a digit, which is its rank. The first voter leads. @returns the newcomer and the displaced voter */
 function swapOf(
   voters: string,
   learners: string,
-  traits: Readonly<Record<string, Partial<Claim>>> = {},
+  traits: Readonly<Record<string, Partial<VoteClaim>>> = {},
   inMemory = "",
 ) {
   const ids = (text: string) => [...text] as MemberId[];
-  const claimOf = (id: MemberId): Claim => {
+  const claimOf = (id: MemberId): VoteClaim => {
     return { rank: Number(id), neverForms: false, neverLeads: false, isWilling: true, ...traits[id] };
   };
   const claims = new Map(ids(voters + learners).map((id) => [id, claimOf(id)]));

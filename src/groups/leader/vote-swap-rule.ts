@@ -3,7 +3,7 @@ import type { MemberId } from "../../raft/index.ts";
 import { addable, type DiskView } from "./voter-change-rule.ts";
 
 /** What decides whether a member should vote instead of another. */
-export interface Claim {
+export interface VoteClaim {
   readonly neverForms: boolean;
   /** See `Seniority.rankOf`. */
   readonly rank: number;
@@ -15,7 +15,7 @@ export interface Claim {
 export interface SwapView extends DiskView {
   readonly self: MemberId;
   /** The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or later. */
-  readonly claims: ReadonlyMap<MemberId, Claim>;
+  readonly claims: ReadonlyMap<MemberId, VoteClaim>;
 }
 
 /** `newcomer` gets the vote of `displaced`. */
@@ -27,7 +27,7 @@ export interface Swap {
 }
 
 /** Sorts members that may form the group first, and then those that joined first. Those are the ones that a fleet starts again after a full stop. */
-export function byClaim(a: Pick<Claim, "neverForms" | "rank">, b: Pick<Claim, "neverForms" | "rank">): number {
+export function byClaim(a: Pick<VoteClaim, "neverForms" | "rank">, b: Pick<VoteClaim, "neverForms" | "rank">): number {
   return Number(a.neverForms) - Number(b.neverForms) || a.rank - b.rank;
 }
 
@@ -41,7 +41,7 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
   const { self, voters, floor, claims } = view;
   if (voters.length < floor || voters.length > LIMITS.votersMax) return undefined;
   if (!voters.every((voter) => claims.has(voter))) return undefined;
-  const claimOf = (member: MemberId): Claim => claims.get(member) as Claim;
+  const claimOf = (member: MemberId): VoteClaim => claims.get(member) as VoteClaim;
   const bestFirst = (members: readonly MemberId[]): MemberId[] =>
     members.filter((member) => claims.has(member)).sort((a, b) => byClaim(claimOf(a), claimOf(b)));
   const ranked = bestFirst(voters);
@@ -56,7 +56,7 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
 
 function mayDisplace(view: SwapView, learner: MemberId, voter: MemberId): boolean {
   const { voters, volatile, claims } = view;
-  const [claim, held] = [claims.get(learner), claims.get(voter)] as [Claim, Claim];
+  const [claim, held] = [claims.get(learner), claims.get(voter)] as [VoteClaim, VoteClaim];
   if (byClaim(claim, held) >= 0) return false;
   // A member without a disk has no rank, because it never returns.
   if (volatile.has(voter) && claim.neverForms === held.neverForms) return false;

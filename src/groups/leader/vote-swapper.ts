@@ -6,7 +6,7 @@ import { isHeardByMajority, type MembershipChange, type MembershipView } from ".
 /** A learner takes a live voter's vote only after it has been caught up this long, so that a process that crashes on startup does not. */
 export const SWAP_AFTER_TICKS = 2_000 / TICK_MS;
 /** A swap is undone if the new voters are not all healthy within this time. A failed leadership transfer is repeated after as long. */
-const PATIENCE_TICKS = 5_000 / TICK_MS;
+const TIMEOUT_TICKS = 5_000 / TICK_MS;
 
 export interface SwapperView extends MembershipView, SwapView {
   /** The learners that have caught up. */
@@ -67,7 +67,7 @@ export class VoteSwapper {
   }
 
   onTransferStarted(): void {
-    this.#transferWaitTicks = PATIENCE_TICKS;
+    this.#transferWaitTicks = TIMEOUT_TICKS;
   }
 }
 
@@ -85,7 +85,7 @@ function secondStep(
 ): MembershipChange | undefined {
   const { member: newcomer, displaced } = added;
   if (displaced === undefined || !voters.includes(newcomer)) return undefined;
-  const isLate = ticks >= PATIENCE_TICKS;
+  const isLate = ticks >= TIMEOUT_TICKS;
   const member = isLate ? newcomer : displaced;
   const after = voters.filter((voter) => voter !== member);
   if (isLate ? !isHeardByMajority(after, heard) : !after.every((voter) => healthy.has(voter))) return undefined;

@@ -7,7 +7,7 @@ import type { RemovalAnswer } from "../peers/frame-codecs.ts";
 import { isStaying, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import type { MemberHistory } from "./member-history.ts";
-import { byClaim, type Claim } from "./vote-swap-rule.ts";
+import { byClaim, type VoteClaim } from "./vote-swap-rule.ts";
 import { SWAP_AFTER_TICKS, type SwapperView, VoteSwapper } from "./vote-swapper.ts";
 import {
   addable,
@@ -74,7 +74,7 @@ export interface GroupView {
   /** See `Seniority.rankOf`. */
   rankOf(peer: PeerId): number;
   /** See `SwapView`. */
-  readonly claims: ReadonlyMap<MemberId, Claim>;
+  readonly claims: ReadonlyMap<MemberId, VoteClaim>;
 }
 
 /** The last report of a member, the commit index at that moment, and the ticks since then. */

@@ -176,17 +176,11 @@ export class GroupMember implements OwningMember {
     this.formation = this.#makeFormation(options);
     this.#staleStores = new StaleStores(context, () => this.#raftNode);
     this.#ownStoreDoubts = new OwnStoreDoubts(context, () => this.#storage, this);
-    const parts = { ...context, member: this, formation: this.formation };
+    const parts = { ...context, member: this, formation: this.formation, lost: this.#lost };
     this.readiness = new DeployReadiness(context);
     this.#precedence = new Precedence({ ...parts, readiness: this.readiness });
     const rivals = (): readonly IncarnationId[] => this.events.rivals;
-    this.health = new Health({
-      ...parts,
-      group: options.name,
-      customCalls: this.#customCalls,
-      lost: this.#lost,
-      rivals,
-    });
+    this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
     this.leaveProtocol = new LeaveProtocol(parts);
     this.closeProtocol = new CloseProtocol({ ...parts, work: given.work ?? (() => "none") });
     this.voterRemoval = new VoterRemoval(context, this);
