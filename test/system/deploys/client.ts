@@ -13,6 +13,8 @@ export interface Report {
   readonly failures: readonly string[];
   /** Undefined if the group has no write of this client. */
   readonly page: Page | undefined;
+  /** The writes of all clients and members. */
+  readonly pages: Readonly<Record<string, Page>>;
 }
 
 /** `read` does a strong read in each group. Requests that are in flight at any time between `full-stop` and `back` may fail. */
@@ -91,12 +93,16 @@ async function end(): Promise<void> {
   for (const timer of timers) clearInterval(timer);
   await Promise.all(pending);
   await checkJobs();
-  const { result } = await group.query("pages", options);
-  const page = (result as Record<string, Page>)[CLIENT];
+  const { result } = await group.query("pages", options).catch((cause: Error) => {
+    failures.push(`the final read: ${cause.message}`);
+    return { result: {} };
+  });
+  const pages = result as Record<string, Page>;
+  const page = pages[CLIENT];
   // A write that failed in a full stop may have been applied, so equal counts would not rule out a loss.
   const lost = written.find((number) => page !== undefined && number > page.upTo && !page.ahead.includes(number));
   if (lost !== undefined) failures.push(`write ${lost} was acknowledged, and is lost`);
-  const report: Report = { acknowledged: written.length, slowestMs, failures, page };
+  const report: Report = { acknowledged: written.length, slowestMs, failures, page, pages };
   process.send?.(report, () => void network.close().then(() => process.exit()));
 }
 

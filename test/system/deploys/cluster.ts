@@ -1,11 +1,12 @@
 import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { ClientMessage } from "./client.ts";
 import { type Machine, Machines } from "./machines.ts";
+import type { ServiceMessage } from "./service.ts";
 
 /** A step that takes longer would need an operator. */
 const STEP_MS = 60_000;
@@ -18,11 +19,19 @@ export interface Settings {
   readonly dataDir?: string | undefined;
   /** If set, the client adds jobs, and the members append a line to this file for each start of a handler. */
   readonly jobLog?: string | undefined;
+  /** If set, each member writes while it is ready, and appends `ready MEMBER INCARNATION` and `wrote MEMBER NUMBER` to this file. */
+  readonly memberLog?: string | undefined;
 }
 
 export interface Member {
   readonly machine: Machine;
   readonly process: ChildProcess;
+}
+
+interface ClusterOptions {
+  readonly isDurable: boolean;
+  readonly hasJobs?: boolean;
+  readonly hasMemberLog?: boolean;
 }
 
 interface RollOptions {
@@ -36,29 +45,33 @@ export class Cluster implements AsyncDisposable {
   readonly #folder = mkdtempSync(join(tmpdir(), "mosaik-deploys-"));
   readonly machines = new Machines(this.#folder);
   readonly jobLog: string | undefined;
+  readonly memberLog: string | undefined;
   readonly #isDurable: boolean;
   readonly #live = new Set<ChildProcess>();
 
-  constructor({ isDurable, hasJobs = false }: { readonly isDurable: boolean; readonly hasJobs?: boolean }) {
+  constructor({ isDurable, hasJobs = false, hasMemberLog = false }: ClusterOptions) {
     this.#isDurable = isDurable;
     this.jobLog = hasJobs ? join(this.#folder, "jobs") : undefined;
+    this.memberLog = hasMemberLog ? join(this.#folder, "members") : undefined;
     for (const signal of SIGNALS) process.on(signal, this.#onSignal);
   }
 
-  /** Starts a member on each host concurrently, and waits until all are ready. */
-  async startMembers(machines: readonly Machine[], what: string): Promise<Member[]> {
+  /** Starts a member on each host concurrently, and waits until all are ready. @param onJoined - called once all have called `join` */
+  async startMembers(machines: readonly Machine[], what: string, onJoined?: () => unknown): Promise<Member[]> {
     const members = machines.map((machine) => {
       const dataDir = this.#isDurable ? join(this.#folder, machine.address) : undefined;
       return { machine, process: this.#start(machine, "service.ts", dataDir) };
     });
-    await Promise.all(members.map(({ process }) => said(process, what)));
+    const allSaid = (message: string) => Promise.all(members.map(({ process }) => said(process, what, message)));
+    await Promise.all([allSaid("joined").then(onJoined), allSaid("ready")]);
     return members;
   }
 
-  addMembers(count: number, what: string): Promise<Member[]> {
+  addMembers(count: number, what: string, onJoined?: () => unknown): Promise<Member[]> {
     return this.startMembers(
       Array.from({ length: count }, () => this.machines.add()),
       what,
+      onJoined,
     );
   }
 
@@ -109,7 +122,7 @@ export class Cluster implements AsyncDisposable {
 
   #start(machine: Machine, file: string, dataDir?: string): ChildProcess {
     const program = fileURLToPath(new URL(file, import.meta.url));
-    const settings: Settings = { build: BUILD, dataDir, jobLog: this.jobLog };
+    const settings: Settings = { build: BUILD, dataDir, jobLog: this.jobLog, memberLog: this.memberLog };
     const child = machine.run(["--import", import.meta.resolve("tsx"), program], { SERVICE: JSON.stringify(settings) });
     this.#live.add(child);
     child.once("exit", () => this.#live.delete(child));
@@ -117,20 +130,24 @@ export class Cluster implements AsyncDisposable {
   }
 }
 
-/** Sends a message to the client, and waits for its reply. */
-export function ask(client: ChildProcess, message: ClientMessage): Promise<unknown> {
-  const reply = said(client, `the client's reply to ${message}`);
-  client.send(message);
+/** Sends a message to the client or a member, and waits for its reply. */
+export function ask(child: ChildProcess, message: ClientMessage | ServiceMessage): Promise<unknown> {
+  const reply = said(child, `the reply to ${message}`);
+  child.send(message);
   return reply;
 }
 
-async function said(child: ChildProcess, what: string): Promise<unknown> {
+/** @param wanted - default: any message */
+async function said(child: ChildProcess, what: string, wanted?: string): Promise<unknown> {
   const ended = once(child, "exit").then(([code, signal]) => {
     throw new Error(`${what}: the process ended with ${signal ?? code}`);
   });
   ended.catch(() => {});
-  const [message] = (await within(what, Promise.race([once(child, "message"), ended]))) as [unknown];
-  return message;
+  const next = async (): Promise<unknown> => {
+    for await (const [message] of on(child, "message")) if (wanted === undefined || message === wanted) return message;
+    return undefined;
+  };
+  return within(what, Promise.race([next(), ended]));
 }
 
 async function within<T>(what: string, step: Promise<T>): Promise<T> {

@@ -2,8 +2,9 @@ import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { repeatedJobsIn } from "./autoscale.ts";
 import { problemsOf } from "./deploy.ts";
+import { splitsIn } from "./scale-ups.ts";
 
-const report = { acknowledged: 3, slowestMs: 1, failures: [] };
+const report = { acknowledged: 3, slowestMs: 1, failures: [], pages: {} };
 
 test("a write that is lost, came twice or failed is a problem, and nothing else is", () => {
   deepEqual(problemsOf({ ...report, page: { upTo: 3, ahead: [], twice: 0 } }), []);
@@ -22,4 +23,13 @@ test("a write that is lost, came twice or failed is a problem, and nothing else 
 test("a job that started more than once is a problem", () => {
   deepEqual(repeatedJobsIn("1\n2\n12\n"), []);
   deepEqual(repeatedJobsIn("1\n2\n1\n"), ["job 1 ran 2 times"]);
+});
+
+test("a second ready group is a problem, and so is a lost write that a member acknowledged", () => {
+  const pages = { ada: { upTo: 1, ahead: [3], twice: 0 } };
+  deepEqual(splitsIn("ready ada 1f\nwrote ada 1\nwrote ada 3\nready bob 1f\n", pages), []);
+  deepEqual(splitsIn("ready ada 1f\nwrote ada 1\nwrote ada 2\nready bob 2e\nwrote bob 1\n", pages), [
+    "2 groups were ready",
+    "2 of 3 writes that members acknowledged are lost",
+  ]);
 });

@@ -6,6 +6,7 @@ import { join } from "node:path";
 export const SERVICE = "orders";
 const PREFIX = `mosaik${process.pid}`;
 const SWITCH = `${PREFIX}-switch`;
+const SUBNET = "10.99.0.0/24";
 
 function ip(...args: readonly string[]): void {
   const { status, stderr, error } = spawnSync("ip", args, { encoding: "utf8" });
@@ -64,6 +65,17 @@ export class Machines {
     for (const device of ["lo", "eth0"]) ip("-n", space, "link", "set", device, "up");
     this.#writeHosts();
     return machine;
+  }
+
+  /** Lets these machines reach only each other, like the pods of a host that has no routes yet. Returns a function that adds the routes. */
+  withholdRoutes(machines: readonly Machine[]): () => void {
+    for (const { space } of machines) {
+      ip("-n", space, "route", "del", SUBNET);
+      for (const { address } of machines) ip("-n", space, "route", "add", address, "dev", "eth0");
+    }
+    return () => {
+      for (const { space } of machines) ip("-n", space, "route", "add", SUBNET, "dev", "eth0");
+    };
   }
 
   /** Removes a machine without notice. Nothing answers at its address any more. */

@@ -5,12 +5,13 @@
  *
  * Each host is a separate network namespace, so this needs root and `ip` (Debian's iproute2).
  *
- * Exit codes: 0 no write was lost, no request failed and no job ran twice; 1 otherwise; 2 wrong usage, or no namespaces on this host.
+ * Exit codes: 0 no write was lost, no request failed, no job ran twice and no second group was ready; 1 otherwise; 2 wrong usage, or no namespaces on this host.
  */
 import { parseArgs } from "node:util";
 import { autoscale } from "./autoscale.ts";
 import { deploy, type Outcome } from "./deploy.ts";
 import { whyNoMachines } from "./machines.ts";
+import { lateRoutes, overloaded } from "./scale-ups.ts";
 
 interface Plan {
   readonly name: string;
@@ -23,6 +24,8 @@ const PLANS: readonly Plan[] = [
   { name: "replace-memory", run: (times) => deploy({ isDurable: false, isReplacement: true }, times) },
   { name: "replace-disk", run: (times) => deploy({ isDurable: true, isReplacement: true }, times) },
   { name: "autoscale", run: autoscale },
+  { name: "overloaded", run: overloaded },
+  { name: "late-routes", run: lateRoutes },
 ];
 
 const NAMES = PLANS.map(({ name }) => name).join("|");
