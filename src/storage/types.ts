@@ -122,6 +122,9 @@ export interface Storage {
   /** `start` is the last pruned index, or 0; the first readable entry is the one after it. `end` is the index of the last entry. */
   readonly available: { readonly start: Index; readonly end: Index };
 
+  /** The free disk space that will remain when the log has grown a little further. Undefined if it is unknown. */
+  readonly spareBytes?: number | undefined;
+
   /** Returns the entry, or undefined if the log does not have it. */
   get(index: Index): Promise<Entry | undefined>;
   /** Returns those entries from `from` to `to` (inclusive) that the log has. Empty if `from` is greater than `to`. */

@@ -77,6 +77,13 @@ export class EntryIndex {
     return this.#segments[0]?.value;
   }
 
+  /** The data of the kept entries. The count stops at about `max`. */
+  keptBytes(max: number): number {
+    let bytes = 0;
+    for (let at = 0; at < this.#count && bytes < max; at++) bytes += this.#dataBytes[this.#dead + at] ?? 0;
+    return bytes;
+  }
+
   truncate(from: Index): void {
     if (from > this.end) return;
     if (from <= this.#base) {

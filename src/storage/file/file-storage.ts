@@ -24,6 +24,9 @@ import type { PlannedChange, StoreView } from "./store-view.ts";
 import { storageError } from "./translate-errors.ts";
 import { type DurableState, WriteQueue } from "./write-queue.ts";
 
+/** Disk space is reserved for a snapshot of this multiple of the last one. */
+const SNAPSHOT_GROWTH = 1.25;
+
 /** The parts of a store, and the operations on its folder. */
 export interface OpenedStore {
   readonly env: Env;
@@ -72,8 +75,8 @@ export class FileStorage implements Storage {
   #reopening: Promise<void> | undefined;
   /** Functions that delete unfinished snapshots and the unfinished successor. */
   readonly #unfinished = new Set<() => Promise<void>>();
-  /** The ids of unfinished snapshots. */
-  readonly #incoming = new Set<string>();
+  /** Unfinished snapshots by id, with their file once it exists. */
+  readonly #incoming = new Map<string, SnapshotFileWriter | undefined>();
   /** The last successor that was requested. */
   #staging: Promise<Storage> | undefined;
   /** Reads in flight. Closing the files waits for them. */
@@ -86,7 +89,7 @@ export class FileStorage implements Storage {
   constructor(opened: OpenedStore) {
     this.#o = opened;
     this.#parts = opened.parts;
-    this.#writes = new WriteQueue(opened.parts);
+    this.#writes = new WriteQueue(opened.parts, (bytes, free) => this.#isReserved(bytes, free));
     this.predecessor = opened.predecessor;
   }
 
@@ -113,6 +116,9 @@ export class FileStorage implements Storage {
   }
   get available(): { readonly start: Index; readonly end: Index } {
     return { start: this.#view.marks.boundary.index, end: this.last.index };
+  }
+  get spareBytes(): number | undefined {
+    return this.#writes.spareBytes;
   }
   get #view(): StoreView {
     return this.#parts.view;
@@ -170,7 +176,7 @@ export class FileStorage implements Storage {
     const { index, term, configuration } = place;
     assert(configuration.length <= LIMITS.snapshotConfigurationBytesMax, "the configuration is too large");
     const id = drawOpeningId(this.#o.env);
-    this.#incoming.add(id);
+    this.#incoming.set(id, undefined);
     try {
       const create = () => SnapshotFileWriter.create(this.#parts, id, { index, term, configuration });
       return this.#makeSnapshotWriter(await this.#translateErrors(create));
@@ -327,7 +333,7 @@ export class FileStorage implements Storage {
     await this.#untilReadsEnd();
     try {
       this.#parts = await this.#o.reopen(this.#parts, writes.durable, (name) => this.#isIncomingSnapshot(name));
-      this.#writes = new WriteQueue(this.#parts);
+      this.#writes = new WriteQueue(this.#parts, (bytes, free) => this.#isReserved(bytes, free));
     } catch (cause) {
       // Write the marker even if the store is closing, because it is the only way for the next `open` to detect the
       // missing data.
@@ -338,8 +344,24 @@ export class FileStorage implements Storage {
 
   // ── Snapshots ──
 
+  /**
+   * True if a new segment would take the space of an unfinished snapshot, or of the next one. Only a snapshot can shorten the log, so the disk would
+   * stay full. Nothing is reserved for the next one if it does not fit anyway, or would free nothing.
+   */
+  #isReserved(bytes: number, freeBytes: number): boolean {
+    const { keptBytes, snapshot } = this.#view;
+    // A first snapshot may be as large as the log.
+    const expected = SNAPSHOT_GROWTH * (snapshot?.bytes ?? keptBytes);
+    const left = freeBytes - bytes;
+    if (this.#incoming.size > 0)
+      return (
+        left < [...this.#incoming.values()].reduce((sum, file) => sum + (file?.missingBytes(expected) ?? expected), 0)
+      );
+    return snapshot !== undefined && snapshot.bytes <= freeBytes && keptBytes >= bytes && left < expected;
+  }
+
   #isIncomingSnapshot(name: string): boolean {
-    return [...this.#incoming].some((id) => name === snapshotName(id) || name === snapshotName(id, true));
+    return [...this.#incoming.keys()].some((id) => name === snapshotName(id) || name === snapshotName(id, true));
   }
 
   #makeSnapshotWriter(file: SnapshotFileWriter): SnapshotWriter {
@@ -352,7 +374,7 @@ export class FileStorage implements Storage {
       if (value) this.#unfinished.delete(discard);
       else this.#unfinished.add(discard);
       if (value) this.#incoming.delete(file.id);
-      else this.#incoming.add(file.id);
+      else this.#incoming.set(file.id, file);
     };
     const discard = async (): Promise<void> => {
       if (isOver) return;

@@ -50,6 +50,8 @@ export interface FileSystem {
   /** Removes a file, if it exists. */
   remove(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
+  /** The disk space available to this user in a folder. Undefined if the system does not report it. Never rejects. */
+  freeBytes(path: string): Promise<number | undefined>;
 }
 
 /** Returns `cause.code`, as Node's file functions set it. Also names the errors that libuv does not, such as `EDQUOT` and `ESTALE`. */

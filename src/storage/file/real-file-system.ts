@@ -240,6 +240,7 @@ export function realFileSystem(run: JobRunner = onNodePool, syncs?: DurationHist
       await one("unlink", path).catch((cause: unknown) => expect(cause, "ENOENT"));
     },
     syncDirectory: (path) => syncDirectory(one, path),
+    freeBytes: (path) => freeBytes(path, run),
   };
 }
 
@@ -256,10 +257,11 @@ async function renameWithRetries(run: RunCall, from: string, to: string): Promis
 }
 
 /** The disk space available to this user in a folder. Undefined if the system does not report it. */
-export async function freeBytes(path: string): Promise<number | undefined> {
+export async function freeBytes(path: string, run = onNodePool): Promise<number | undefined> {
   try {
-    const { bavail, bsize } = await call<nodeFs.StatsFs>((done) => nodeFs.statfs(path, done));
-    return bavail * bsize;
+    const { bavail, blocks, bsize } = (await run({ calls: [["statfs", path]] })) as nodeFs.StatsFs;
+    // Some user-space file systems report only zeros.
+    return blocks > 0 ? bavail * bsize : undefined;
   } catch {
     return undefined;
   }

@@ -7,7 +7,13 @@ export const FRAME_OVERHEAD_BYTES = 32;
 /** The largest size of a segment's head and checkpoint. */
 export const OPENING_BYTES = SEGMENT_HEAD_BYTES + CHECKPOINT_BYTES_MAX + FRAME_OVERHEAD_BYTES;
 
-/** The sizes of segments. The first has `bytesMin`, and each later one twice as much, up to `bytesMax`. */
+/**
+ * A segment takes at most this share of the log, so that compaction frees most of it, and of the free space, so that a snapshot still fits. While there
+ * is space, even a short log gets this multiple of the smallest size, because each new segment costs three syncs.
+ */
+const SEGMENT = { share: 0.25, shortLogFactor: 4, writesMin: 3 } as const;
+
+/** The sizes of segments. The first has `bytesMin`, and each later one at most twice as much as the one before it, up to `bytesMax`. */
 export interface SegmentSizes {
   readonly bytesMin: number;
   readonly bytesMax: number;
@@ -39,6 +45,8 @@ export class SegmentWritePlanner {
   #tail: { bytes: number; used: number };
   #next: { bytes: number; used: number } | undefined;
   #isNextInUse = false;
+  /** The largest write since the last rotation. */
+  #costMax = 0;
   /** True if the last attempt to create a next segment failed. */
   isFull = false;
 
@@ -54,10 +62,19 @@ export class SegmentWritePlanner {
   get isNextInUse(): boolean {
     return this.#isNextInUse;
   }
-  /** The size for the next segment, if a write of this size comes first in it. */
-  nextBytes(cost: number): number {
+  /**
+   * The size for the next segment, if a write of this size comes first in it.
+   *
+   * @param keptBytes - the size of the log
+   * @param freeBytes - the free disk space
+   */
+  nextBytes(cost: number, keptBytes = 0, freeBytes = Number.POSITIVE_INFINITY): number {
     const { bytesMin, bytesMax, reserveBytes } = this.#sizes;
-    const usual = Math.min(bytesMax, Math.max(bytesMin, this.#tail.bytes * 2));
+    const { share, shortLogFactor, writesMin } = SEGMENT;
+    const wanted = Math.max(shortLogFactor * bytesMin, share * keptBytes, writesMin * this.#costMax);
+    // A quota may be used up although the disk has space.
+    const allowed = this.isFull ? 0 : Math.min(bytesMax, this.#tail.bytes * 2, share * freeBytes);
+    const usual = bytesMin * Math.max(1, Math.floor(Math.min(wanted, allowed) / bytesMin));
     const needed = OPENING_BYTES + cost + reserveBytes;
     return Math.max(usual, Math.ceil(needed / reserveBytes) * reserveBytes);
   }
@@ -68,6 +85,7 @@ export class SegmentWritePlanner {
    * @param cost - its largest size, frame included
    */
   admit(cost: number, hasEntries: boolean): WriteDecision {
+    this.#costMax = Math.max(this.#costMax, cost);
     const here = this.#isNextInUse && this.#next !== undefined ? this.#next : this.#tail;
     if (this.#fits(here, cost)) {
       here.used += cost;
@@ -104,6 +122,7 @@ export class SegmentWritePlanner {
     this.#tail = { bytes, used: used - OPENING_BYTES + position };
     this.#next = undefined;
     this.#isNextInUse = false;
+    this.#costMax = 0;
   }
 
   #fits({ bytes, used }: { readonly bytes: number; readonly used: number }, cost: number): boolean {

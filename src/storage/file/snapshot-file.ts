@@ -82,6 +82,11 @@ export class SnapshotFileWriter {
     return writer;
   }
 
+  /** The disk space that the file still needs to reach this size. */
+  missingBytes(expectedBytes: number): number {
+    return this.#ended === undefined ? Math.max(this.#chunk.length, expectedBytes - this.#position) : 0;
+  }
+
   async write(data: Uint8Array): Promise<void> {
     for (let at = 0; at < data.length; ) {
       const length = Math.min(data.length - at, LIMITS.snapshotChunkBytes - this.#filled);

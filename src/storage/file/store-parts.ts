@@ -105,6 +105,7 @@ export async function resumeParts(
     view,
     segmentSpace: new SegmentWritePlanner(sizes, bytes, log.position),
     snapshot: file,
+    freeBytes: await files.freeBytes(folder),
   });
 }
 
@@ -192,7 +193,9 @@ async function readBack({ files, folder }: StoreFolder, { marks, end }: DurableS
 
 function partsOf(
   { env, files, folder, hold }: StoreFolder,
-  own: Pick<StoreParts, "remover" | "log" | "segmentSpace" | "view"> & { readonly snapshot: SharedFile | undefined },
+  own: Pick<StoreParts, "remover" | "log" | "segmentSpace" | "view" | "freeBytes"> & {
+    readonly snapshot: SharedFile | undefined;
+  },
 ): StoreParts {
   const { snapshot, ...rest } = own;
   const parts: StoreParts = {

@@ -1,4 +1,4 @@
-import { assert } from "../../env/index.ts";
+import { assert, LIMITS } from "../../env/index.ts";
 import type { Entry, HardState, Index, LogPosition, Term } from "../../raft/index.ts";
 import type { SnapshotHead, StorageWrite } from "../types.ts";
 import { EntryIndex, type EntryPlace } from "./entry-index.ts";
@@ -34,6 +34,11 @@ export class StoreView {
   }
   get snapshot(): SnapshotHead | undefined {
     return this.#snapshot;
+  }
+
+  /** The data of the log's entries, up to the size at which segments stop growing. */
+  get keptBytes(): number {
+    return this.#index.keptBytes(LIMITS.snapshotEveryBytesMax);
   }
 
   termAt(index: Index): Term | undefined {

@@ -14,6 +14,7 @@ export type NodeFiles = Pick<
   | "readdir"
   | "rename"
   | "stat"
+  | "statfs"
   | "unlink"
   | "write"
 >;
@@ -32,7 +33,7 @@ export type SystemCall =
   | readonly ["read", descriptor: number, position: number]
   | readonly ["write", descriptor: number, position: number, bytesPerCall: number]
   | readonly ["mkdir", path: string, mode: number]
-  | readonly ["readdir" | "stat" | "unlink", path: string]
+  | readonly ["readdir" | "stat" | "statfs" | "unlink", path: string]
   | readonly ["rename", from: string, to: string];
 
 /** The most bytes that one job reads or writes. */

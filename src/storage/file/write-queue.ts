@@ -2,6 +2,7 @@ import { type Env, LIMITS, type MosaikError, queueMicrotask } from "../../env/in
 import type { Entry } from "../../raft/index.ts";
 import { snapshotName } from "./file-names.ts";
 import type { FileRemover } from "./file-remover.ts";
+import { type FileSystem, isNoRoom } from "./file-system.ts";
 import { recordBytesMax, type StoreMetadata } from "./record-codec.ts";
 import type { LogEnd, SegmentLog } from "./segment-log.ts";
 import { FRAME_OVERHEAD_BYTES, type SegmentWritePlanner } from "./segment-write-planner.ts";
@@ -36,11 +37,14 @@ export interface DurableState {
 /** The parts of a store that writes use. */
 export interface WriteParts {
   readonly env: Env;
+  readonly files: FileSystem;
   readonly folder: string;
   readonly remover: FileRemover;
   readonly log: SegmentLog;
   readonly segmentSpace: SegmentWritePlanner;
   readonly view: StoreView;
+  /** The free disk space when an existing store was opened. */
+  readonly freeBytes?: number | undefined;
   /** Rejects if a file of the store is not under its path any more. */
   readonly confirmPlaces: () => Promise<void>;
 }
@@ -57,6 +61,7 @@ export class WriteQueue {
   readonly #log: SegmentLog;
   readonly #segmentSpace: SegmentWritePlanner;
   readonly #view: StoreView;
+  readonly #isReserved: (bytes: number, freeBytes: number) => boolean;
   /** Writes that wait for disk space. */
   #waiting: Request[] = [];
   /** Admitted writes that wait for the disk. */
@@ -74,8 +79,14 @@ export class WriteQueue {
   #durable: DurableState | undefined;
   #whenIdle: (() => void)[] = [];
 
-  constructor(parts: WriteParts) {
+  /** See `Storage.spareBytes`. Measured before each new segment. */
+  spareBytes: number | undefined;
+
+  /** @param isReserved - true if a segment of this size would take space that a snapshot needs */
+  constructor(parts: WriteParts, isReserved: (bytes: number, freeBytes: number) => boolean) {
     this.#o = parts;
+    this.#isReserved = isReserved;
+    this.spareBytes = parts.freeBytes;
     this.#log = parts.log;
     this.#segmentSpace = parts.segmentSpace;
     this.#view = parts.view;
@@ -173,23 +184,26 @@ export class WriteQueue {
     if (this.#isPreparing || this.#failure !== undefined) return;
     this.#isPreparing = true;
     this.#segmentSpace.forgetNext();
-    const bytes = this.#segmentSpace.nextBytes(cost);
-    this.#log
-      .prepareNext(bytes)
-      .then(
-        (refused) => {
-          if (refused === undefined) this.#segmentSpace.onNextReady(bytes);
-          else this.#fullAtUs = this.#o.env.clock.monotonicUs();
-          this.#fullCause = refused;
-          this.#segmentSpace.isFull = refused !== undefined;
-        },
-        (cause: unknown) => this.fail(cause),
-      )
+    this.#allocateSegment(cost)
+      .catch((cause: unknown) => this.fail(cause))
       .finally(() => {
         this.#isPreparing = false;
         this.#admitWaitingWrites();
         this.#notifyIdle();
       });
+  }
+
+  async #allocateSegment(cost: number): Promise<void> {
+    const { env, files, folder } = this.#o;
+    const free = await files.freeBytes(folder);
+    const bytes = this.#segmentSpace.nextBytes(cost, this.#view.keptBytes, free);
+    const isReserved = free !== undefined && this.#isReserved(bytes, free);
+    const refused = isReserved ? reservedError(folder) : await this.#log.prepareNext(bytes);
+    if (refused === undefined) this.#segmentSpace.onNextReady(bytes);
+    else this.#fullAtUs = env.clock.monotonicUs();
+    this.#fullCause = refused;
+    this.#segmentSpace.isFull = refused !== undefined;
+    this.spareBytes = isNoRoom(refused) ? 0 : free && Math.max(0, free - 2 * bytes);
   }
 
   get #isRetryDue(): boolean {
@@ -219,6 +233,9 @@ export class WriteQueue {
       if (first?.rotateBefore) {
         await this.#log.rotate(first.marksBefore);
         this.#segmentSpace.onRotated(this.#log.position);
+        // Compaction could not delete the previous segment while that was the tail.
+        const { boundary, last } = first.marksBefore;
+        if (boundary.index === last.index) this.#trackDeletion(this.#log.dropBefore(this.#log.sequence));
         this.#admitWaitingWrites();
       }
       const batch = this.#takeBatch();
@@ -286,6 +303,10 @@ export class WriteQueue {
     const isQuiet = !this.#isRunning && !this.#isPreparing && this.#deletions === 0;
     return isQuiet && (this.#failure !== undefined || (this.#queue.length === 0 && this.#waiting.length === 0));
   }
+}
+
+function reservedError(path: string): Error {
+  return Object.assign(new Error(`ENOSPC: a snapshot needs the remaining space, '${path}'`), { code: "ENOSPC", path });
 }
 
 /** The largest size that the write can have, or 0 if it has no effect. */

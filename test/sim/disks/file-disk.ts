@@ -25,6 +25,7 @@ export class FileDisk implements NodeDisk {
   readonly identitySeed: Uint8Array;
   readonly files: SimFileSystem;
   readonly #random: SeededRandom;
+  readonly #sizes: SegmentSizes;
   #env: Env | undefined;
   #delay = USUAL_SYNC_DELAY;
   readonly #syncs = new StuckSyncs();
@@ -32,7 +33,8 @@ export class FileDisk implements NodeDisk {
   #decays = 0;
 
   /** @param onStep - called with each call, for the trace */
-  constructor(random: SeededRandom, onStep: (step: string) => void = () => {}) {
+  constructor(random: SeededRandom, onStep: (step: string) => void = () => {}, sizes = SIZES) {
+    this.#sizes = sizes;
     this.identitySeed = random.fork("identity").bytes(ID_BYTES);
     this.#random = random.fork("disk");
     this.files = new SimFileSystem({ random: random.fork("files"), onStep, pause: (step) => this.#pause(step) });
@@ -54,7 +56,7 @@ export class FileDisk implements NodeDisk {
   }
 
   storage(env: Env): StorageFactory {
-    return fileStorageFactory(env, this.filesOf(env), DIRECTORY, { sizes: SIZES });
+    return fileStorageFactory(env, this.filesOf(env), DIRECTORY, { sizes: this.#sizes });
   }
 
   /** The files, for one process of the node. */

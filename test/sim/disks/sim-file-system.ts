@@ -197,6 +197,7 @@ export class SimFileSystem implements FileSystem {
       rename: (from, to) => alive(() => this.rename(from, to)),
       remove: (path) => alive(() => this.remove(path)),
       syncDirectory: (path) => alive(() => this.syncDirectory(path)),
+      freeBytes: () => alive(() => this.freeBytes()),
     };
   }
 
@@ -245,6 +246,11 @@ export class SimFileSystem implements FileSystem {
 
   syncDirectory(path: string): Promise<void> {
     return this.#io(`sync-directory ${path}`, () => this.#folders.sync(this.#folder(path)));
+  }
+
+  /** This is not a step, because it can neither fail nor change anything. */
+  async freeBytes(): Promise<number> {
+    return this.#room;
   }
 
   #checkParent(path: string): void {

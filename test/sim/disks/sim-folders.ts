@@ -90,7 +90,7 @@ export class SimFile {
    * them for written.
    */
   sync(): void {
-    // Growing the file for each piece would copy it each time.
+    // The file grows once, because growing it for each sector would take quadratic time.
     const end = this.#unsynced.reduce((most, { position, bytes }) => Math.max(most, position + bytes.length), 0);
     this.#durable = put(this.#durable, Buffer.alloc(0), end);
     for (const { position, bytes } of this.#unsynced) this.#durable = put(this.#durable, bytes, position);
