@@ -215,15 +215,19 @@ export const LIMITS = {
   snapshotChunkBytes: 256 * KiB,
   /** Chunks of one snapshot: 16 GiB. */
   snapshotChunksMax: 65_536,
-  /** A snapshot is taken after this much applied data, regardless of the entry count. The same amount of log is kept before it. */
-  snapshotEveryBytes: 64 * MiB,
-  /** The additional log that is kept for members that are catching up is at most this plus twice the size of the snapshot. */
-  pinnedLogBytesBase: 64 * MiB,
+  /**
+   * A snapshot is taken after this much applied data, regardless of the entry count. Between these limits it follows the size of the state, and so
+   * does the log that is kept before a snapshot.
+   */
+  snapshotEveryBytesMin: 4 * MiB,
+  snapshotEveryBytesMax: 64 * MiB,
+  /** Members that are catching up get this much additional log, or the data between snapshots if that is more, plus twice the snapshot's size. */
+  pinnedLogBytesMin: 16 * MiB,
   /** One encoded value that a state machine's `snapshot` yields. */
   snapshotPartBytesMax: 16 * MiB,
   /**
-   * The size of the log's first segment. Each later one is twice as large, up to the maximum, or as large as a single
-   * write needs.
+   * The size of the log's first segment. Later ones follow the size of the log, up to the maximum, or are as large as a
+   * single write needs.
    */
   segmentBytesMin: 1 * MiB,
   segmentBytesMax: 16 * MiB,

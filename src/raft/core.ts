@@ -56,7 +56,8 @@ export class Core {
   readsRefused: number[] = [];
 
   constructor(options: RaftOptions) {
-    this.options = options;
+    // The log drops its first entries when it is compacted, and so must not share them.
+    this.options = { ...options, entries: [] };
     const { snapshot } = options;
     this.snapshot = snapshot;
     this.commit = snapshot?.index ?? 0;

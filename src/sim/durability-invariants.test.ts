@@ -87,3 +87,14 @@ test("a snapshot replaces the log, and compaction shortens it; neither may take 
   throws(() => restart(stores(), inTerm(2), log(6, 3), snapshot), LOST);
   throws(() => restart(stores(), inTerm(2), log(1, 1, 2)), LOST, "the log before the snapshot");
 });
+
+test("a snapshot may end the log within a write in flight, but not before a durable entry", () => {
+  const stores = (): DurabilityInvariants => {
+    const all = start();
+    all.onWrite(ADA, write(1, { entries: log(3, 2, 2) }));
+    return all;
+  };
+  doesNotThrow(() => restart(stores(), inTerm(2), [], { index: 3, term: 2 }));
+  throws(() => restart(stores(), inTerm(2), [], { index: 3, term: 1 }), LOST);
+  throws(() => restart(stores(), inTerm(2), [], { index: 1, term: 1 }), LOST);
+});

@@ -27,6 +27,7 @@ interface StoreFacts {
  *
  * - Each write that was reported as durable must be there.
  * Of the writes in flight, any prefix may be there, including none.
+ * - A snapshot may have replaced the log at an entry that was still in flight.
  * - A hard state may be there before the entries of the same or an earlier write, but never after them.
  *
  * Any other content means that the store lost a write or restored deleted entries, which breaks what its member acknowledged.
@@ -96,7 +97,9 @@ function isPossible(found: RecoveredStore, termAtBase: Term, { durable, hardStat
     const hardStatesThen = [...(before.length > 0 ? before : [durable]), ...later];
     for (const step of stepsOf(persist)) {
       image = step(image);
-      if (isSameLog(found, termAtBase, image) && isAnyOf(found, hardStatesThen)) return true;
+      const isSnapshot = found.terms.length === 0 && termAt(image, found.base) === termAtBase;
+      const isAhead = isSnapshot && found.base > durable.base && termAt(durable, found.base) !== termAtBase;
+      if ((isAhead || isSameLog(found, termAtBase, image)) && isAnyOf(found, hardStatesThen)) return true;
     }
   }
   return false;
@@ -126,6 +129,10 @@ function isAnyOf(
   candidates: readonly { hardState: HardState }[],
 ): boolean {
   return candidates.some(({ hardState }) => hardState.term === term && hardState.votedFor === votedFor);
+}
+
+function termAt({ base, terms }: LogImage, index: Index): Term | undefined {
+  return terms[index - base - 1];
 }
 
 function endOf({ base, terms }: LogImage): Index {

@@ -69,7 +69,7 @@ export type GroupTuning = Options<{
   sessionTtlMs: number;
   /**
    * The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more commands. Default 16,384. If
-   * this is not set, snapshots of a large state are further apart, in proportion to its size.
+   * this is not set, the size of the log follows the size of the state.
    */
   snapshotEveryEntries: number;
   /** Whether a node that leads at least two groups more than another voter may transfer this group to it. The leader's value applies. Default true. */

@@ -54,8 +54,8 @@ export interface LogServerOptions {
 export class LogServer {
   readonly #o: LogServerOptions;
   readonly #waiting = new Map<Bond, BondFrame & { type: "fetch" }>();
-  /** The followers of this member, and when each last asked. */
-  readonly #fetchers = new Map<Bond, number>();
+  /** The followers of this member, with the time and the position of each one's last request. */
+  readonly #fetchers = new Map<Bond, { readonly askedUs: number; readonly after: Index }>();
 
   constructor(options: LogServerOptions) {
     this.#o = options;
@@ -66,10 +66,15 @@ export class LogServer {
     return this.#fetchers.size;
   }
 
+  /** The index after which each of them needs the log. */
+  get fetchedUpTo(): Index[] {
+    return Array.from(this.#fetchers.values(), ({ after }) => after);
+  }
+
   onFetch(bond: Bond, question: BondFrame & { type: "fetch" }): void {
     const { incarnation } = this.#o;
     if (question.incarnation !== incarnation || bond.status.incarnation !== incarnation) return;
-    if (bond.status.role !== "voter" && !this.#tryTakeSlot(bond)) {
+    if (bond.status.role !== "voter" && !this.#tryTakeSlot(bond, question.after.index)) {
       this.#waiting.delete(bond);
       bond.send({ type: "fetch-refused", incarnation });
       return;
@@ -95,15 +100,16 @@ export class LogServer {
   }
 
   /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
-  #tryTakeSlot(bond: Bond): boolean {
+  #tryTakeSlot(bond: Bond, after: Index): boolean {
     const nowUs = this.#o.nowUs();
     const max = this.#o.fetchersMax();
     this.#fetchers.delete(bond);
     if (this.#fetchers.size >= max) {
-      for (const [other, askedUs] of this.#fetchers) if (nowUs - askedUs > GONE_AFTER_US) this.#fetchers.delete(other);
+      for (const [other, { askedUs }] of this.#fetchers)
+        if (nowUs - askedUs > GONE_AFTER_US) this.#fetchers.delete(other);
     }
     if (this.#fetchers.size >= max) return false;
-    this.#fetchers.set(bond, nowUs);
+    this.#fetchers.set(bond, { askedUs: nowUs, after });
     return true;
   }
 

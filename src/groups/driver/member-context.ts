@@ -2,6 +2,7 @@ import type { PeerDirectory } from "../../discovery/index.ts";
 import type { ConditionWaits, Env, EventLog, GroupProblems, Logger, Scope, SharedTimers } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, StorageFactory } from "../../storage/index.ts";
+import type { EntryArena } from "../log/entry-arena.ts";
 import type { Support } from "../log/version-agreement.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import type { CheckedRule } from "../peers/access-rule-options.ts";
@@ -94,6 +95,7 @@ export interface MemberContext {
   readonly compatibility: CommandCompatibility;
   readonly stats: MemberStats;
   readonly diskSpace: DiskFullTracker;
+  readonly entryArena: EntryArena;
   readonly ticker: Activity;
   /** A part changed something that other parts, other members or the application may depend on. */
   onChange(): void;

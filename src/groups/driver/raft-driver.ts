@@ -1,4 +1,4 @@
-import { assert, type Env, LIMITS, type MosaikError, mosaikError, queueMicrotask } from "../../env/index.ts";
+import { assert, type Env, LIMITS, MosaikError, mosaikError, queueMicrotask } from "../../env/index.ts";
 import {
   type Entry,
   type Envelope,
@@ -14,7 +14,7 @@ import {
   type SnapshotMark,
   type Term,
 } from "../../raft/index.ts";
-import type { Storage } from "../../storage/index.ts";
+import type { SnapshotWriter, Storage } from "../../storage/index.ts";
 import type { FetchedSnapshot } from "../catch-up/snapshot-transfer.ts";
 import { votersOf } from "../log/entry-codec.ts";
 import { storeOf } from "../log/member-id.ts";
@@ -149,7 +149,9 @@ export class RaftDriver {
   }) {
     this.#env = options.env;
     this.#self = options.self;
-    const nextCheckMs = (): number => checkDelayMs(options.env.clock, options.groupCount?.() ?? 1);
+    // A closure over `options` would keep the stored entries in memory forever.
+    const { env, groupCount } = options;
+    const nextCheckMs = (): number => checkDelayMs(env.clock, groupCount?.() ?? 1);
     this.#writer = new StoreWriter(options.env, options.storage, () => this.#onDiskSpace(), nextCheckMs);
     this.#timing = options.timing;
     this.#events = options.events;
@@ -345,6 +347,17 @@ export class RaftDriver {
     }
     if (this.#isStopped) throw mosaikError("closed", "the driver is stopped");
     if (this.refusal !== undefined) throw this.refusal;
+  }
+
+  /** Saves this member's own snapshot, after the entries that it covers. If the disk is rejecting those, the snapshot takes their place. */
+  async saveSnapshot(snapshot: SnapshotWriter, index: Index): Promise<void> {
+    try {
+      await this.written();
+    } catch (cause) {
+      if (!MosaikError.is(cause, "storage-full")) throw cause;
+      return this.#writer.saveAheadOfQueue(snapshot, index);
+    }
+    await snapshot.save();
   }
 
   /** Ignores all further inputs. Writes in flight continue. */

@@ -75,7 +75,13 @@ class Bench {
   }
 
   snapshot(name: string): SnapshotWriter {
-    return { install: () => this.#write(`install ${name}`, false) } as SnapshotWriter;
+    return {
+      write: async () => {},
+      seal: async () => {},
+      save: () => this.#write(`save ${name}`, false),
+      install: () => this.#write(`install ${name}`, false),
+      discard: async () => {},
+    };
   }
 
   async tick(): Promise<void> {
@@ -366,4 +372,45 @@ test("a step with a snapshot is durable only after the snapshot is installed", a
   deepEqual([bench.done, bench.news], [["install of 9"], []]);
   await bench.release();
   deepEqual(bench.news, ["durable"]);
+});
+
+test("an own snapshot is saved past rejected entries that it does not cover, and leaves them queued", async () => {
+  const bench = new Bench();
+  await bench.write({ entries: entries(1, 1, 2) });
+  bench.room = "terms";
+  bench.write({ entries: entries(1, 3) });
+  await settled();
+  await bench.writer.saveAheadOfQueue(bench.snapshot("own"), 2);
+  bench.room = "all";
+  await bench.tick();
+  deepEqual(bench.done, ["entries 1/1 2/1", "save own", "entries 3/1"]);
+});
+
+test("an own snapshot replaces the rejected entries that it covers, and no step completes before the later ones are durable", async () => {
+  const bench = new Bench();
+  bench.room = "terms";
+  bench.write({ entries: entries(1, 1, 2, 3, 4) }, "first");
+  bench.write({ truncateFrom: 2, entries: entries(2, 2, 3, 4, 5) }, "second");
+  await settled();
+  const saved = bench.writer.saveAheadOfQueue(bench.snapshot("own"), 3);
+  await settled();
+  await bench.tick();
+  await saved;
+  deepEqual([bench.done, bench.news.includes("first")], [["install own"], false]);
+  bench.room = "all";
+  await bench.tick();
+  deepEqual(bench.done, ["install own", "entries 4/2 5/2"]);
+  deepEqual([bench.news.slice(-2), bench.writer.waitingBytes], [["first", "second"], 0]);
+});
+
+test("an own snapshot that waits for the queue fails when the writer stops", async () => {
+  const bench = new Bench();
+  bench.room = "terms";
+  bench.write({ entries: entries(1, 1) });
+  await settled();
+  const saved = bench.writer.saveAheadOfQueue(bench.snapshot("own"), 1);
+  await settled();
+  bench.writer.stop();
+  await rejects(saved, { code: "closed" });
+  deepEqual(bench.done, []);
 });

@@ -49,7 +49,7 @@ export class LeaderAppender {
   readonly #sessionsToEnd = new Set<SessionIndex>();
   /** Batches that wait for the next step. */
   readonly #queue = new RequestQueue();
-  readonly #arena = new EntryArena();
+  readonly #arena: EntryArena;
   /** Appended commands that are not committed yet. */
   readonly #uncommitted: { readonly index: Index; readonly bytes: number }[] = [];
   #uncommittedBytes = 0;
@@ -72,7 +72,15 @@ export class LeaderAppender {
   #isServing = false;
 
   /** @param tail - the log after what the replica applied */
-  constructor(term: Term, replica: Replica, tail: readonly Entry[], clock: GroupClock, recorder?: MachineRecorder) {
+  constructor(
+    term: Term,
+    replica: Replica,
+    tail: readonly Entry[],
+    clock: GroupClock,
+    recorder?: MachineRecorder,
+    arena = new EntryArena(),
+  ) {
+    this.#arena = arena;
     this.#recorder = recorder;
     this.term = term;
     this.#sessions = new AppendedSessions(replica, tail);

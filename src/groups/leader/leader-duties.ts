@@ -470,7 +470,14 @@ export class LeaderDuties {
     this.#reportedVacant = new WeakMap();
     this.#graceTicks = ticks(electionTimeoutMs);
     this.#o.onElected(raft.term, raft.last.index);
-    return new LeaderAppender(raft.term, replica, tail, clock, new MachineRecorder(replica, tail));
+    return new LeaderAppender(
+      raft.term,
+      replica,
+      tail,
+      clock,
+      new MachineRecorder(replica, tail),
+      this.#o.context.entryArena,
+    );
   }
 
   #agreeOnVersion(appender: LeaderAppender): void {

@@ -1,6 +1,6 @@
+import { LIMITS } from "../../env/index.ts";
 import { allocateBytes, SHARED_BYTES_MAX } from "./batch-codec.ts";
 
-const ARENA_BYTES_MAX = 32 * 1024 * 1024;
 /** A log keeps more entries than this by default, so its arenas add little to it. */
 const ARENA_ENTRIES_MAX = 1_024;
 
@@ -9,6 +9,8 @@ const ARENA_ENTRIES_MAX = 1_024;
  * entries share buffers that double in size. They are dropped in order, so only the oldest and the newest buffer have unused parts.
  */
 export class EntryArena {
+  /** The data between the log's snapshots. A buffer is at most half as large, because one entry keeps all of it in memory. */
+  logBytes: number = LIMITS.snapshotEveryBytesMin;
   /** Weak, so that a group that has become quiet keeps nothing once its log is compacted. */
   #current: WeakRef<ArrayBuffer> | undefined;
   #used = 0;
@@ -27,7 +29,7 @@ export class EntryArena {
     }
     let buffer = this.#current?.deref();
     if (buffer === undefined || length > buffer.byteLength - this.#used) {
-      const bytes = Math.min(ARENA_BYTES_MAX, ARENA_ENTRIES_MAX * length, 2 * (buffer?.byteLength ?? 0));
+      const bytes = Math.min(this.logBytes / 2, ARENA_ENTRIES_MAX * length, 2 * (buffer?.byteLength ?? 0));
       buffer = new ArrayBuffer(Math.max(length, bytes));
       this.#current = new WeakRef(buffer);
       this.#used = 0;

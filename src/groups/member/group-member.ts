@@ -31,6 +31,7 @@ import { exportState } from "../formation/state-export.ts";
 import { successorsOf } from "../formation/successors.ts";
 import { LeaderSpreadGroup } from "../leader/leader-spread-group.ts";
 import type { LeaderSpreader } from "../leader/leader-spreader.ts";
+import { EntryArena } from "../log/entry-arena.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { CheckedRule } from "../peers/access-rule-options.ts";
 import type { Bond } from "../peers/bond.ts";
@@ -99,6 +100,7 @@ export class GroupMember implements OwningMember {
   readonly compatibility: CommandCompatibility;
   readonly formation: GroupFormation;
   readonly diskSpace: DiskFullTracker;
+  readonly #entryArena = new EntryArena();
   readonly readiness: DeployReadiness;
   readonly health: Health;
   readonly spreading: LeaderSpreadGroup;
@@ -392,6 +394,7 @@ export class GroupMember implements OwningMember {
       ...options,
       scope: this.#scope,
       group: options.groupId,
+      entryArena: this.#entryArena,
       roles: this.roles,
       machine: { name: runtime.name, version: runtime.version, codec: runtime.codecName },
       isResting: () => this.#ticker.isResting,
@@ -441,6 +444,7 @@ export class GroupMember implements OwningMember {
       roles: this.roles,
       compatibility: this.compatibility,
       diskSpace: this.diskSpace,
+      entryArena: this.#entryArena,
       stats: this.stats,
       conditions: this.conditions,
       proposer: this.proposer,

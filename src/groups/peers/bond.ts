@@ -4,7 +4,7 @@ import { hashBytes } from "../../identity/index.ts";
 import type { Envelope, MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
-import { EntryArena } from "../log/entry-arena.ts";
+import type { EntryArena } from "../log/entry-arena.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Support } from "../log/version-agreement.ts";
 import { type BondFrame, decodeFrame, encodeFrame, RELEASED_KIND_MAX } from "./frames.ts";
@@ -34,7 +34,7 @@ export class Bond {
   /** When the connection was made, on this node's monotonic clock. */
   readonly sinceUs: number;
   readonly #kindMax: number;
-  readonly #arena = new EntryArena();
+  readonly #arena: EntryArena | undefined;
   /** The key of the session that the peer last opened over this connection. */
   sessionKey: string | undefined;
   /** Heartbeats sent over links of other groups since the last Raft message from the peer. */
@@ -47,7 +47,8 @@ export class Bond {
   #isOpen = true;
 
   /** @param isReleased - for upgrade tests: this member knows only the frames of version 0.1.0 */
-  constructor(link: Link, status: MemberStatus, sinceUs: number, isReleased = false) {
+  constructor(link: Link, status: MemberStatus, sinceUs: number, isReleased = false, arena?: EntryArena) {
+    this.#arena = arena;
     this.#kindMax = isReleased ? RELEASED_KIND_MAX : 0xff;
     this.peer = link.remoteId;
     this.link = link;

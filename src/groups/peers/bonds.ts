@@ -3,6 +3,7 @@ import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../en
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DialError, type Endpoint, isProofOfEnd, LinkRefused, RelayFull } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type LinkClose } from "../../wire/index.ts";
+import type { EntryArena } from "../log/entry-arena.ts";
 import { RELEASED_FORMAT } from "../log/version-agreement.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { FormationBlockers, NO_GROUP_YET, type RejectedMember } from "./formation-blockers.ts";
@@ -109,6 +110,7 @@ export interface BondsOptions extends BondHandshakeOptions, SecretProofTrackerOp
   /** An observer connects to a few members only. */
   readonly isObserver: boolean;
   readonly sharedLinks: SharedHeartbeatLinks;
+  readonly entryArena?: EntryArena;
   /** Nothing changed in this group for a second, and nothing is pending. */
   readonly isResting: () => boolean;
   /** False only if this member's store is open and belongs to no incarnation. */
@@ -567,7 +569,7 @@ export class Bonds {
     this.#blockers.onBonded(link.remoteId);
     this.#knownStores.remember(link.remoteId, hello.status.storeId, hello.openings);
     const isReleased = this.#o.support.format === RELEASED_FORMAT;
-    const bond = new Bond(link, hello.status, this.#o.env.clock.monotonicUs(), isReleased);
+    const bond = new Bond(link, hello.status, this.#o.env.clock.monotonicUs(), isReleased, this.#o.entryArena);
     this.#bonds.set(bond.peer, bond);
     this.secrets.add(bond, hello.proof);
     this.#bondedBefore.add(bond.peer);

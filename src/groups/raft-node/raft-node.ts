@@ -564,6 +564,7 @@ export class RaftNode {
       leader: () => this.leader,
       source: () => this.#fetcher.source,
       keepsLog: () => !this.duties.restoreGate.isPassed,
+      fetchedUpTo: () => this.#logServer.fetchedUpTo,
       probeSource: this.#source,
     });
   }

@@ -37,12 +37,13 @@ export interface ReplicaRunnerOptions {
   readonly incarnation: IncarnationId;
   readonly storage: Storage;
   readonly driver: RaftDriver;
-  readonly stored: StoreContent;
   readonly leader: () => PeerId | undefined;
   /** The member that this one fetches entries from. */
   readonly source: () => PeerId | undefined;
   /** True while no snapshot may be taken. */
   readonly keepsLog?: () => boolean;
+  /** See `LogServer.fetchedUpTo`. */
+  readonly fetchedUpTo?: () => readonly Index[];
   /** Identifies this member to the probe. */
   readonly probeSource: MonitorSource;
 }
@@ -76,9 +77,10 @@ export class ReplicaRunner {
   /** Resumes the replica after its damaged state is rebuilt. */
   #resume: () => void = () => {};
 
-  constructor(options: ReplicaRunnerOptions) {
+  /** `stored` is not kept, because compaction must be able to free it. */
+  constructor({ stored, ...options }: ReplicaRunnerOptions & { readonly stored: StoreContent }) {
     this.#o = options;
-    const { context, incarnation, driver, stored } = options;
+    const { context, incarnation, driver } = options;
     const { runtime, groupId, networkId, compatibility } = context;
     const storedLast = stored.entries.at(-1)?.index ?? stored.base.index;
     const heldResults = new HeldResults();

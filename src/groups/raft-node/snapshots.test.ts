@@ -30,10 +30,14 @@ async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<
       logger: silentLogger,
       snapshotEveryEntries: 16,
       bonds: { all: [] },
+      diskSpace: {},
       onStorageFailure: (cause: unknown) => failures.push(cause),
     } as unknown as MemberContext;
     const replica = { encodeSnapshot: () => [Uint8Array.of(1)], voters: [], hasSnapshots: true } as never;
-    const driver = { raft: { commit: 16, voters: [] }, written: () => Promise.resolve() } as never;
+    const driver = {
+      raft: { commit: 16, voters: [] },
+      saveSnapshot: (writer: SnapshotWriter) => writer.save(),
+    } as never;
     const common = { context, storage, incarnation: incarnation("ada"), replica, driver, leader: () => undefined };
     const snapshots = new Snapshots({
       ...common,

@@ -29,6 +29,7 @@ export class Snapshots {
   /** Undefined for an observer, which can get the log from any member. */
   readonly #leaderPin: LeaderLogPin | undefined;
   readonly #bonds: MemberContext["bonds"];
+  readonly #entryArena: MemberContext["entryArena"];
   readonly #leader: () => Bond | undefined;
   /** The store may be quarantined by now, so its failures do not matter. */
   #isStopped = false;
@@ -42,6 +43,7 @@ export class Snapshots {
     driver: RaftDriver;
     leader: () => PeerId | undefined;
     keepsLog?: () => boolean;
+    fetchedUpTo?: () => readonly Index[];
     settled: (index: Index) => Promise<void>;
     copyState: (signal: AbortSignal) => Promise<MachineInstance>;
   }) {
@@ -66,14 +68,19 @@ export class Snapshots {
       logger: context.logger,
       name: context.name,
       everyEntries: context.snapshotEveryEntries,
-      written: () => driver.written(),
+      isDiskFull: () => context.diskSpace.refusal?.isDiskFull === true,
+      save: (writer, index) => driver.saveSnapshot(writer, index),
       pins: () => this.#server.pins,
-      onSaved: (snapshot, upTo) => driver.compact(snapshot, upTo),
+      followers: () => [...driver.raft.progress().map(({ match }) => match), ...(options.fetchedUpTo?.() ?? [])],
+      isMissed: (index) =>
+        context.bonds.all.some(({ status }) => status.incarnation === options.incarnation && status.index < index),
+      compact: (snapshot, upTo) => driver.compact(snapshot, upTo),
     });
     const { runtime, logger, name } = context;
     this.#provider = new SyncProvider({ ...common, runtime, logger, name, server: this.#server });
     this.#syncer = runtime.sync && new StateSyncer({ ...common, runtime, logger, name, sync: runtime.sync });
     this.#bonds = context.bonds;
+    this.#entryArena = context.entryArena;
     this.#leader = () => {
       const peer = leader();
       return peer && context.bonds.get(peer);
@@ -145,6 +152,8 @@ export class Snapshots {
       this.#bonds.connectToLeader(leader.peer);
     this.#provider.tick();
     this.#server.tick();
+    this.snapshotter.tick();
+    this.#entryArena.logBytes = this.snapshotter.everyBytes;
   }
 
   stop(): void {

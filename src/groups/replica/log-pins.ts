@@ -1,4 +1,3 @@
-import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, Raft } from "../../raft/index.ts";
 
@@ -13,17 +12,17 @@ export interface LogPin {
 }
 
 /**
- * Lowers the index up to which the log is compacted to the earliest pin that is within the limit. The limit grows with the snapshot, because a member
+ * Lowers the index up to which the log is compacted to the earliest pin that is within `bytesMax`. That must grow with the snapshot, because a member
  * that receives data faster than the group writes it misses less than the snapshot's size during a download. A pin before the start of the log is useless,
  * so one that was exceeded has no effect afterwards.
  */
 export function applyPins(
   log: Pick<Raft, "base" | "entry">,
-  { upTo, pins, snapshotBytes }: { upTo: Index; pins: readonly LogPin[]; snapshotBytes: number },
+  { upTo, pins, bytesMax }: { upTo: Index; pins: readonly LogPin[]; bytesMax: number },
 ): { upTo: Index; exceeded: LogPin[] } {
   const usable = pins.filter(({ index }) => index >= log.base.index && index < upTo);
   const lowest = Math.min(upTo, ...usable.map(({ index }) => index));
-  let room = LIMITS.pinnedLogBytesBase + 2 * snapshotBytes;
+  let room = bytesMax;
   let earliest = upTo;
   for (; earliest > lowest; earliest--) {
     room -= (log.entry(earliest)?.data.length ?? 0) + ENTRY_OVERHEAD_BYTES;

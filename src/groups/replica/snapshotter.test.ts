@@ -107,11 +107,14 @@ class Bench {
       } as unknown as Raft,
       logger: { ...silentLogger, warn: (_fields: object, text: string) => this.warnings.push(text) } as Logger,
       everyEntries,
-      written: () => Promise.resolve(),
+      save: (writer) => writer.save(),
+      isDiskFull: () => false,
+      followers: () => [],
+      isMissed: () => true,
       settled: () => Promise.resolve(),
       name: "test",
       pins: () => (this.pinned === undefined ? [] : [{ index: this.pinned }]),
-      onSaved: (snapshot, upTo) => {
+      compact: (snapshot, upTo) => {
         this.saved.push([snapshot, upTo]);
         this.base = upTo;
       },
@@ -332,44 +335,6 @@ describe("taking snapshots", () => {
 
 describe("the size of the state", () => {
   const MiB = 2 ** 20;
-
-  /** The indexes at which a snapshot is due. */
-  function dueIndexes(
-    everyEntries: number | undefined,
-    snapshotBytes: number,
-    entryBytes: number,
-    count: number,
-    first = 5,
-  ) {
-    const storage = { snapshot: { bytes: snapshotBytes }, append: () => {} } as unknown as Storage;
-    const { snapshotter } = new Bench(everyEntries, storage);
-    const data = new Uint8Array(entryBytes);
-    const due: number[] = [];
-    for (let index = first; index <= count; index++) {
-      if (snapshotter.isDue({ index, term: 1, kind: ENTRY_COMMANDS, data })) due.push(index);
-    }
-    return due;
-  }
-
-  it("delays a snapshot until the log is about half as large as the last one, whatever the size of the entries", () => {
-    deepEqual(dueIndexes(undefined, MiB, 128, 40_000), [16_384, 32_768]);
-    // 16,384 entries take at least 2 MiB.
-    deepEqual(dueIndexes(undefined, 20 * MiB, 128, 140_000), [65_536, 131_072]);
-    deepEqual(dueIndexes(undefined, MiB, MiB, 140), [68, 132]);
-    deepEqual(dueIndexes(undefined, 500 * MiB, MiB, 600), [260, 516]);
-  });
-
-  it("leaves members with common indexes, although their last snapshots differ in size or index", () => {
-    const due = (snapshotBytes: number, first: number) => dueIndexes(undefined, snapshotBytes, 128, 140_000, first);
-    deepEqual(due(17 * MiB, 5), due(15 * MiB, 5));
-    deepEqual(due(17 * MiB, 20_000), due(17 * MiB, 5));
-    deepEqual(due(9 * MiB, 5), [32_768, 65_536, 98_304, 131_072]);
-  });
-
-  it("does not change an interval that the user has set", () => {
-    deepEqual(dueIndexes(16_384, 20 * MiB, 128, 40_000), [16_384, 32_768]);
-    deepEqual(dueIndexes(16_384, 500 * MiB, MiB, 140), [68, 132]);
-  });
 
   it("is not doubled by a snapshot in memory, which is encoded again for each reader", async () => {
     let encodings = 0;

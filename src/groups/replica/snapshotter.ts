@@ -1,16 +1,13 @@
-import { type Env, LIMITS, type Logger, MosaikError, type Scope, Slices } from "../../env/index.ts";
+import { type Env, LIMITS, MosaikError, type Scope, Slices } from "../../env/index.ts";
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import { MemoryStorage, type SnapshotPlace, type SnapshotWriter, type Storage } from "../../storage/index.ts";
 import { encodeConfiguration } from "../log/entry-codec.ts";
-import { applyPins, ENTRY_OVERHEAD_BYTES, type LogPin } from "./log-pins.ts";
+import { LogCompactor, type LogCompactorOptions } from "./log-compactor.ts";
 import type { Replica } from "./replica.ts";
 import { inChunks, SnapshotChunker } from "./snapshot-chunker.ts";
+import { SnapshotSchedule, type SnapshotScheduleOptions } from "./snapshot-schedule.ts";
 import { nextTurn } from "./time-slicing.ts";
 
-/** The default of `snapshotEveryEntries`. */
-const EVERY_ENTRIES = 16_384;
-/** By default, a snapshot waits until the log has grown by about this share of the last one, so the cost per write does not grow with the state. */
-const LOG_SHARE = 0.5;
 /** The last snapshot holds on to deleted data, so it is replaced once the state has shrunk by half, and by at least this much. */
 const SHRUNK_BYTES_MIN = 8 * 1024 * 1024;
 /** If more bytes than this are waiting for the disk, the next slice of the state waits for them. */
@@ -21,6 +18,8 @@ const BEFORE_TURN_BYTES_MAX = 64 * 1024 * 1024;
 const TURN_PAUSE_MS = 3;
 /** The next snapshot is delayed by this multiple of the time that the last one blocked entries, or of its CPU time if it blocked none. */
 const REST_FACTOR = 10;
+/** On a disk that is running short, the committed entries after a snapshot may be this share of those that it compacts. */
+const BACKLOG_SHARE_MAX = 1 / 8;
 /** The delay after `snapshot` threw or returned a value that cannot be encoded. Commands may have fixed the state by then. */
 const RETRY_AFTER_US = 60_000_000;
 /** The delay after the disk rejected a snapshot. */
@@ -44,46 +43,33 @@ interface Build {
   turn: Promise<void> | undefined;
 }
 
-export interface SnapshotterOptions {
+export interface SnapshotterOptions extends SnapshotScheduleOptions, LogCompactorOptions {
   readonly turns?: WritingTurns;
   readonly env: Env;
   readonly scope: Scope;
   readonly storage: Storage;
   readonly replica: Replica;
   readonly raft: Raft;
-  readonly logger: Logger;
-  /** The name of the group. */
-  readonly name: string;
-  /** Undefined for the default, which also depends on the size of the state. */
-  readonly everyEntries: number | undefined;
   /** True while no snapshot may be taken. */
   readonly keepsLog?: () => boolean;
-  /** Resolves when all writes started so far are durable. A snapshot never goes further than the log on disk. */
-  readonly written: () => Promise<void>;
+  /** Makes the snapshot of this index the store's. See `RaftDriver.saveSnapshot`. */
+  readonly save: (writer: SnapshotWriter, index: Index) => Promise<void>;
   /**
    * Resolves when the log records all commands up to this index that failed. Until then the outcome of a command may change, and with it the state.
    */
   readonly settled: (index: Index) => Promise<void>;
-  /** The snapshots that other members are fetching. The log after them is kept, up to a limit. */
-  readonly pins: () => readonly LogPin[];
-  /** The snapshot is durable, and the log up to `upTo` is no longer needed. */
-  readonly onSaved: (snapshot: Index, upTo: Index) => void;
   readonly onFailure: (cause: unknown) => void;
 }
 
 /**
  * Takes snapshots of the replica, and compacts the log before them.
- * The timing depends only on the log and the size of the state, so members with the same settings usually have the same snapshots. The state is
- * read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes are
- * written to disk in the background, by one voter after the other.
+ * The state is read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one
+ * step. The bytes are written to disk in the background, by one voter after the other.
  */
 export class Snapshotter {
   readonly #o: SnapshotterOptions;
-  readonly #everyEntries: number;
-  /** The data of the entries since the last full interval or batch. */
-  #bytes = 0;
-  /** The batches of `snapshotEveryBytes` since the last full interval. */
-  #batches = 0;
+  readonly #schedule: SnapshotSchedule;
+  readonly #compactor: LogCompactor;
   /** `Replica.stateBytes` at the last snapshot. */
   #stateBytes: number;
   #isSaving = false;
@@ -91,28 +77,24 @@ export class Snapshotter {
   #isRefused = false;
   /** Another member needs a snapshot of this index or a later one. */
   #wanted: Index | undefined;
+  /** The end of the delay that limits the CPU time of snapshots. */
   #restUntilUs = 0;
+  /** The end of the delay after an error. */
+  #suspendedUntilUs = 0;
+  /** The disk rejected the last snapshot. */
+  #lacksSpace = false;
   #build: Build | undefined;
 
   constructor(options: SnapshotterOptions) {
     this.#o = options;
-    this.#everyEntries = options.everyEntries ?? EVERY_ENTRIES;
+    this.#schedule = new SnapshotSchedule(options);
+    this.#compactor = new LogCompactor(options, this.#schedule);
     this.#stateBytes = options.replica.stateBytes;
   }
 
   /** Called for each applied entry. True if a snapshot must be taken after it. */
   isDue(entry: Entry): boolean {
-    this.#bytes += entry.data.length;
-    let isDue = this.#isRequestedAt(entry.index) || this.#hasStateShrunk;
-    // The counts do not depend on whether this member takes the snapshot, so that its next one is at the same index as the other members'.
-    if (this.#endsInterval(entry.index)) {
-      this.#bytes = 0;
-      this.#batches = 0;
-      isDue = true;
-    } else if (this.#bytes >= LIMITS.snapshotEveryBytes) {
-      this.#bytes = 0;
-      if (++this.#batches % this.#intervalFactor(LIMITS.snapshotEveryBytes) === 0) isDue = true;
-    }
+    const isDue = this.#schedule.count(entry) || this.#isRequestedAt(entry.index) || this.#hasStateShrunk;
     // The log has grown by a whole interval meanwhile.
     if (isDue) this.#markUrgent();
     return isDue && this.#maySnapshot;
@@ -122,19 +104,15 @@ export class Snapshotter {
     if (this.#build !== undefined) this.#build.isUrgent = true;
   }
 
-  #endsInterval(index: Index): boolean {
-    const every = this.#everyEntries;
-    return index % every === 0 && (index / every) % this.#intervalFactor(every * ENTRY_OVERHEAD_BYTES) === 0;
+  /** See `SnapshotSchedule`. */
+  get everyBytes(): number {
+    return this.#schedule.everyBytes;
   }
 
-  /** How many stretches of log of this size lie between snapshots. It is a power of two, so members whose last snapshots differ meet again. */
-  #intervalFactor(logBytes: number): number {
-    const { everyEntries, storage } = this.#o;
-    if (everyEntries !== undefined) return 1;
-    const wantedBytes = LOG_SHARE * (storage.snapshot?.bytes ?? 0);
-    let stride = 1;
-    while (1.5 * stride * logBytes < wantedBytes) stride *= 2;
-    return stride;
+  /** Called every tick. */
+  tick(): void {
+    if (this.#build !== undefined && this.#schedule.diskSpace !== "ample") this.#markUrgent();
+    this.#compactor.tick();
   }
 
   get #hasStateShrunk(): boolean {
@@ -143,15 +121,14 @@ export class Snapshotter {
     return this.#stateBytes - stateBytes >= Math.max(stateBytes, SHRUNK_BYTES_MIN);
   }
 
-  /** The state shrank while no snapshot could be taken, and now one can. */
+  /** The state shrank or the log grew while no snapshot could be taken, or the disk has run short, and now one can be taken. */
   get isOverdue(): boolean {
-    return this.#hasStateShrunk && this.#maySnapshot;
+    return (this.#hasStateShrunk || this.#schedule.isOverdue) && this.#maySnapshot;
   }
 
   /** True if `isDue` may ask for a snapshot at this index. @param moreBytes - the size of the entries up to it that are not applied yet */
   mayBeDue(index: Index, moreBytes: number): boolean {
-    if (this.#isRequestedAt(index)) return true;
-    return index % this.#everyEntries === 0 || this.#bytes + moreBytes >= LIMITS.snapshotEveryBytes;
+    return this.#isRequestedAt(index) || this.#schedule.mayBeDue(index, moreBytes);
   }
 
   #isRequestedAt(index: Index): boolean {
@@ -177,7 +154,11 @@ export class Snapshotter {
 
   get #maySnapshot(): boolean {
     if (this.#o.keepsLog?.() === true) return false;
-    return !this.#isSaving && this.#o.replica.hasSnapshots && this.#nowUs() >= this.#restUntilUs;
+    if (this.#isSaving || !this.#o.replica.hasSnapshots || this.#nowUs() < this.#suspendedUntilUs) return false;
+    if (this.#schedule.diskSpace === "ample") return this.#nowUs() >= this.#restUntilUs;
+    // There may be space for only one snapshot, so it must not be taken early in a replay of the log.
+    const { raft, replica, storage } = this.#o;
+    return raft.commit - replica.index <= BACKLOG_SHARE_MAX * (replica.index - (storage.snapshot?.index ?? 0));
   }
 
   /** Takes a snapshot. `resume` is called once entries may be applied again, possibly immediately. */
@@ -189,7 +170,9 @@ export class Snapshotter {
     const { index, term } = entry;
     const configuration = encodeConfiguration(replica.voters);
     const isWanted = this.#wanted !== undefined;
-    const build: Build = { isCancelled: false, isUrgent: isWanted, turn: undefined };
+    const isUrgent = isWanted || this.#schedule.diskSpace !== "ample";
+    const build: Build = { isCancelled: false, isUrgent, turn: undefined };
+    this.#schedule.onStarted();
     this.#build = build;
     this.#isSaving = true;
     this.#wanted = undefined;
@@ -198,6 +181,7 @@ export class Snapshotter {
     const writer = build.turn?.then(create) ?? create();
     writer.catch(() => undefined);
     this.#o.scope.spawn(async () => {
+      let isSaved = false;
       try {
         if (replica.capturesState && build.turn !== undefined) await build.turn;
         const isRead = await this.#writeStateToSnapshot(
@@ -209,7 +193,8 @@ export class Snapshotter {
         build.isUrgent ||= !isRead;
         if (isRead) await this.#o.settled(index);
         if (!isRead || build.isCancelled) await (await writer).discard();
-        else await this.#saveAndCompactLog({ index, term, configuration }, await writer);
+        else await this.#saveAndCompactLog(index, await writer);
+        isSaved = isRead;
       } catch (cause) {
         build.isUrgent = true;
         this.#onFailed(cause);
@@ -218,6 +203,7 @@ export class Snapshotter {
       } finally {
         this.#o.turns?.end();
         this.#isSaving = false;
+        this.#schedule.onEnded(isSaved || build.isCancelled);
         if (this.#build === build) this.#build = undefined;
       }
     });
@@ -244,8 +230,7 @@ export class Snapshotter {
   cancel(): void {
     if (this.#build !== undefined) this.#build.isCancelled = true;
     this.#build = undefined;
-    this.#bytes = 0;
-    this.#batches = 0;
+    this.#schedule.reset();
     this.#stateBytes = this.#o.replica.stateBytes;
   }
 
@@ -293,7 +278,7 @@ export class Snapshotter {
       this.#onUnencodableState(cause);
       return false;
     } finally {
-      this.#suspendSnapshotsFor(REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs));
+      this.#restUntilUs = this.#nowUs() + REST_FACTOR * (resume === undefined ? workUs : this.#nowUs() - startUs);
       if (!build.isCancelled) resume?.();
     }
     out.end();
@@ -301,37 +286,20 @@ export class Snapshotter {
     return !build.isCancelled;
   }
 
-  async #saveAndCompactLog(place: SnapshotPlace, writer: SnapshotWriter): Promise<void> {
-    await this.#o.written();
-    await writer.save();
+  async #saveAndCompactLog(index: Index, writer: SnapshotWriter): Promise<void> {
+    await this.#o.save(writer, index);
     this.#isRefused = false;
-    const { raft } = this.#o;
+    this.#lacksSpace = false;
     // A snapshot that was fetched meanwhile may go further.
-    if (raft.base.index >= place.index || this.#o.scope.isClosed) return;
-    this.#o.onSaved(place.index, this.#compactionIndex(place.index));
-  }
-
-  /** The index up to which the log can be compacted. Some entries that the snapshot covers are kept for members that were briefly disconnected. */
-  #compactionIndex(snapshot: Index): Index {
-    const { raft, pins, storage, logger, name } = this.#o;
-    const earliest = Math.max(raft.base.index, snapshot - this.#everyEntries);
-    let bytes = 0;
-    let upTo = snapshot;
-    while (upTo > earliest && bytes < LIMITS.snapshotEveryBytes) bytes += raft.entry(upTo--)?.data.length ?? 0;
-    const kept = applyPins(raft, { upTo, pins: pins(), snapshotBytes: storage.snapshot?.bytes ?? 0 });
-    for (const pin of kept.exceeded) {
-      const message =
-        "a member is catching up too slowly, so the log is no longer kept for it: check its disk and network";
-      logger.warn({ group: name, ...pin }, message);
-    }
-    return kept.upTo;
+    if (this.#o.raft.base.index < index && !this.#o.scope.isClosed) this.#compactor.onSaved(index);
   }
 
   #onFailed(cause: unknown): void {
     if (this.#o.scope.isClosed || MosaikError.is(cause, "closed")) return;
-    if (MosaikError.is(cause, "storage-full"))
-      this.#o.logger.warn({ cause }, "not enough disk space for a snapshot, so the log is not compacted");
-    else this.#o.onFailure(cause);
+    if (!MosaikError.is(cause, "storage-full")) return this.#o.onFailure(cause);
+    if (this.#lacksSpace) return;
+    this.#lacksSpace = true;
+    this.#o.logger.warn({ cause }, "not enough disk space for a snapshot, so the log is not compacted");
   }
 
   /** Called when the disk rejected a snapshot that another member still needs. */
@@ -349,7 +317,7 @@ export class Snapshotter {
   }
 
   #suspendSnapshotsFor(us: number): void {
-    this.#restUntilUs = Math.max(this.#restUntilUs, this.#nowUs() + us);
+    this.#suspendedUntilUs = Math.max(this.#suspendedUntilUs, this.#nowUs() + us);
   }
 
   #nowUs(): number {

@@ -23,7 +23,7 @@ import type { AppliedBatch } from "../../../src/groups/replica/replica.ts";
 import { hash, type UniqueId } from "../../../src/identity/index.ts";
 import { DurationHistogram } from "../../../src/metrics/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../../src/raft/index.ts";
-import type { MemoryStorage } from "../../../src/storage/index.ts";
+import type { MemoryStorage, SnapshotWriter } from "../../../src/storage/index.ts";
 import { batchOf, encodeCommand } from "../../support/groups/fixtures.ts";
 import { incarnation, memoryStore, peer, statusOf, store } from "../../support/groups/kit.ts";
 
@@ -261,6 +261,8 @@ export class FailureWorld {
       logger: silentLogger,
       problems: { begin: ignore },
       snapshotEveryEntries: 1,
+      diskSpace: {},
+      entryArena: {},
       compatibility: { own: { format: undefined } },
       stats: { turns: new DurationHistogram(() => 0) },
       proposer: {
@@ -419,6 +421,7 @@ function driverOf(member: Member, leader: () => Name | undefined): RaftDriver {
     },
     termAt: (index: Index) => (index === 0 ? 0 : member.log[index - 1]?.term),
     entry: (index: Index) => member.log[index - 1],
+    progress: () => [],
     entriesFrom: (from: Index, upTo: Index) => member.log.slice(from - 1, upTo),
   };
   return {
@@ -428,6 +431,7 @@ function driverOf(member: Member, leader: () => Name | undefined): RaftDriver {
     },
     wake: () => {},
     compact: () => {},
-    written: () => member.storage.write({ truncateFrom: 1, entries: member.log }),
+    saveSnapshot: (snapshot: SnapshotWriter) =>
+      member.storage.write({ truncateFrom: 1, entries: member.log }).then(() => snapshot.save()),
   } as unknown as RaftDriver;
 }

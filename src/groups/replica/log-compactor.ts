@@ -1,0 +1,91 @@
+import { LIMITS, type Logger } from "../../env/index.ts";
+import type { Index, Raft } from "../../raft/index.ts";
+import type { Storage } from "../../storage/index.ts";
+import { applyPins, type LogPin } from "./log-pins.ts";
+import type { SnapshotSchedule } from "./snapshot-schedule.ts";
+
+export interface LogCompactorOptions {
+  readonly raft: Pick<Raft, "base" | "entry" | "snapshot">;
+  readonly storage: Pick<Storage, "snapshot">;
+  readonly logger: Logger;
+  /** The name of the group. */
+  readonly name: string;
+  /** The snapshots that other members are fetching. The log after them is kept, up to a limit. */
+  readonly pins: () => readonly LogPin[];
+  /** The last index of each member that gets its entries from this one. */
+  readonly followers: () => readonly Index[];
+  /** True if a connected member reports that it lacks this entry. */
+  readonly isMissed: (index: Index) => boolean;
+  /** This snapshot is durable, and the log up to `upTo` is no longer needed. */
+  readonly compact: (snapshot: Index, upTo: Index) => void;
+}
+
+/**
+ * Decides how much of the log before a snapshot is kept: a tail for members that were briefly disconnected, and what followers and transfers still
+ * need. A disk that is running short gives up the tail, and a full one everything.
+ */
+export class LogCompactor {
+  readonly #o: LogCompactorOptions;
+  readonly #schedule: SnapshotSchedule;
+  /** The result of `#tailStart`, which is too slow for every tick. */
+  #tail: { readonly snapshot: Index; readonly start: Index } | undefined;
+
+  constructor(options: LogCompactorOptions, schedule: SnapshotSchedule) {
+    this.#o = options;
+    this.#schedule = schedule;
+  }
+
+  /** Compacts the log after a new snapshot. */
+  onSaved(snapshot: Index): void {
+    const { raft, storage, pins, followers, compact } = this.#o;
+    if (this.#schedule.diskSpace === "full") return compact(snapshot, snapshot);
+    // A follower that installs a snapshot loses the results of its calls, so a slow one may extend the tail.
+    const earliest = this.#startOf(snapshot, LIMITS.snapshotEveryBytesMax);
+    const slow = followers().flatMap((index) => (index >= earliest ? [{ index }] : []));
+    const transfers = pins();
+    const bytesMax = Math.max(LIMITS.pinnedLogBytesMin, this.#schedule.everyBytes) + 2 * (storage.snapshot?.bytes ?? 0);
+    const { upTo, exceeded } = applyPins(raft, {
+      upTo: this.#tailStart(snapshot),
+      pins: [...transfers, ...slow],
+      bytesMax,
+    });
+    // A pin outlasts its transfer by some seconds.
+    for (const pin of exceeded) if (transfers.includes(pin) && this.#o.isMissed(upTo)) this.#warnOf(pin);
+    compact(snapshot, upTo);
+  }
+
+  /** Compacts the log without a new snapshot: once no member needs the rest, when the disk runs short, or after a start with a longer tail. */
+  tick(): void {
+    const { raft, pins, followers, compact } = this.#o;
+    const snapshot = raft.snapshot?.index ?? 0;
+    const base = raft.base.index;
+    if (base >= snapshot) return;
+    if (this.#schedule.diskSpace === "full") return compact(snapshot, snapshot);
+    const upTo = this.#tailStart(snapshot);
+    if (upTo <= base) return;
+    const needed = [...pins().map(({ index }) => index), ...followers()];
+    if (!needed.some((index) => index >= base && index < upTo)) compact(snapshot, upTo);
+  }
+
+  #tailStart(snapshot: Index): Index {
+    if (this.#schedule.diskSpace !== "ample") return snapshot;
+    if (this.#tail?.snapshot !== snapshot)
+      this.#tail = { snapshot, start: this.#startOf(snapshot, this.#schedule.keptBytes) };
+    return this.#tail.start;
+  }
+
+  /** The index after which the log has this much data up to the snapshot, or one interval of entries if that is less. */
+  #startOf(snapshot: Index, bytesMax: number): Index {
+    const { raft } = this.#o;
+    const earliest = Math.max(raft.base.index, snapshot - this.#schedule.everyEntries);
+    let start = snapshot;
+    for (let bytes = 0; start > earliest && bytes < bytesMax; start--) bytes += raft.entry(start)?.data.length ?? 0;
+    return start;
+  }
+
+  #warnOf(pin: LogPin): void {
+    const message =
+      "a member is catching up too slowly, so the log is no longer kept for it: check its disk and network";
+    this.#o.logger.warn({ group: this.#o.name, ...pin }, message);
+  }
+}
