@@ -8,7 +8,7 @@ import type { CircuitRoute } from "../relay-splices.ts";
 import { type Address, DialError, type HostProbe, type Protocol } from "../types.ts";
 import { TlsConnection } from "./connection.ts";
 import { systemResolver } from "./host-resolver.ts";
-import type { LateHandshakes, Opened } from "./late-handshakes.ts";
+import type { DialedSocket, LateHandshakes } from "./late-handshakes.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 import { SharedBufferReader, type SocketReader } from "./socket-reader.ts";
 import { checkPeer } from "./verify-peer.ts";
@@ -195,7 +195,7 @@ function checked(
 /** Options of `tls.connect`: those for a new TCP socket, or one that is already connected. */
 type Tcp = HostAndPort | { readonly socket: Socket };
 
-function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAddress: Address): Promise<Opened> {
+function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAddress: Address): Promise<DialedSocket> {
   const { env, timeoutMs, context, sockets, late } = options;
   const key = `${remoteAddress} ${target.protocol}`;
   const finished = "socket" in tcp ? undefined : late.take(key);
@@ -211,53 +211,56 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
     target.onAnswer?.();
   };
   let endWait = (): void => {};
-  const opening = withDeadline<Opened>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
-    const shared = new SharedBufferReader();
-    // A separate object, because Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
-    const connecting = {
-      ...tcp,
-      ...("socket" in tcp ? {} : { onread: shared.onread }),
-      allowHalfOpen: true,
-      secureContext: context,
-      ALPNProtocols: [target.protocol],
-      rejectUnauthorized: false,
-      checkServerIdentity: () => undefined,
-    };
-    const socket = connectTls(connecting);
-    socket.setNoDelay(true);
-    const reads = "socket" in tcp ? SharedBufferReader.orEvents(socket) : shared;
-    if ("socket" in tcp) {
-      sockets.wrap(tcp.socket, socket);
-      onConnected();
-    } else {
-      shared.attach(socket);
-      sockets.add(socket);
-      socket.once("connect", onConnected);
-    }
-    socket.on("error", (cause: NodeJS.ErrnoException) => {
-      const isAlpn = cause.code === NO_ALPN_ALERT;
-      reject(
-        isAlpn
-          ? new DialError("alpn-refused", `${target.address} does not support ${target.protocol}`, cause)
-          : failed(cause.code ?? cause.message, cause),
-      );
-    });
-    const onEarlyClose = (): void => reject(failed("closed"));
-    socket.once("close", onEarlyClose);
-    socket.once("secureConnect", () => {
-      socket.off("close", onEarlyClose);
-      resolve([socket, reads]);
-    });
-    endWait = late.waitFor(key, (earlier) => {
-      resolve(earlier);
-      socket.destroy();
-    });
-    return () => {
-      const hasTimedOutInBacklog = isConnected && !target.signal.aborted && !("socket" in tcp);
-      if (hasTimedOutInBacklog) late.keep(key, [socket, reads]);
-      else socket.destroy();
-    };
-  });
+  const opening = withDeadline<DialedSocket>(
+    { env, signal: target.signal, timeoutMs, onTimeout },
+    (resolve, reject) => {
+      const shared = new SharedBufferReader();
+      // A separate object, because Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
+      const connecting = {
+        ...tcp,
+        ...("socket" in tcp ? {} : { onread: shared.onread }),
+        allowHalfOpen: true,
+        secureContext: context,
+        ALPNProtocols: [target.protocol],
+        rejectUnauthorized: false,
+        checkServerIdentity: () => undefined,
+      };
+      const socket = connectTls(connecting);
+      socket.setNoDelay(true);
+      const reads = "socket" in tcp ? SharedBufferReader.orEvents(socket) : shared;
+      if ("socket" in tcp) {
+        sockets.wrap(tcp.socket, socket);
+        onConnected();
+      } else {
+        shared.attach(socket);
+        sockets.add(socket);
+        socket.once("connect", onConnected);
+      }
+      socket.on("error", (cause: NodeJS.ErrnoException) => {
+        const isAlpn = cause.code === NO_ALPN_ALERT;
+        reject(
+          isAlpn
+            ? new DialError("alpn-refused", `${target.address} does not support ${target.protocol}`, cause)
+            : failed(cause.code ?? cause.message, cause),
+        );
+      });
+      const onEarlyClose = (): void => reject(failed("closed"));
+      socket.once("close", onEarlyClose);
+      socket.once("secureConnect", () => {
+        socket.off("close", onEarlyClose);
+        resolve([socket, reads]);
+      });
+      endWait = late.waitFor(key, (earlier) => {
+        resolve(earlier);
+        socket.destroy();
+      });
+      return () => {
+        const hasTimedOutInBacklog = isConnected && !target.signal.aborted && !("socket" in tcp);
+        if (hasTimedOutInBacklog) late.keep(key, [socket, reads]);
+        else socket.destroy();
+      };
+    },
+  );
   return opening.finally(endWait);
 }
 

@@ -3,7 +3,7 @@ import { type Env, LIMITS } from "../../env/index.ts";
 import type { SocketReader } from "./socket-reader.ts";
 
 /** A dialed TLS socket, and its reader. */
-export type Opened = readonly [TLSSocket, SocketReader];
+export type DialedSocket = readonly [TLSSocket, SocketReader];
 
 /** How long a handshake may continue after its dial has timed out. */
 const LATE_MS_MAX = 30_000;
@@ -12,9 +12,9 @@ const UNUSED_MS_MAX = LIMITS.handshakeTimeoutMs / 2;
 
 interface LateHandshake {
   /** The dials that take the socket once it is secure, oldest first. */
-  readonly takers: Set<(opened: Opened) => void>;
+  readonly takers: Set<(opened: DialedSocket) => void>;
   /** Set once the socket is secure. */
-  take: (() => Opened) | undefined;
+  take: (() => DialedSocket) | undefined;
 }
 
 /**
@@ -34,13 +34,13 @@ export class LateHandshakes {
   }
 
   /** Takes over a connected socket whose dial has timed out. It is destroyed unless it is the only one for its key. */
-  keep(key: string, opened: Opened): void {
+  keep(key: string, opened: DialedSocket): void {
     const [socket] = opened;
     if (socket.destroyed || this.#handshakes.has(key) || this.#handshakes.size >= LIMITS.dialsAtOnceMax)
       return void socket.destroy();
     const handshake: LateHandshake = { takers: new Set(), take: undefined };
     this.#handshakes.set(key, handshake);
-    const take = (): Opened => {
+    const take = (): DialedSocket => {
       this.#handshakes.delete(key);
       timer.cancel();
       socket.off("close", drop);
@@ -58,12 +58,12 @@ export class LateHandshakes {
   }
 
   /** Returns the kept socket if its handshake has finished. */
-  take(key: string): Opened | undefined {
+  take(key: string): DialedSocket | undefined {
     return this.#handshakes.get(key)?.take?.();
   }
 
   /** Passes the kept socket to `taker` when its handshake finishes. @returns a function that ends the wait */
-  waitFor(key: string, taker: (opened: Opened) => void): () => void {
+  waitFor(key: string, taker: (opened: DialedSocket) => void): () => void {
     const takers = this.#handshakes.get(key)?.takers.add(taker);
     return () => takers?.delete(taker);
   }
