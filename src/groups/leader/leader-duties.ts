@@ -55,8 +55,8 @@ export class LeaderDuties {
   readonly restoreGate: RestoreGate;
   readonly chosen: ChosenLeader;
   readonly history: MemberHistory;
+  readonly seniority: Seniority;
   readonly #o: LeaderDutiesOptions;
-  readonly #seniority: Seniority;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
   /** The vacancy status last sent to each member in this term, and the store that it had then. A new store forgets it. */
@@ -83,7 +83,7 @@ export class LeaderDuties {
     const nowMs = (): number => options.context.env.clock.monotonicUs() / 1_000;
     this.history = new MemberHistory(nowMs, () => options.driver.raft.voters);
     this.recordOwnStatus();
-    this.#seniority = new Seniority(options.driver.raft);
+    this.seniority = new Seniority(options.driver.raft);
     this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member), nowMs);
     this.#sessionExpiry = this.#newSessionExpiry();
   }
@@ -172,7 +172,6 @@ export class LeaderDuties {
   /** Advances time and runs the work that is due. */
   tick(count: number): void {
     if (this.#o.driver.isLeader) this.#transferIfDiskFull();
-    if (!this.#o.context.isObserver) this.#seniority.readLog();
     if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
     this.#expireSessions(count, this.#appender);
     this.#agreeOnVersion(this.#appender);
@@ -371,7 +370,7 @@ export class LeaderDuties {
       floor: this.floor,
       neverLeads: context.timing.neverLeads === true,
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
-      rankOf: (peer) => this.#seniority.rankOf(peer),
+      rankOf: (peer) => this.seniority.rankOf(peer),
       claims: this.#claims(),
     };
   }
@@ -379,7 +378,7 @@ export class LeaderDuties {
   #claims(): ReadonlyMap<MemberId, VoteClaim> {
     const { context, self } = this.#o;
     const claimOf = (peer: PeerId, neverForms = false, neverLeads = false, isWilling = true): VoteClaim => {
-      return { neverForms, neverLeads, isWilling, rank: this.#seniority.rankOf(peer) };
+      return { neverForms, neverLeads, isWilling, rank: this.seniority.rankOf(peer) };
     };
     const claims = new Map([[self, claimOf(context.selfId, context.neverForms, context.timing.neverLeads)]]);
     for (const { member, peer, status, link } of context.bonds.all) {
@@ -393,7 +392,7 @@ export class LeaderDuties {
     const { context, driver, self, incarnation } = this.#o;
     const others = context.bonds.all.filter(({ status }) => status.isEligible && status.incarnation === incarnation);
     const members = [self, ...others.map(({ member }) => member)];
-    const record = this.#seniority.takeRecord(members.filter((member) => !this.history.isVolatile(member)));
+    const record = this.seniority.takeRecord(members.filter((member) => !this.history.isVolatile(member)));
     if (record === undefined) return;
     appender.recordSeniority(record);
     driver.wake();

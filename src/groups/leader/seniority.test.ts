@@ -13,14 +13,19 @@ const noOp = (index: number, data: Uint8Array): Entry => ({ index, term: 1, kind
 function leaderOf(voters: readonly string[]) {
   const entries: Entry[] = [];
   const raft = { base: { index: 0, term: 0 }, commit: 0, term: 1, snapshot: undefined, voters: membersOf(voters) };
-  const log = Object.assign(raft, { entry: (index: number) => entries[index - 1] });
+  const log = Object.assign(raft, { entry: (index: number) => entries[index - 1], entriesFrom: () => [] });
   const seniority = new Seniority(log);
   const see = (present: readonly string[]): void => {
     const record = seniority.takeRecord(membersOf(present));
     if (record !== undefined) log.commit = entries.push(noOp(entries.length + 1, record));
-    seniority.readLog();
+    seniority.onCommitted(entries.slice(-1));
   };
-  return { entries, see, ranksOf: (names: readonly string[]) => names.map((name) => seniority.rankOf(peer(name))) };
+  return {
+    entries,
+    log,
+    see,
+    ranksOf: (names: readonly string[]) => names.map((name) => seniority.rankOf(peer(name))),
+  };
 }
 
 describe("the order of joining", () => {
@@ -30,6 +35,14 @@ describe("the order of joining", () => {
     equal(entries.length, 0);
     for (const present of ["abd", "ad", "adc", "abcd"]) see([...present]);
     deepEqual([entries.length, ...ranksOf([..."abcde"])], [2, 0, 1, 3, 2, SENIORS_MAX]);
+  });
+
+  it("is recorded again once a snapshot covers it, even if the log is already compacted", () => {
+    const { entries, log, see } = leaderOf(["a"]);
+    see(["a", "b"]);
+    Object.assign(log, { base: { index: 1, term: 1 }, snapshot: { index: 1 } });
+    for (const _ of [1, 2]) see(["a"]);
+    deepEqual(entries.map(seniorityIn), Array(2).fill([peer("a"), peer("b")]));
   });
 
   it("keeps the first peers while they are absent, however many others come and go", () => {

@@ -1,5 +1,5 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { Index, MemberId, Raft, Term } from "../../raft/index.ts";
+import type { Entry, Index, MemberId, Raft, Term } from "../../raft/index.ts";
 import { votersOf } from "../log/entry-codec.ts";
 import { peerOf } from "../log/member-id.ts";
 import { encodeSeniority, SENIORS_MAX, seniorityIn } from "../log/seniority-record.ts";
@@ -7,7 +7,7 @@ import { encodeSeniority, SENIORS_MAX, seniorityIn } from "../log/seniority-reco
 /** No peer is added while this many listed ones are present. A full list then drops only peers from its second half, so a restart costs no early rank. */
 const PRESENT_MAX = SENIORS_MAX / 2;
 
-type Log = Pick<Raft, "base" | "commit" | "entry" | "snapshot" | "term" | "voters">;
+type Log = Pick<Raft, "base" | "commit" | "entry" | "entriesFrom" | "snapshot" | "term" | "voters">;
 
 /**
  * The order in which the peers with a disk first joined the group. The leader records it in the log, so that it outlasts leaders and restarts and
@@ -18,12 +18,14 @@ export class Seniority {
   #peers: readonly PeerId[] = [];
   /** The index of the last committed record. 0 if there is none. */
   #recordIndex: Index = 0;
-  #readIndex: Index = 0;
   /** The term in which this member appended a record that is not committed yet. */
   #pendingIn: Term | undefined;
 
   constructor(raft: Log) {
     this.#raft = raft;
+    // The entries that the stored snapshot covers are not committed again.
+    const { base, commit } = raft;
+    if (commit > base.index) this.onCommitted(raft.entriesFrom(base.index + 1, commit, Number.MAX_SAFE_INTEGER));
   }
 
   /** 0 for the peer that joined first. All unlisted peers share the last rank. */
@@ -32,19 +34,15 @@ export class Seniority {
     return rank < 0 ? SENIORS_MAX : rank;
   }
 
-  /** Reads the entries that were committed since the last call. Followers do so too, because their logs may be compacted before they lead. */
-  readLog(): void {
-    const { base, commit } = this.#raft;
-    for (let index = commit; index > Math.max(this.#readIndex, base.index); index--) {
-      const entry = this.#raft.entry(index);
-      const peers = entry && seniorityIn(entry);
+  /** Followers read the records too, because their logs may be compacted before they lead. */
+  onCommitted(entries: readonly Entry[]): void {
+    for (const entry of entries) {
+      const peers = seniorityIn(entry);
       if (peers === undefined) continue;
       this.#peers = peers;
-      this.#recordIndex = index;
+      this.#recordIndex = entry.index;
       this.#pendingIn = undefined;
-      break;
     }
-    this.#readIndex = commit;
   }
 
   /**
