@@ -11,8 +11,11 @@ const sizeOf = (name: string): number => statSync(join(dataDir, name), { throwIf
 const network = await Network.create("shop", { dataDir, logger: false });
 const carts = network.collections.join("shop", { expect: 1 }).collection(defineMap<number, string>("carts"));
 let diskBytes = 0;
+// `maxRSS` would include the memory of the parent before this program started.
+let memoryBytes = 0;
 for (let count = 0; count < 4_000; count += 10) {
   await Promise.all(Array.from({ length: 10 }, (_, at) => carts.set((count + at) % KEYS, VALUE)));
+  memoryBytes = Math.max(memoryBytes, process.memoryUsage.rss());
   const names = readdirSync(dataDir, { recursive: true, encoding: "utf8" });
   diskBytes = Math.max(
     diskBytes,
@@ -20,4 +23,4 @@ for (let count = 0; count < 4_000; count += 10) {
   );
 }
 await network.close();
-console.log(JSON.stringify({ memoryBytes: process.resourceUsage().maxRSS * 1024, diskBytes }));
+console.log(JSON.stringify({ memoryBytes, diskBytes }));
