@@ -10,7 +10,7 @@ const EVERY_ENTRIES = 16_384;
 const LOG_SHARE = 0.5;
 /** While entries are applied, the size of the log is checked each time it has grown by this much. */
 const STEP_BYTES = 1024 * 1024;
-/** On a disk that is running short, a snapshot must free at least this share of its own size. */
+/** On a disk that is running short, a snapshot must free at least this share of its size. */
 const SHORT_LOG_SHARE = 0.25;
 /** The delay before a failed snapshot is repeated. It doubles with each further failure. */
 const RETRY_US = { min: 1_000_000, max: 60_000_000 } as const;
