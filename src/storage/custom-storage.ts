@@ -90,6 +90,15 @@ class CustomStorage implements Storage {
   get available(): { readonly start: Index; readonly end: Index } {
     return this.#readFieldOrLastKnown("available");
   }
+  /** This is only a hint, so an invalid value counts as unknown. */
+  get spareBytes(): number | undefined {
+    try {
+      const { spareBytes } = this.#given;
+      return isCount(spareBytes) ? spareBytes : undefined;
+    } catch {
+      return undefined;
+    }
+  }
 
   get(index: Index): Promise<Entry | undefined> {
     const wrong = (entry: Entry | undefined): string | undefined =>

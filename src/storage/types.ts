@@ -122,7 +122,7 @@ export interface Storage {
   /** `start` is the last pruned index, or 0; the first readable entry is the one after it. `end` is the index of the last entry. */
   readonly available: { readonly start: Index; readonly end: Index };
 
-  /** The free disk space that will remain when the log has grown a little further. Undefined if it is unknown. */
+  /** Optional: the disk space that the store can still use. When it runs short, the member takes a snapshot and compacts the log early. */
   readonly spareBytes?: number | undefined;
 
   /** Returns the entry, or undefined if the log does not have it. */

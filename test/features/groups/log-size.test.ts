@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { defineMap } from "../../../src/collections/index.ts";
 import { defineMachine, type Group, type OpenOptions, type RoleOptions } from "../../../src/groups/index.ts";
-import { SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
+import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { gc } from "../../support/gc.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { documented, MiB } from "../../support/groups/sizing.ts";
@@ -137,4 +137,12 @@ scenario("the log that a member loaded at its start is freed by compaction", asy
   gc();
   ok(loaded.length > 4);
   equal(loaded.filter((entry) => entry.deref() !== undefined).length, 0);
+});
+
+scenario("a custom store that reports little space gets its log compacted early", async (nodes) => {
+  const stores = memoryStorageFactory(nodes.world.env("ada"));
+  const open: StorageFactory["open"] = async (group) => Object.assign(await stores.open(group), { spareBytes: MiB });
+  await overwrite(await join(nodes, "ada", { expect: 1, storage: { ...stores, open } }), 3);
+  await nodes.sleep(1_000);
+  ok(logBytes(nodes, "ada") <= 1.5 * MiB, `${logBytes(nodes, "ada")} bytes`);
 });
