@@ -138,7 +138,7 @@ export class BootstrapAddresses {
     const sinceMs = nowMs() - ASKING_RETRY_MS.maxMs;
     if (this.#inquiries.size === 0)
       for (const source of this.#sources())
-        if (source.timer !== undefined && source.failures > 0) this.#scheduleDial(source, 0);
+        if (source.timer !== undefined && source.failures > 0 && !source.isRefused) this.#scheduleDial(source, 0);
     this.#inquiries.add(inquiry);
     for (const bootstrap of scope.isClosed ? [] : this.#all)
       if (bootstrap.lookedUpMs < sinceMs && bootstrap.rendezvous === undefined) this.#resolveItem(bootstrap);
@@ -453,7 +453,9 @@ export class BootstrapAddresses {
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
     const undecidedMs =
       isRefusedWith(cause, CLOSE.undecided) && backoffMs(source.failures, UNDECIDED_RETRY_MS, this.#init.env.random);
-    this.#scheduleDial(source, undecidedMs || this.#retryMs(source.failures));
+    // Hurrying would not change the mind of a node that has rejected this one.
+    const isUrgent = source.isSilent || isRefusedWith(cause, CLOSE.overloaded);
+    this.#scheduleDial(source, undecidedMs || this.#retryMs(source.failures, isUrgent));
   }
 
   /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */
@@ -481,9 +483,10 @@ export class BootstrapAddresses {
 
   // ── Waits ──
 
-  #retryMs(failures: number): number {
+  /** @param isUrgent - an inquiry shortens this wait */
+  #retryMs(failures: number, isUrgent = true): number {
     const { env, hasNeighbours } = this.#init;
-    if (this.#inquiries.size > 0) return backoffMs(failures, ASKING_RETRY_MS, env.random);
+    if (isUrgent && this.#inquiries.size > 0) return backoffMs(failures, ASKING_RETRY_MS, env.random);
     return backoffMs(failures, hasNeighbours() ? IDLE_RETRY_MS : RETRY_MS, env.random);
   }
 
