@@ -185,6 +185,8 @@ export class Crowd {
       withdrawGroup: (group) => change((groups) => groups.filter((other) => other !== group)),
       isBootstrapped: true,
       bootstrapPeers: [],
+      askBootstrap: () => ({ silent: () => [], end: () => {} }),
+      hasDeparted: () => false,
     };
     // Groups use no other part of a directory.
     return directory as PeerDirectory;

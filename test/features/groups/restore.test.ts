@@ -448,6 +448,7 @@ async function killWhenFollowed(
   while (others.some((other) => incarnationAt(nodes, other.name) === undefined)) await nodes.sleep(1);
   ok(others.every(({ group }) => group.position === 0));
   nodes.kill(name);
+  nodes.heal();
 }
 
 scenario(

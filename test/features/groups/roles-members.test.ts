@@ -214,6 +214,8 @@ scenario("a refused node that may serve the group lets `recover` go on only with
   const { ada } = (await initialMembers(nodes, ["ada", "bob", "cyd"])) as { ada: Counters };
   const out = await member(nodes, "out", ALL, { require: undefined });
   await nodes.within(10_000, out.when.online());
+  // A survivor without a command would give up its store.
+  await ada.execute({ add: 1 });
   retag(nodes, "out", []);
   await nodes.sleep(10_000);
   for (const name of ["bob", "cyd"]) nodes.kill(name);

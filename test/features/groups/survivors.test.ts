@@ -77,7 +77,9 @@ scenario("an observer loses its lock as soon as it sees that the group has forme
   const Locks = defineLocks("locks");
   const startVoters = async () => {
     const groups = [];
-    for (const name of NAMES) groups.push((await nodes.start(name)).collections.join("jobs", { expect: 3 }));
+    // The voters would wait for the observer if its address were in their `bootstrap`.
+    const options = { bootstrap: "10.0.0.1:7000" };
+    for (const name of NAMES) groups.push((await nodes.start(name, options)).collections.join("jobs", { expect: 3 }));
     await Promise.all(groups.map((group) => group.when.online()));
     return groups;
   };

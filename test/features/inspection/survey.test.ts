@@ -445,8 +445,8 @@ describe("an inspection client", () => {
       await until("degraded");
       const ada = await visit("ada");
       const documents: unknown[] = [];
-      // These two need a request that names a group.
-      const { content: _content, jobs: _jobs, ...others } = TOPIC;
+      // These need a request that names a group.
+      const { content: _content, jobs: _jobs, recovery: _recovery, ...others } = TOPIC;
       for (const topic of Object.values(others)) documents.push(await ada.ask(topic));
       const { events } = documents[3] as {
         readonly events: readonly {

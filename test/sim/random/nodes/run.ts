@@ -1,4 +1,4 @@
-import { type SeededRandom, SimulationError } from "../../../../src/env/index.ts";
+import { LIMITS, type SeededRandom, SimulationError } from "../../../../src/env/index.ts";
 import { type OpenOptions, type RoleOptions, THIS_CODE } from "../../../../src/groups/index.ts";
 import type { FaultKind } from "../../../../src/sim/fault-counter.ts";
 import type { NetworkFault } from "../../../../src/sim/network-faults.ts";
@@ -159,7 +159,11 @@ class NodeRun {
     for (const name of founders) await this.#addNode(name);
     for (const node of this.#simulation.nodes) this.#join(node);
     if (!isStormyStart && divide === undefined) await this.#expectMeeting(FORM_MS);
-    if (!isStormyStart) await this.#expect("all are online after the start", FORM_MS, () => this.#cast.areAllOnline);
+    // A dead address, a node behind NAT and the other side of a divide are silent.
+    const isAnySilent =
+      divide !== undefined || this.plan.reach.withDeadAddress.size > 0 || this.plan.nat.relays.length > 0;
+    const formMs = FORM_MS + (isAnySilent ? LIMITS.formingSilenceMs : 0);
+    if (!isStormyStart) await this.#expect("all are online after the start", formMs, () => this.#cast.areAllOnline);
     for (const node of this.#simulation.nodes) this.#startClients(node);
     if (isStormyStart) await this.#sufferWhileFormation();
     if (divide === undefined) return;
