@@ -91,7 +91,7 @@ spec:
           resources:
             # Fits one group with 64 MiB of data, the default `maxBytes`. For other sizes, see docs/operating/limits.md.
             limits:
-              memory: 1Gi
+              memory: 1280Mi
           env:
             - name: MOSAIK_SECRET
               valueFrom:

@@ -99,7 +99,8 @@ const unit = readUnit("examples/systemd/orders.service");
 /** What docs/operating/limits.md says that a group needs at the default `maxBytes`. */
 const [, NEEDED_MEMORY_MIB, NEEDED_DISK_MIB] =
   /default `maxBytes` \| (\d+) MiB \| (\d+) MiB \|/.exec(read("docs/operating/limits.md")) ?? [];
-const mebibytesOf = (quantity: Yaml | undefined): number => Number(/^(\d+)Gi$/.exec(`${quantity}`)?.[1]) * 1_024;
+const mebibytesOf = (quantity: Yaml | undefined): number =>
+  Number(/^(\d+)[MG]i$/.exec(`${quantity}`)?.[1]) * (`${quantity}`.endsWith("Gi") ? 1_024 : 1);
 
 async function end(member: Member): Promise<void> {
   member.process.kill("SIGTERM");
