@@ -67,7 +67,7 @@ export class LeaderAppender {
   #agreed: Support | undefined;
   #nextAgreed: Support | undefined;
   #nextTermBase: number | undefined;
-  #nextSeniority: Uint8Array | undefined;
+  #nextJoinOrder: Uint8Array | undefined;
   readonly #recorder: MachineRecorder | undefined;
   #isServing = false;
 
@@ -108,7 +108,7 @@ export class LeaderAppender {
     if (this.#wantsEstablished && this.#establishedAt === undefined) return true;
     if (this.#establishedAt !== undefined && this.#recorder?.isDue === true) return true;
     if (!this.#isServing || this.#recorder?.blocksCommands === true) return false;
-    if (this.#wantsTime || this.#nextSeniority !== undefined) return true;
+    if (this.#wantsTime || this.#nextJoinOrder !== undefined) return true;
     if (this.#sessionsToOpen.size > 0 || (this.#queue.count > 0 && this.#appendableBytes > 0)) return true;
     return this.#sessionsToEnd.size > 0 && [...this.#sessionsToEnd].some((session) => !this.#queue.has(session));
   }
@@ -240,9 +240,9 @@ export class LeaderAppender {
     this.#nextTermBase = Math.max(base, this.#nextTermBase ?? 0);
   }
 
-  /** Appends a record of `Seniority` with the next step. */
-  recordSeniority(data: Uint8Array): void {
-    this.#nextSeniority = data;
+  /** Appends a record of `JoinOrder` with the next step. */
+  recordJoinOrder(data: Uint8Array): void {
+    this.#nextJoinOrder = data;
   }
 
   /** The entries of the next step. The first one gets `firstIndex`. */
@@ -273,8 +273,8 @@ export class LeaderAppender {
     if (!this.#isServing || this.#recorder?.blocksCommands === true) return drafts;
     if (this.#wantsTime) drafts.push({ kind: ENTRY_COMMANDS, data: encodeTime(this.timeMs) });
     this.#wantsTime = false;
-    if (this.#nextSeniority !== undefined) drafts.push({ kind: ENTRY_NOOP, data: this.#nextSeniority });
-    this.#nextSeniority = undefined;
+    if (this.#nextJoinOrder !== undefined) drafts.push({ kind: ENTRY_NOOP, data: this.#nextJoinOrder });
+    this.#nextJoinOrder = undefined;
     if (this.#queue.count > 0) this.#draftCommandEntries(firstIndex, drafts);
     // Session ends come after those sessions' last commands, and before new sessions take their slots.
     this.#draftSessionEnds(drafts);

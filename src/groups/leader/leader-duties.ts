@@ -16,12 +16,12 @@ import type { Replica } from "../replica/replica.ts";
 import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
 import type { CommitPace } from "./commit-pace.ts";
 import type { GroupClock } from "./group-clock.ts";
+import { JoinOrder } from "./join-order.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { LivenessCheck } from "./liveness-check.ts";
 import { MachineRecorder } from "./machine-recorder.ts";
 import { MemberHistory } from "./member-history.ts";
 import { RestoreGate } from "./restore-gate.ts";
-import { Seniority } from "./seniority.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
 import type { VoteClaim } from "./vote-swap-rule.ts";
 import { floorOf, type MembershipChange } from "./voter-change-rule.ts";
@@ -55,7 +55,7 @@ export class LeaderDuties {
   readonly restoreGate: RestoreGate;
   readonly chosen: ChosenLeader;
   readonly history: MemberHistory;
-  readonly seniority: Seniority;
+  readonly joinOrder: JoinOrder;
   readonly #o: LeaderDutiesOptions;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
@@ -83,7 +83,7 @@ export class LeaderDuties {
     const nowMs = (): number => options.context.env.clock.monotonicUs() / 1_000;
     this.history = new MemberHistory(nowMs, () => options.driver.raft.voters);
     this.recordOwnStatus();
-    this.seniority = new Seniority(options.driver.raft);
+    this.joinOrder = new JoinOrder(options.driver.raft);
     this.#rollCall = new LivenessCheck(options.self, (member) => this.#bondOf(member), nowMs);
     this.#sessionExpiry = this.#newSessionExpiry();
   }
@@ -178,7 +178,7 @@ export class LeaderDuties {
     const { raft } = this.#o.driver;
     const { configurationIndex, commit } = raft.status();
     const isSettled = configurationIndex <= commit && raft.termAt(commit) === raft.term;
-    if (isSettled && this.isServing && this.#mayAppend) this.#recordSeniority(this.#appender);
+    if (isSettled && this.isServing && this.#mayAppend) this.#recordJoinOrder(this.#appender);
     const change = this.#voterManager.tick(count, this.#groupView());
     this.#announceVacancies(raft.term, this.#voterManager);
     if (isSettled) this.#releaseLeavingMembers(raft.voters);
@@ -370,7 +370,7 @@ export class LeaderDuties {
       floor: this.floor,
       neverLeads: context.timing.neverLeads === true,
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
-      rankOf: (peer) => this.seniority.rankOf(peer),
+      rankOf: (peer) => this.joinOrder.rankOf(peer),
       claims: this.#claims(),
     };
   }
@@ -378,7 +378,7 @@ export class LeaderDuties {
   #claims(): ReadonlyMap<MemberId, VoteClaim> {
     const { context, self } = this.#o;
     const claimOf = (peer: PeerId, neverForms = false, neverLeads = false, isWilling = true): VoteClaim => {
-      return { neverForms, neverLeads, isWilling, rank: this.seniority.rankOf(peer) };
+      return { neverForms, neverLeads, isWilling, rank: this.joinOrder.rankOf(peer) };
     };
     const claims = new Map([[self, claimOf(context.selfId, context.neverForms, context.timing.neverLeads)]]);
     for (const { member, peer, status, link } of context.bonds.all) {
@@ -388,13 +388,13 @@ export class LeaderDuties {
     return claims;
   }
 
-  #recordSeniority(appender: LeaderAppender): void {
+  #recordJoinOrder(appender: LeaderAppender): void {
     const { context, driver, self, incarnation } = this.#o;
     const others = context.bonds.all.filter(({ status }) => status.isEligible && status.incarnation === incarnation);
     const members = [self, ...others.map(({ member }) => member)];
-    const record = this.seniority.takeRecord(members.filter((member) => !this.history.isVolatile(member)));
+    const record = this.joinOrder.takeRecord(members.filter((member) => !this.history.isVolatile(member)));
     if (record === undefined) return;
-    appender.recordSeniority(record);
+    appender.recordJoinOrder(record);
     driver.wake();
   }
 

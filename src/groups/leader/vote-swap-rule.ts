@@ -5,7 +5,7 @@ import { addable, type DiskView } from "./voter-change-rule.ts";
 /** What decides whether a member should vote instead of another. */
 export interface VoteClaim {
   readonly neverForms: boolean;
-  /** See `Seniority.rankOf`. */
+  /** See `JoinOrder.rankOf`. */
   readonly rank: number;
   readonly neverLeads: boolean;
   /** It is as good a leader as any. */

@@ -71,7 +71,7 @@ export interface GroupView {
   readonly roles?: Pick<RolePermissions, "refuses"> | undefined;
   /** True while discovery lists the peer. Discovery drops a killed process after about 10 s. */
   isDiscovered(peer: PeerId): boolean;
-  /** See `Seniority.rankOf`. */
+  /** See `JoinOrder.rankOf`. */
   rankOf(peer: PeerId): number;
   /** See `SwapView`. */
   readonly claims: ReadonlyMap<MemberId, VoteClaim>;

@@ -7,7 +7,7 @@ export interface CommandPlace {
   readonly ordinal: number;
 }
 
-// The first byte of a no-op's data identifies what it records. `NOOP_LEADER`, `NOOP_MACHINE` and `NOOP_SENIORITY` are also such values.
+// The first byte of a no-op's data identifies what it records. `NOOP_LEADER`, `NOOP_MACHINE` and `NOOP_JOIN_ORDER` are also such values.
 const NOOP_FAILURES = 2;
 const NOOP_COMPARISON = 3;
 const NOOP_APPLIED = 4;

@@ -600,7 +600,7 @@ export class RaftNode {
           this.#delayedAppends.send(envelopes);
         },
         onCommitted: (committed) => {
-          this.duties.seniority.onCommitted(committed);
+          this.duties.joinOrder.onCommitted(committed);
           this.#runner.onCommitted(committed);
           this.#delayedAppends.onCommitted(committed);
         },

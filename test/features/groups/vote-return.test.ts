@@ -34,7 +34,7 @@ scenario("a fleet that grew to eight and had a deploy returns from zero with its
   equal(await counted(fleet.of("a"), "strong"), 7);
 });
 
-scenario("the order of joining outlasts snapshots and a restart of all members", async (nodes) => {
+scenario("the join order outlasts snapshots and a restart of all members", async (nodes) => {
   const options = { expect: 3, tuning: { snapshotEveryEntries: 8 } };
   const fleet = new Fleet(nodes);
   await fleet.start(THREE, options);

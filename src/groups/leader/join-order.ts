@@ -1,11 +1,11 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, Index, MemberId, Raft, Term } from "../../raft/index.ts";
 import { votersOf } from "../log/entry-codec.ts";
+import { encodeJoinOrder, joinOrderIn, LISTED_MAX } from "../log/join-order-record.ts";
 import { peerOf } from "../log/member-id.ts";
-import { encodeSeniority, SENIORS_MAX, seniorityIn } from "../log/seniority-record.ts";
 
 /** No peer is added while this many listed ones are present. A full list then drops only peers from its second half, so a restart costs no early rank. */
-const PRESENT_MAX = SENIORS_MAX / 2;
+const PRESENT_MAX = LISTED_MAX / 2;
 
 type Log = Pick<Raft, "base" | "commit" | "entry" | "entriesFrom" | "snapshot" | "term" | "voters">;
 
@@ -13,7 +13,7 @@ type Log = Pick<Raft, "base" | "commit" | "entry" | "entriesFrom" | "snapshot" |
  * The order in which the peers with a disk first joined the group. The leader records it in the log, so that it outlasts leaders and restarts and
  * depends on no clock. Snapshots have no space for it, so the leader repeats the record once a snapshot covers it.
  */
-export class Seniority {
+export class JoinOrder {
   readonly #raft: Log;
   #peers: readonly PeerId[] = [];
   /** The index of the last committed record. 0 if there is none. */
@@ -31,13 +31,13 @@ export class Seniority {
   /** 0 for the peer that joined first. All unlisted peers share the last rank. */
   rankOf(peer: PeerId): number {
     const rank = this.#peers.indexOf(peer);
-    return rank < 0 ? SENIORS_MAX : rank;
+    return rank < 0 ? LISTED_MAX : rank;
   }
 
   /** Followers read the records too, because their logs may be compacted before they lead. */
   onCommitted(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      const peers = seniorityIn(entry);
+      const peers = joinOrderIn(entry);
       if (peers === undefined) continue;
       this.#peers = peers;
       this.#recordIndex = entry.index;
@@ -58,7 +58,7 @@ export class Seniority {
     const peers = withNewcomers(isFirst ? this.#earliestKnown() : this.#peers, present.map(peerOf));
     if (peers === this.#peers && this.#recordIndex > (snapshot?.index ?? 0)) return undefined;
     this.#pendingIn = term;
-    return encodeSeniority(peers);
+    return encodeJoinOrder(peers);
   }
 
   /** The initial members if the log still names them, and then the current voters. */
@@ -75,7 +75,7 @@ function withNewcomers(listed: readonly PeerId[], present: readonly PeerId[]): r
   const newcomers = present.filter((peer) => !listed.includes(peer));
   const free = Math.max(0, PRESENT_MAX - (present.length - newcomers.length));
   for (const newcomer of newcomers.slice(0, free)) {
-    const dropped = peers.length < SENIORS_MAX ? undefined : peers.findLast((peer) => !present.includes(peer));
+    const dropped = peers.length < LISTED_MAX ? undefined : peers.findLast((peer) => !present.includes(peer));
     peers = [...peers.filter((peer) => peer !== dropped), newcomer];
   }
   return peers;
