@@ -1,19 +1,26 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { AppendRequest, Index, MemberId, Raft, RaftMessage } from "../../raft/index.ts";
+import type { AppendRequest, Index, LogPosition, MemberId, Raft, RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
+import { isNewer } from "../formation/successor-rule.ts";
+import type { Bond } from "../peers/bond.ts";
 
 /** A leader finds the end of a follower's log in much less time. */
 const GAP_MS = 2_000;
+/** The election timeouts that a voter with a newer log gets to win. Even a reluctant one campaigns within this time. */
+const WAIT_TIMEOUTS = 8;
 
 /** Guards against a store that was rolled back, which its member cannot know. To the sender, a message that is ignored here is lost. */
 export class RollbackGuard {
-  readonly #c: Pick<MemberContext, "env" | "bonds" | "mayElectWith">;
+  readonly #c: Pick<MemberContext, "env" | "bonds" | "mayElectWith" | "timing">;
   readonly #raft: Raft;
   readonly #incarnation: IncarnationId;
   /** Since when no append has continued the log. */
   #gapSinceMs: number | undefined;
   #hasGap = false;
+  /** Since its store was opened, this member has led or has had all that a leader had committed. A rollback needs a restart, so the log is not an old copy. */
+  #isConfirmed = false;
+  #waitingSinceMs: number | undefined;
 
   constructor(context: MemberContext, raft: Raft, incarnation: IncarnationId) {
     this.#c = context;
@@ -28,10 +35,14 @@ export class RollbackGuard {
 
   /** Called for each incoming message. @returns false if Raft must not get it */
   admits(from: PeerId, message: RaftMessage): boolean {
+    this.#isConfirmed ||= this.#raft.role === "leader";
     if (message.type === "append") this.#onAppend(message);
     if (message.type === "append" || message.type === "append-reply" || message.type === "snapshot") return true;
     if (!this.#c.mayElectWith(from)) return false;
-    return !(message.type === "pre-vote-reply" && message.granted && this.#lacksCommittedEntries);
+    if (message.type === "pre-vote")
+      return isNewer(this.#raft.last, message.last) || !this.#awaitsLogNewerThan(message.last);
+    if (message.type !== "pre-vote-reply" || !message.granted) return true;
+    return !this.#lacksCommittedEntries && !this.#awaitsLogNewerThan(this.#raft.last);
   }
 
   /** False if a follower asks this leader for entries that it has acknowledged. They would fill the gap before a rejected append can reveal it. */
@@ -40,9 +51,10 @@ export class RollbackGuard {
     return follower?.state !== "rolled-back" && !(follower?.state === "probe" && after < follower.match);
   }
 
-  #onAppend({ term, prev }: AppendRequest): void {
+  #onAppend({ term, prev, commit }: AppendRequest): void {
     const raft = this.#raft;
     if (term < raft.term) return;
+    this.#isConfirmed ||= raft.termAt(commit) === term;
     if (prev.index <= raft.commit || raft.termAt(prev.index) === prev.term) {
       this.#gapSinceMs = undefined;
       this.#hasGap = false;
@@ -53,12 +65,29 @@ export class RollbackGuard {
     this.#hasGap = nowMs - this.#gapSinceMs > GAP_MS;
   }
 
+  /**
+   * True while this member helps no candidate with this log, itself included, because a connected voter has a newer one. After a restart that voter does
+   * not know which of its entries were committed. They may not be, and it may be unable to win, so the wait is limited. A leader does know.
+   */
+  #awaitsLogNewerThan(last: LogPosition): boolean {
+    if (this.#isConfirmed) return false;
+    if (!this.#connectedVoters.some(({ peer, status }) => status.leader !== peer && isNewer(status.last, last)))
+      return false;
+    const nowMs = this.#c.env.clock.monotonicMs();
+    this.#waitingSinceMs ??= nowMs;
+    return nowMs - this.#waitingSinceMs < WAIT_TIMEOUTS * this.#c.timing.electionTimeoutMs;
+  }
+
   /** A connected voter has committed more than this log holds. Only voters that were rolled back would elect this member, and those entries would be lost. */
   get #lacksCommittedEntries(): boolean {
-    const { last, voters } = this.#raft;
-    return this.#c.bonds.all.some(({ member, status }) => {
-      const isAhead = status.index > last.index && status.last.term >= last.term;
-      return isAhead && status.incarnation === this.#incarnation && voters.includes(member);
-    });
+    const { last } = this.#raft;
+    return this.#connectedVoters.some(({ status }) => status.index > last.index && status.last.term >= last.term);
+  }
+
+  get #connectedVoters(): readonly Bond[] {
+    const { voters } = this.#raft;
+    return this.#c.bonds.all.filter(
+      ({ member, status }) => status.incarnation === this.#incarnation && voters.includes(member),
+    );
   }
 }

@@ -35,9 +35,14 @@ export class Pod {
     return problems.map(({ code }) => code);
   }
 
-  async start(): Promise<void> {
+  async start(options: object = {}): Promise<void> {
     const network = await this.#nodes.start(this.name, { disk: this.disk, ...this.options });
-    this.group = network.groups.join("counter", { expect: 3, machine: Counter, tuning: this.#tuning ?? {} });
+    this.group = network.groups.join("counter", {
+      expect: 3,
+      machine: Counter,
+      tuning: this.#tuning ?? {},
+      ...options,
+    });
   }
 
   kill(): void {
