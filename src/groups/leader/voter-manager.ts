@@ -32,6 +32,9 @@ const MISSED_HEARTBEATS = 4;
 /** A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as a new member. */
 const GONE_TICKS = 1_000 / TICK_MS;
 
+/** Outages double a peer's waiting time at most this often, so that it regains its vote within ten seconds. A process that crashes sooner gets none. */
+const OUTAGE_DOUBLINGS_MAX = 2;
+
 /** An operator's node repeats its request more often than this. */
 const REQUEST_TICKS = 2_000 / TICK_MS;
 
@@ -118,7 +121,7 @@ export class VoterManager {
   /** Learners that missed a roll call. They never skip the waiting time, or they would delay those that answer. */
   readonly #silent = new Set<MemberId>();
 
-  /** @param removals - how often each peer was removed. It outlives this term of leadership */
+  /** @param removals - how often the waiting time of each peer is doubled. It outlives this term of leadership */
   constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
     this.#timing = timing;
     this.#removals = removals;
@@ -219,15 +222,18 @@ export class VoterManager {
     if (isUrgent === true) this.#standIns.add(member);
   }
 
-  /** Only a voter that was replaced or written off waits longer for its next promotion. */
-  onRemoved({ member, newcomer }: MembershipChange, history: GroupView["history"]): void {
+  /** Only a voter that was replaced or written off waits longer for its next promotion, until it closes gracefully as a voter. */
+  onRemoved({ member, newcomer, displaced }: MembershipChange, history: GroupView["history"]): void {
+    const peer = peerOf(member);
     if (this.#leaving.has(member) || history.isClosing(member)) {
+      this.#removals.delete(peer);
       this.#successors = new Set([...this.#reachableTicks.keys()].filter((one) => !this.#silent.has(one)));
       return;
     }
     if (newcomer === undefined && !this.#writtenOff.has(member)) return;
-    const peer = peerOf(member);
-    this.#removals.set(peer, (this.#removals.get(peer) ?? 0) + 1);
+    const doublings = (this.#removals.get(peer) ?? 0) + 1;
+    // A swap that was undone shows that the member does not work as a voter, so those attempts keep getting rarer.
+    this.#removals.set(peer, displaced === undefined ? Math.min(doublings, OUTAGE_DOUBLINGS_MAX) : doublings);
     if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
   }
 

@@ -130,3 +130,25 @@ scenario("no vote returns until the last voter of an earlier version is upgraded
     nodes.until(() => fleet.voters.names.join() === "a,b,c"),
   );
 });
+
+scenario(
+  "a vote returns within ten seconds after each of many outages, but not to a process that crashes early",
+  async (nodes) => {
+    const options = { expect: 3, tuning: { removeDeadAfterMs: 2_000 } };
+    const fleet = new Fleet(nodes);
+    await fleet.start(THREE, options);
+    await fleet.grow(["d"], options);
+    await fleet.of("a").transferLeadership(nodes.network("a").peerId);
+    for (let outage = 0; outage < 5; outage++) {
+      fleet.kill("c");
+      await nodes.sleep(4_000);
+      await fleet.start(["c"], options);
+      await nodes.sleep(outage === 0 ? 0 : 3_000);
+      deepEqual(fleet.voters.names, ["a", "b", "d"]);
+      await nodes.within(
+        7_000,
+        nodes.until(() => fleet.voters.names.join() === "a,b,c"),
+      );
+    }
+  },
+);
