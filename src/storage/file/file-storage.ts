@@ -77,6 +77,8 @@ export class FileStorage implements Storage {
   readonly #unfinished = new Set<() => Promise<void>>();
   /** Unfinished snapshots by id, with their file once it exists. */
   readonly #incoming = new Map<string, SnapshotFileWriter | undefined>();
+  /** The size that a snapshot had reached when the disk rejected it. 0 once a later one is complete. */
+  #rejectedBytes = 0;
   /** The last successor that was requested. */
   #staging: Promise<Storage> | undefined;
   /** Reads in flight. Closing the files waits for them. */
@@ -357,7 +359,9 @@ export class FileStorage implements Storage {
       return (
         left < [...this.#incoming.values()].reduce((sum, file) => sum + (file?.missingBytes(expected) ?? expected), 0)
       );
-    return snapshot !== undefined && snapshot.bytes <= freeBytes && keptBytes >= bytes && left < expected;
+    // The state may have outgrown the last snapshot.
+    const fits = snapshot !== undefined && Math.max(snapshot.bytes, SNAPSHOT_GROWTH * this.#rejectedBytes) <= freeBytes;
+    return fits && keptBytes >= bytes && left < expected;
   }
 
   #isIncomingSnapshot(name: string): boolean {
@@ -366,6 +370,7 @@ export class FileStorage implements Storage {
 
   #makeSnapshotWriter(file: SnapshotFileWriter): SnapshotWriter {
     let isOver = false;
+    let offeredBytes = 0;
     let namedBy: WriteQueue | undefined;
     /** A failed write may have left the snapshot's name in the log. Reopening the store removes it. */
     const isNamed = (): boolean => namedBy === this.#writes && namedBy.failure !== undefined;
@@ -389,12 +394,14 @@ export class FileStorage implements Storage {
       try {
         return await this.#translateErrors(work);
       } catch (cause) {
+        if (MosaikError.is(cause, "storage-full")) this.#rejectedBytes = offeredBytes;
         await discard().catch(() => undefined);
         throw cause;
       }
     };
     const end = async (plan: (ref: SnapshotRef, head: SnapshotHead) => PlannedChange): Promise<void> => {
       const ref = await attempt(() => file.end());
+      this.#rejectedBytes = 0;
       // The caller may repeat `save` or `install` from here on.
       await this.write({});
       await this.#translateErrors(() => file.confirm());
@@ -415,7 +422,10 @@ export class FileStorage implements Storage {
       this.#keepOrCloseSnapshotFile(file.take(), planned?.obsolete !== ref);
     };
     return {
-      write: (chunk) => attempt(() => file.write(chunk)),
+      write: (chunk) => {
+        offeredBytes += chunk.length;
+        return attempt(() => file.write(chunk));
+      },
       seal: () => attempt(async () => void (await file.end())),
       save: () => end((ref, head) => this.#view.planSave(ref, head)),
       install: (whose) => end((ref, head) => this.#view.planReset(ref, head, whose)),

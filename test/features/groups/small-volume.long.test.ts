@@ -109,3 +109,17 @@ scenario(
     equal(await overwrite(await restart(), 1), count + 4);
   },
 );
+
+scenario("data that has outgrown the space for its snapshot can use the rest of the volume", async (nodes) => {
+  const disk = volume(nodes, "ada", 32 * MiB);
+  const ada = await join(nodes, "ada", disk);
+  for (let at = 0, failures = 0; failures < 2; at++) {
+    const isWritten = await ada.execute({ put: [at, VALUE] }).then(
+      () => true,
+      () => false,
+    );
+    failures = isWritten ? 0 : failures + 1;
+    await nodes.sleep(isWritten ? 20 : 5_000);
+  }
+  ok(disk.files.usedBytes > 28 * MiB, `${disk.files.usedBytes} bytes are used`);
+});
