@@ -111,7 +111,8 @@ export type NetworkOptions = Options<{
   /**
    * Whether `mosaik status` and `mosaik get` may query this node. Any client with the network's `secret` may; without a
    * secret, only clients on this host. They see names, addresses, sizes and problems, and read collections like a peer.
-   * Default: true.
+   * Those that also satisfy a group's `secret` and `require`, including `write` and `vote`, may run `mosaik recover` on an
+   * in-memory group that has no leader. Default: true.
    */
   inspection: boolean;
   /** The default of `formation` for all groups of this node: whether it may form a group if it finds none. Default: `allowed`. */
