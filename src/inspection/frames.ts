@@ -82,7 +82,7 @@ export const REFUSAL = {
   notProved: 403,
   /** The node does not know the topic. */
   noAnswer: 404,
-  /** The member keeps its data on disk, so only an operator on its host may recover it. */
+  /** The group keeps its data on disk, so only an operator on such a host may recover it. */
   onDisk: 405,
   /** The group runs a custom state machine, so it has no collections. */
   noCollections: 409,

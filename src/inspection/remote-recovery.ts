@@ -43,6 +43,9 @@ export interface ChosenMember {
 
 /** One member with such an objection stops the recovery on all, because the others may only be partitioned from the group. */
 const VETOES: ReadonlySet<unknown> = new Set(["leader", "majority", "recovered", "under-way"]);
+/** This stops the recovery on all members too, because it would move the group into the memory of one process. */
+const ON_DISK =
+  "the group keeps its data on disk: run this command with `--data-dir`, on the host of a member that has one";
 const PLAN_MS = 5_000;
 
 /** Recovers an in-memory group over inspection links. */
@@ -113,8 +116,7 @@ export class RemoteRecovery {
       if (!(cause instanceof VisitError)) throw cause;
       const final = finalFailureOf(cause);
       if (final !== undefined) throw new ReadError(final, cause.message);
-      if (cause.code === REFUSAL.onDisk)
-        return "keeps its data on disk: run this command on its host, with `--data-dir`";
+      if (cause.code === REFUSAL.onDisk) throw new ReadError("not-read", ON_DISK);
       if (cause.code === REFUSAL.noAnswer) return "runs a version before 0.5.0: call `group.recover()` in its process";
       return cause.message;
     }

@@ -6,9 +6,11 @@ import { peerOf } from "../log/member-id.ts";
 import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
+import { DroppedMembers } from "./dropped-members.ts";
 import type { Seen } from "./formation-rules.ts";
 import { Inquiry } from "./inquiry.ts";
 import type { LostMembers } from "./lost-members.ts";
+import { isOnDisk } from "./on-disk-rule.ts";
 import type { Recovery } from "./recovery.ts";
 import { isNewer } from "./successor-rule.ts";
 
@@ -25,13 +27,20 @@ export interface AutoRecoveryOptions {
   readonly status: () => MemberStatus;
 }
 
+/** A period without a leader. */
+interface Outage {
+  readonly raftNode: RaftNode;
+  readonly sinceMs: number;
+  readonly dropped: DroppedMembers;
+}
+
 /**
  * Implements `autoRecover`: runs `recover` once an in-memory group has had no leader for `removeDeadAfterMs` and provably cannot elect one. Silence
  * proves nothing, so it waits without a time limit for every voter, bootstrap address and advertised member, and reports which.
  */
 export class AutoRecovery {
   readonly #o: AutoRecoveryOptions;
-  #leaderless: { readonly raftNode: RaftNode; readonly sinceMs: number } | undefined;
+  #leaderless: Outage | undefined;
   #inquiry: Inquiry | undefined;
   #attempt: AbortController | undefined;
   #failure: { readonly message: string; readonly atMs: number } | undefined;
@@ -43,30 +52,35 @@ export class AutoRecovery {
 
   /** Called on every change, and once a second while there is no leader. */
   onView({ raftNode, leader, isClosed }: MemberView): void {
-    const { problems, name, timing } = this.#o.context;
+    const { context, directory, lost } = this.#o;
+    const { problems, name, timing } = context;
     const isDown = raftNode?.isOpen === true && leader === undefined && !isClosed && isCandidate(this.#o.status());
     if (!isDown) this.#leaderless = undefined;
-    else if (this.#leaderless?.raftNode !== raftNode) this.#leaderless = { raftNode, sinceMs: this.#nowMs };
+    else if (this.#leaderless?.raftNode !== raftNode)
+      this.#leaderless = { raftNode, sinceMs: this.#nowMs, dropped: new DroppedMembers(context, directory, lost) };
+    // An inquiry would keep waiting for a member that has exited.
+    if (this.#leaderless?.dropped.update() === true) this.#endInquiry();
     if (this.#leaderless === undefined || this.#nowMs - this.#leaderless.sinceMs < timing.removeDeadAfterMs) {
       this.#endInquiry();
       this.#attempt?.abort();
       return problems.end("waiting", "recovery");
     }
-    const obstacle = this.#findObstacle(this.#leaderless.raftNode);
+    this.#leaderless.dropped.probe();
+    const obstacle = this.#findObstacle(this.#leaderless);
     if (obstacle === undefined) return this.#startAttempt();
     this.#attempt?.abort();
     const text = `group \`${name}\` is not recovered automatically yet, because ${obstacle}`;
     problems.begin("waiting", "recovery", text, { quietMs: ATTEMPT_MS });
   }
 
-  #findObstacle(raftNode: RaftNode): string | undefined {
+  #findObstacle({ raftNode, dropped }: Outage): string | undefined {
     const objection = this.#objectionOfMembers(raftNode);
     // Only answers from after the loss count.
     if (objection !== undefined) this.#endInquiry();
     if (objection !== undefined) return objection;
     const { context, directory } = this.#o;
     this.#inquiry ??= new Inquiry(context, directory, () => context.onChange());
-    const { silent } = this.#inquiry;
+    const silent = [...new Set([...this.#inquiry.silent, ...dropped.names])];
     if (silent.length > 0) return noAnswerFrom(silent);
     const failure = this.#failure;
     return failure && this.#nowMs - failure.atMs < ATTEMPT_MS
@@ -74,11 +88,14 @@ export class AutoRecovery {
       : undefined;
   }
 
-  #objectionOfMembers({ voters, self, incarnation }: RaftNode): string | undefined {
+  #objectionOfMembers(raftNode: RaftNode): string | undefined {
+    const { voters, self, incarnation } = raftNode;
     const { context, lost, recovery, status } = this.#o;
     const { bonds, selfId, roles } = context;
     const refusal = recovery.refusal();
     if (refusal !== undefined) return refusal.message;
+    if (isOnDisk(raftNode, bonds.all))
+      return "a member keeps it on disk: run `mosaik recover` on its host, with `--data-dir`";
     const isKnown = (voter: (typeof voters)[number]): boolean =>
       voter === self || bonds.get(peerOf(voter))?.member === voter || lost.has(voter);
     const silent = voters.filter((voter) => !isKnown(voter));

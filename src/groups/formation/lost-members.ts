@@ -21,6 +21,8 @@ export class LostMembers {
   readonly #seen = new Map<PeerId, MemberId>();
   /** The members that were ever connected, the newest last. */
   readonly #met = new Set<MemberId>();
+  /** The peers whose exit this member saw, even if it never knew their stores. The newest last. */
+  readonly #exited = new Set<PeerId>();
 
   /** @param onLost - called with members that are newly known to be lost */
   constructor(onLost: (members: readonly MemberId[]) => void) {
@@ -33,6 +35,12 @@ export class LostMembers {
 
   has(member: MemberId): boolean {
     return this.#lost.has(member);
+  }
+
+  /** True if the peer's process has provably exited, and no new one has connected. */
+  hasExited(peer: PeerId): boolean {
+    const member = this.#seen.get(peer);
+    return this.#exited.has(peer) || (member !== undefined && this.#lost.has(member));
   }
 
   hasMet(member: MemberId): boolean {
@@ -48,6 +56,7 @@ export class LostMembers {
   recordStatus({ peer, member, status }: Bond): void {
     // A firewall may have refused connections on its behalf, so that it was wrongly considered lost.
     this.#lost.delete(member);
+    this.#exited.delete(peer);
     this.#met.add(member);
     if (this.#met.size > LIMITS.bondsMax) this.#met.delete(this.#met.keys().next().value as MemberId);
     const before = this.#seen.get(peer);
@@ -76,6 +85,8 @@ export class LostMembers {
   }
 
   #markLost(peer: PeerId): void {
+    this.#exited.add(peer);
+    if (this.#exited.size > LIMITS.bondsMax) this.#exited.delete(this.#exited.keys().next().value as PeerId);
     const member = this.#seen.get(peer);
     if (member !== undefined) this.record([member]);
   }

@@ -49,6 +49,11 @@ export class MemberHistory {
     return this.#members.get(member)?.isVolatile === true;
   }
 
+  /** False for a member that has never reported. */
+  isOnDisk(member: MemberId): boolean {
+    return this.#members.get(member)?.isVolatile === false;
+  }
+
   /** True if the member is closing or has closed, and has not returned. */
   isClosing(member: MemberId): boolean {
     return this.#members.get(member)?.closingSinceMs !== undefined;

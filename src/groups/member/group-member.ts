@@ -27,6 +27,7 @@ import { TICK_MS } from "../driver/ticks.ts";
 import { AutoRecovery } from "../formation/auto-recovery.ts";
 import { GroupFormation } from "../formation/group-formation.ts";
 import { LostMembers } from "../formation/lost-members.ts";
+import { isOnDisk } from "../formation/on-disk-rule.ts";
 import { exportState } from "../formation/state-export.ts";
 import { successorsOf } from "../formation/successors.ts";
 import { LeaderSpreadGroup } from "../leader/leader-spread-group.ts";
@@ -249,6 +250,12 @@ export class GroupMember implements OwningMember {
   /** The group has a secret or a membership rule, so only members may see its name and content. */
   get isHidden(): boolean {
     return this.bonds.secrets.all.length > 0 || this.roles.has("member");
+  }
+
+  /** This member, or one that it knows, keeps the group on disk. Observers do not count, because they cannot recover it. */
+  get isOnDisk(): boolean {
+    if (this.#o.storage.isDurable && !this.#o.isObserver) return true;
+    return this.#raftNode !== undefined && isOnDisk(this.#raftNode, this.bonds.all);
   }
 
   get isClosed(): boolean {

@@ -29,7 +29,7 @@ export async function recoverFor(
 ): Promise<Iterable<string>> {
   const joined = findProvedGroup(link, request, node);
   for (const role of ["member", "write", "vote"] as const) await checkRole(joined, role, shown, node);
-  if (!joined.member.status().isVolatile) throw new ReadRefusal(REFUSAL.onDisk, "this member keeps its data on disk");
+  if (joined.member.isOnDisk) throw new ReadRefusal(REFUSAL.onDisk, "the group keeps its data on disk");
   try {
     return [JSON.stringify({ version: 1, ...(await node.recover(joined, request.step, signal)) })];
   } catch (cause) {

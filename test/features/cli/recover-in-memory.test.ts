@@ -1,4 +1,4 @@
-// `mosaik recover` reaches an in-memory member over the network. The other voters are on disk, because those keep their votes when they close.
+// `mosaik recover` reaches an in-memory member over the network.
 import { equal, match } from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -29,7 +29,7 @@ describe("mosaik recover without a data directory", () => {
 
   before(async () => {
     for (const name of ["ada", "bob", "cyd"]) {
-      const network = await startNode(name, name === "ada" ? undefined : join(folder, name));
+      const network = await startNode(name);
       const require = { write: { tags: ["writer"] }, vote: { tags: ["voter"] } };
       groups.push(network.groups.join("visits", { machine: Counter, expect: 3, secret: GROUP_SECRET, require }));
     }
@@ -55,11 +55,19 @@ describe("mosaik recover without a data directory", () => {
     match(stderr, /the group has a leader/);
   });
 
-  it("leaves a member on disk to an operator on its host", async () => {
-    networks[1]?.groups.join("orders", { machine: Counter, expect: 3 });
-    const { exitCode, stderr } = await recover(["--accept-data-loss", "orders"], {}, "orders");
+  it("leaves a group on disk to an operator on its host, although a member in memory has a copy", async () => {
+    const disks = [await startNode("dan", join(folder, "dan")), await startNode("eve", join(folder, "eve"))];
+    const [script, ...others] = [networks[0] as Network, ...disks].map(({ groups }) =>
+      groups.join("orders", { machine: Counter, expect: 3 }),
+    );
+    await script?.execute({ add: 1 }, { timeoutMs: 60_000 });
+    await Promise.all(others.map((group) => group.when.online()));
+    await Promise.all(disks.map((network) => network.close()));
+    await script?.when.noQuorum();
+    const { exitCode, stderr } = await recover(["--accept-data-loss", "orders", "--force"], {}, "orders");
     equal(exitCode, 1);
-    match(stderr, /bob keeps its data on disk: run this command on its host, with `--data-dir`/);
+    match(stderr, /keeps its data on disk: run this command with `--data-dir`/);
+    equal(script?.state, "no-quorum");
   });
 
   it("names both ways to reach a node", async () => {
@@ -69,8 +77,11 @@ describe("mosaik recover without a data directory", () => {
   });
 
   it("shows the plan after the quorum is lost", async () => {
-    await Promise.all(networks.slice(1).map((network) => network.close()));
+    // Members in memory give up their votes when they close, so they are disconnected first.
+    const others = networks.slice(1, 3);
+    await Promise.all(others.map((network) => network.update({ secret: `${SECRET}, changed` })));
     await groups[0]?.when.noQuorum();
+    await Promise.all(others.map((network) => network.close()));
     const { stdout } = await recover([]);
     match(stdout, /1 of 3 voters is connected.*can be recovered from ada, at position 1 or later/s);
     match(stdout, /run: mosaik recover visits --accept-data-loss visits --network shop$/m);

@@ -124,3 +124,57 @@ scenario("`autoRecover` must be a boolean, and the group in memory", async (node
   throws(() => groups.join("counter", { ...OPTIONS, autoRecover: "yes" as never }), /must be true or false/);
   ok(groups.join("counter", { ...OPTIONS, storage: "memory" }));
 });
+
+/** Discovery drops an unresponsive peer well before this time is up. */
+const SLOW = { ...OPTIONS, maxVoters: 3, tuning: { removeDeadAfterMs: 60_000 } };
+
+scenario("learners that are partitioned from each other do not both recover", async (nodes) => {
+  await start(nodes, 3, SLOW);
+  const learners = [];
+  for (const name of "de") {
+    const network = await nodes.start(name, { bootstrap: ["10.0.0.1:7000"] });
+    learners.push(network.groups.join("counter", { ...SLOW, machine: Counter }));
+  }
+  await nodes.sleep(5_000);
+  nodes.cut(["d"], ["e"]);
+  for (const name of "abc") nodes.kill(name);
+  await nodes.sleep(80_000);
+  deepEqual(recoverers(nodes), []);
+  match(problemsOf(nodes, "d", "waiting"), /no answer from .*10\.0\.0\.5/);
+  nodes.heal();
+  await nodes.sleep(30_000);
+  equal(recoverers(nodes).length, 1);
+  for (const group of learners) equal(await counted(group, "strong"), 7);
+});
+
+for (const removeDeadAfterMs of [5_000, 60_000]) {
+  scenario(
+    `a silent learner holds up a recovery after ${removeDeadAfterMs} ms until its exit is proven`,
+    async (nodes) => {
+      const options = { ...SLOW, tuning: { removeDeadAfterMs } };
+      const { a } = await start(nodes, 3, options);
+      await nodes.online(["d"], options);
+      await nodes.sleep(2_000);
+      nodes.kill("d", { silent: true });
+      await nodes.sleep(removeDeadAfterMs === 5_000 ? 8_000 : 0);
+      for (const name of "bc") nodes.kill(name);
+      await nodes.sleep(80_000);
+      deepEqual(recoverers(nodes), []);
+      await nodes.start("d");
+      await nodes.within(20_000, (a as Counters).when.online());
+    },
+  );
+}
+
+scenario("a member in memory does not recover a group next to a voter on disk", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  await fleet.join(["a"], { expect: 3 });
+  await fleet.start(["script1", "script2"], { ...OPTIONS, maxVoters: 3 });
+  await fleet.of("a").execute({ add: 7 });
+  await fleet.start(["script3"], { ...OPTIONS, maxVoters: 3 });
+  await nodes.sleep(2_000);
+  fleet.kill("script1", "script2");
+  await nodes.sleep(DEAD_MS + 15_000);
+  deepEqual(recoverers(nodes), []);
+  match(problemsOf(nodes, "script3", "waiting"), /on disk.*`--data-dir`/);
+});
