@@ -22,7 +22,7 @@
 
 export { type Beat, HibernationHeartbeat, type RestSession, type SeatChange } from "./hibernation-heartbeat.ts";
 export { decodeLeaderAnnouncement } from "./lease.ts";
-export { bytesOf } from "./log.ts";
+export { bytesOf, isBehind } from "./log.ts";
 export { mergePendingMessages } from "./pending-messages.ts";
 export { majority } from "./quorum.ts";
 export { Raft } from "./raft.ts";

@@ -1,8 +1,15 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { AppendRequest, Index, LogPosition, MemberId, Raft, RaftMessage } from "../../raft/index.ts";
+import {
+  type AppendRequest,
+  type Index,
+  isBehind,
+  type LogPosition,
+  type MemberId,
+  type Raft,
+  type RaftMessage,
+} from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
-import { isNewer } from "../formation/successor-rule.ts";
 import type { Bond } from "../peers/bond.ts";
 
 /** A leader finds the end of a follower's log in much less time. */
@@ -40,7 +47,7 @@ export class RollbackGuard {
     if (message.type === "append" || message.type === "append-reply" || message.type === "snapshot") return true;
     if (!this.#c.mayElectWith(from)) return false;
     if (message.type === "pre-vote")
-      return isNewer(this.#raft.last, message.last) || !this.#awaitsLogNewerThan(message.last);
+      return isBehind(message.last, this.#raft.last) || !this.#awaitsLogNewerThan(message.last);
     if (message.type !== "pre-vote-reply" || !message.granted) return true;
     return !this.#lacksCommittedEntries && !this.#awaitsLogNewerThan(this.#raft.last);
   }
@@ -71,7 +78,7 @@ export class RollbackGuard {
    */
   #awaitsLogNewerThan(last: LogPosition): boolean {
     if (this.#isConfirmed) return false;
-    if (!this.#connectedVoters.some(({ peer, status }) => status.leader !== peer && isNewer(status.last, last)))
+    if (!this.#connectedVoters.some(({ peer, status }) => status.leader !== peer && isBehind(last, status.last)))
       return false;
     const nowMs = this.#c.env.clock.monotonicMs();
     this.#waitingSinceMs ??= nowMs;
