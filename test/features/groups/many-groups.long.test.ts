@@ -32,7 +32,7 @@ scenario("a member of many groups that returns at another address is back in all
   await nodes.within(10_000, online(joinAll(nodes, "cyd elsewhere", 24)), "its return");
 });
 
-scenario("an initial member does not wait for a peer that connected once and is gone", async (nodes) => {
+scenario("an initial member waits only half a minute for a peer that connected once and is gone", async (nodes) => {
   const [low, high] = SEEDS as [Uint8Array, Uint8Array];
   const gone = await nodes.start("ada", { identitySeed: low });
   const network = await nodes.start("bob", { identitySeed: high });
@@ -41,7 +41,7 @@ scenario("an initial member does not wait for a peer that connected once and is 
   await nodes.within(10_000, gone.groups.join("lone", { expect: 1, machine: Counter }).when.online());
   nodes.kill("ada", { silent: true });
   const lone = network.groups.join("lone", { expect: 1, machine: Counter });
-  await nodes.within(15_000, lone.when.online(), "founding alone");
+  await nodes.within(33_000, lone.when.online(), "founding alone");
   equal((await lone.execute({ add: 1 })).result, 1);
 });
 

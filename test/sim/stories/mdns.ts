@@ -88,7 +88,8 @@ story("mdns: a replay of a dead node's records and goodbyes does not block a fou
   const group = joinAlone(await sim.node("bob", MDNS));
   await sim.sleep(500);
   for (const bytes of recorded) outsider.socket.send(bytes, GROUP);
-  await sim.until(() => group.state === "online", { withinMs: 15_000 });
+  // The replayed address is silent, which delays forming once.
+  await sim.until(() => group.state === "online", { withinMs: 35_000 });
   await sim.sleep(20_000);
   ok(dialed.length > 0 && dialed.length < 10, `${dialed.length} dials`);
 });

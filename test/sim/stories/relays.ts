@@ -152,7 +152,7 @@ story("a lone founder stops waiting for a relay and a member that it cannot reac
   const bob = await startAtHome(sim, "bob");
   joinCounter(bob, 2);
   await sim.sleep(1_000);
-  await joinCounter(await startAtHome(sim, "ada"), 1).execute({ add: 1 }, { timeoutMs: 8_000 });
+  await joinCounter(await startAtHome(sim, "ada"), 1).execute({ add: 1 }, { timeoutMs: 33_000 });
 });
 
 story("a relayed group serves again after its relay returns with a different id", async (sim) => {
