@@ -78,8 +78,8 @@ export interface PeerDirectory {
   readonly isBootstrapped: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
-  /** Finds out which bootstrap addresses do not answer. See `BootstrapAddresses.ask`. */
-  askBootstrap(onChange: () => void): BootstrapInquiry;
+  /** Finds out which bootstrap addresses do not answer about a group. See `BootstrapAddresses.ask`. */
+  askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry;
   /** Whether the peer has announced that it leaves the network. False for a peer that was dropped for being unresponsive. */
   hasDeparted(id: PeerId): boolean;
 }
@@ -130,8 +130,9 @@ export class Directory implements PeerDirectory {
     return this.#driver().bootstrap.peers;
   }
 
-  askBootstrap(onChange: () => void): BootstrapInquiry {
-    return this.#driver().bootstrap.ask(onChange, () => this.hasRelays);
+  askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry {
+    const isMember = (id: PeerId): boolean => this.get(id)?.groups.includes(group) === true;
+    return this.#driver().bootstrap.ask(onChange, () => ({ hasRelays: this.hasRelays, isMember }));
   }
 
   hasDeparted(id: PeerId): boolean {

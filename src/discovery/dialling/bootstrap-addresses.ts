@@ -11,7 +11,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
-import { absenceOf, silentAddressesOf } from "./bootstrap-answers.ts";
+import { type AnswerView, absenceOf, settleMsAfter, silentAddressesOf } from "./bootstrap-answers.ts";
 import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-error-texts.ts";
 import {
   type BootstrapItem,
@@ -29,8 +29,10 @@ import { isRefusedWith, UNDECIDED_RETRY_MS } from "./retry-after-rejection.ts";
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */
 const IDLE_RETRY_MS = { firstMs: 100, maxMs: 30_000 };
-/** While a group waits for answers, a source is dialled again within this time. An answer of this age still counts for a new group. */
-const ASKING_RETRY_MS = { firstMs: 100, maxMs: 1_000 };
+/** An urgent source is dialled again within this time. An answer of this age still counts for a new inquiry. */
+const URGENT_RETRY_MS = { firstMs: 100, maxMs: 1_000 };
+/** A source whose peer has gone is urgent for this long, which covers a restart. */
+const RETURN_MS = 60_000;
 /** An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may reach a different node. */
 const SELF_RETRY_MS = { firstMs: 1_000, maxMs: 60_000 };
 /** A peer that closes its link within `STEADY_MS` is dialled again after this time. */
@@ -132,10 +134,10 @@ export class BootstrapAddresses {
    *
    * @param onChange - called after a lookup or a dial that may have changed which addresses are silent
    */
-  ask(onChange: () => void, hasRelays: () => boolean): BootstrapInquiry {
+  ask(onChange: () => void, group: () => Pick<AnswerView, "hasRelays" | "isMember">): BootstrapInquiry {
     const { nowMs, hasEntry, peersByAddress, scope } = this.#init;
     const inquiry = { onChange };
-    const sinceMs = nowMs() - ASKING_RETRY_MS.maxMs;
+    const sinceMs = nowMs() - URGENT_RETRY_MS.maxMs;
     if (this.#inquiries.size === 0)
       for (const source of this.#sources())
         if (source.timer !== undefined && source.failures > 0 && !source.isRefused) this.#scheduleDial(source, 0);
@@ -148,7 +150,7 @@ export class BootstrapAddresses {
         owners ??= peersByAddress();
         return owners.get(address);
       };
-      const view = { sinceMs, hasRelays: hasRelays(), hasEntry, ownerOf };
+      const view = { ...group(), sinceMs, nowMs: nowMs(), hasEntry, ownerOf };
       return this.#all.flatMap((bootstrap) => silentAddressesOf(bootstrap, view));
     };
     return { silent, end: () => void this.#inquiries.delete(inquiry) };
@@ -301,7 +303,7 @@ export class BootstrapAddresses {
           if (scope.isClosed || !this.#all.includes(bootstrap)) return;
           bootstrap.failures += 1;
           this.#reportUnreachableItem(bootstrap, bootstrap.failures, cause);
-          bootstrap.timer = scope.after(this.#retryMs(bootstrap.failures), () => {
+          bootstrap.timer = scope.after(this.#retryMs(bootstrap.failures, this.#inquiries.size > 0), () => {
             bootstrap.timer = undefined;
             this.#resolveItem(bootstrap);
           });
@@ -417,6 +419,8 @@ export class BootstrapAddresses {
   }
 
   #onAnswered(bootstrap: BootstrapItem, source: BootstrapSource, peer: PeerId): void {
+    const nowMs = this.#init.nowMs();
+    if (source.failures > 0) source.settlesMs = nowMs + settleMsAfter(nowMs - source.failedMs);
     source.isSelf = false;
     source.hasAnswered = true;
     source.peer = peer;
@@ -445,6 +449,7 @@ export class BootstrapAddresses {
       return;
     }
     source.isSelf = false;
+    if (source.failures === 0) source.failedMs = this.#init.nowMs();
     source.failures += 1;
     source.isSilent = cause instanceof DialError;
     source.absence = absenceOf(cause, source.address, this.#init.nowMs());
@@ -453,9 +458,15 @@ export class BootstrapAddresses {
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
     const undecidedMs =
       isRefusedWith(cause, CLOSE.undecided) && backoffMs(source.failures, UNDECIDED_RETRY_MS, this.#init.env.random);
+    this.#scheduleDial(source, undecidedMs || this.#retryMs(source.failures, this.#isUrgent(source, cause)));
+  }
+
+  /** True while a group waits for this source, and for a while after a peer there has gone, so that it soon knows this node again after a restart. */
+  #isUrgent({ isSilent, absence, hasAnswered, failedMs }: BootstrapSource, cause: unknown): boolean {
     // Hurrying would not change the mind of a node that has rejected this one.
-    const isUrgent = source.isSilent || isRefusedWith(cause, CLOSE.overloaded);
-    this.#scheduleDial(source, undecidedMs || this.#retryMs(source.failures, isUrgent));
+    if (!isSilent && !isRefusedWith(cause, CLOSE.overloaded)) return false;
+    if (this.#inquiries.size > 0 && absence === undefined) return true;
+    return hasAnswered && this.#init.nowMs() - failedMs < RETURN_MS;
   }
 
   /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */
@@ -483,10 +494,9 @@ export class BootstrapAddresses {
 
   // ── Waits ──
 
-  /** @param isUrgent - an inquiry shortens this wait */
-  #retryMs(failures: number, isUrgent = true): number {
+  #retryMs(failures: number, isUrgent = false): number {
     const { env, hasNeighbours } = this.#init;
-    if (isUrgent && this.#inquiries.size > 0) return backoffMs(failures, ASKING_RETRY_MS, env.random);
+    if (isUrgent) return backoffMs(failures, URGENT_RETRY_MS, env.random);
     return backoffMs(failures, hasNeighbours() ? IDLE_RETRY_MS : RETRY_MS, env.random);
   }
 

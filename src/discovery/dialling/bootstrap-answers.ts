@@ -8,10 +8,21 @@ import { isRefusedWith } from "./retry-after-rejection.ts";
 /** Nothing can listen at a loopback address that fails like this, such as `::1` on a host without IPv6. */
 const UNUSABLE = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
 
+/** Nodes redial a peer that was down after at most as long as the outage has lasted, and after at most `maxMs`. */
+const SETTLE_MS = { outageMinMs: 1_000, minMs: 2_000, maxMs: 30_000 };
+
+/** How long a peer that was down may not know the other nodes yet. */
+export function settleMsAfter(outageMs: number): number {
+  return outageMs < SETTLE_MS.outageMinMs ? 0 : Math.min(SETTLE_MS.maxMs, Math.max(SETTLE_MS.minMs, outageMs));
+}
+
 export interface AnswerView {
   /** Lookups and failed dials count only if they ended at this time or later. */
   readonly sinceMs: number;
+  readonly nowMs: number;
   readonly hasRelays: boolean;
+  /** Whether the peer's entry lists the group. */
+  readonly isMember: (id: PeerId) => boolean;
   readonly hasEntry: (id: PeerId) => boolean;
   /** The peer whose entry lists an address. */
   readonly ownerOf: (address: Address) => PeerId | undefined;
@@ -34,9 +45,11 @@ export function silentAddressesOf(bootstrap: BootstrapItem, view: AnswerView): r
 }
 
 /** A peer's entry answers for all its addresses, because it shows whether the peer is in the group. */
-function hasAnswered({ address, id, peer, isSelf, absence }: BootstrapSource, view: AnswerView): boolean {
+function hasAnswered({ address, id, peer, isSelf, absence, settlesMs }: BootstrapSource, view: AnswerView): boolean {
   const isLoopback = isLoopbackAddress(address);
   const isKnown = (one: PeerId | undefined): boolean => one !== undefined && view.hasEntry(one);
+  // A beacon answers with the members that it knows, and one that has just restarted knows none.
+  if (peer !== undefined && view.nowMs < settlesMs && !view.isMember(peer)) return false;
   // A loopback address in the entry of another peer means that peer's host.
   if (isSelf || isKnown(id ?? peer) || (id === undefined && !isLoopback && isKnown(view.ownerOf(address)))) return true;
   if (absence === undefined || absence.atMs < view.sinceMs) return false;

@@ -31,6 +31,10 @@ export interface BootstrapSource extends FoundAddress {
   isSilent: boolean;
   /** Undefined unless the last dial showed that. */
   absence: Absence | undefined;
+  /** When the first of the failed dials in a row ended. */
+  failedMs: number;
+  /** The peer is back after an outage. Until this time, the nodes that knew it may not have reconnected. */
+  settlesMs: number;
   isDialling: boolean;
   timer: Timer | undefined;
 }
@@ -86,6 +90,8 @@ export function newSource({ address, id }: FoundAddress): BootstrapSource {
     isRefused: false,
     isSilent: false,
     absence: undefined,
+    failedMs: 0,
+    settlesMs: Number.NEGATIVE_INFINITY,
     isDialling: false,
     timer: undefined,
   };

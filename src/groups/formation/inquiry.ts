@@ -18,7 +18,7 @@ export class Inquiry {
   constructor(context: Pick<MemberContext, "bonds" | "groupId">, directory: PeerDirectory, onChange: () => void) {
     this.#context = context;
     this.#directory = directory;
-    this.#addresses = directory.askBootstrap(onChange);
+    this.#addresses = directory.askBootstrap(context.groupId, onChange);
     this.#endHurry = context.bonds.hurry();
   }
 
