@@ -55,6 +55,8 @@ export interface Access {
   readonly env: Env;
   /** The timeout of a call that gives none. */
   readonly timeoutMs: number;
+  /** When that timeout starts for a call, which is later than the call if the group had to wait before forming. */
+  readonly timeoutStartUs?: (beginUs: number) => number;
   /** Writes go to a transaction's draft. */
   readonly isDraft?: true;
   /** The calls come from a gateway's client, which cannot see this node's log, so unknown options are rejected. */

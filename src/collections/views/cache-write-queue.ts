@@ -1,4 +1,5 @@
 import { checkTimeout, type Env, LIMITS, mosaikError, type Timer } from "../../env/index.ts";
+import type { Access } from "../member/access-types.ts";
 import { BATCH_BYTES_MAX } from "../member/send-many.ts";
 
 /** A quarter of the proposer's window, which leaves room for other writes. */
@@ -6,14 +7,18 @@ const IN_FLIGHT = { count: LIMITS.windowEntriesMax / 4, bytes: LIMITS.windowByte
 
 export type ItemOutcome = PromiseSettledResult<boolean>;
 
-/** Sends the items from `from` up to `to`, and returns an outcome for each. It never rejects. */
-type Send = (from: number, to: number, timeoutMs: number) => Promise<ItemOutcome[]>;
+/** Sends the items from `from` up to `to`, and returns an outcome for each. It never rejects. @param timeoutMs - undefined for the default */
+type Send = (from: number, to: number, timeoutMs: number | undefined) => Promise<ItemOutcome[]>;
+
+type Defaults = Pick<Access, "timeoutMs" | "timeoutStartUs">;
 
 interface Call {
   /** The bytes of each item. */
   readonly sizes: readonly number[];
   readonly send: Send;
   readonly timeoutMs: number;
+  /** Set if that timeout is the default. */
+  readonly defaults: Defaults | undefined;
   readonly resolve: (outcomes: Promise<ItemOutcome[]>) => void;
   readonly parts: (Promise<ItemOutcome[]> | ItemOutcome[])[];
   /** The first item that has not been sent. */
@@ -40,14 +45,22 @@ export class CacheWriteQueue {
   }
 
   /** Accepts a call of any size, unless the queue is full already. @throws `bad-option`, `overloaded` */
-  add(sizes: readonly number[], givenMs: number, send: Send): Promise<ItemOutcome[]> {
+  add(sizes: readonly number[], ownMs: number | undefined, defaults: Defaults, send: Send): Promise<ItemOutcome[]> {
     return new Promise((resolve) => {
-      const timeoutMs = checkTimeout(givenMs);
+      const timeoutMs = checkTimeout(ownMs ?? defaults.timeoutMs);
       if (sizes.length === 0) return resolve([]);
       if (this.#queued.count >= LIMITS.cacheQueuedMax || this.#queued.bytes >= LIMITS.cacheQueuedBytesMax) {
         throw overloaded(`${this.#queued.count} Keyv writes are queued already: wait for some to finish, then retry`);
       }
-      const call: Call = { sizes, send, timeoutMs, resolve, parts: [], next: 0 };
+      const call: Call = {
+        sizes,
+        send,
+        timeoutMs,
+        defaults: ownMs === undefined ? defaults : undefined,
+        resolve,
+        parts: [],
+        next: 0,
+      };
       this.#calls.add(call);
       this.#queued.count += sizes.length;
       for (const size of sizes) this.#queued.bytes += size;
@@ -67,7 +80,8 @@ export class CacheWriteQueue {
         if (flight.count > 0 && (flight.count + count > IN_FLIGHT.count || flight.bytes + bytes > bytesMax)) return;
         flight.count += count;
         flight.bytes += bytes;
-        const timeoutMs = call.sinceUs === undefined ? call.timeoutMs : Math.max(1, this.#timeoutLeftMs(call));
+        const ownMs = call.defaults === undefined ? call.timeoutMs : undefined;
+        const timeoutMs = call.sinceUs === undefined ? ownMs : Math.max(1, this.#timeoutLeftMs(call));
         const sent = call.send(call.next, call.next + count, timeoutMs);
         void sent.then((outcomes) => {
           flight.count -= count;
@@ -103,8 +117,9 @@ export class CacheWriteQueue {
     this.#dequeueWithOutcomes(call, count, Array(count).fill({ status: "rejected", reason }));
   }
 
-  #timeoutLeftMs({ sinceUs = 0, timeoutMs }: Call): number {
-    return timeoutMs - (this.#env.clock.monotonicUs() - Math.max(sinceUs, this.#progressUs)) / 1_000;
+  #timeoutLeftMs({ sinceUs = 0, timeoutMs, defaults }: Call): number {
+    const startUs = Math.max(defaults?.timeoutStartUs?.(sinceUs) ?? sinceUs, this.#progressUs);
+    return timeoutMs - (this.#env.clock.monotonicUs() - startUs) / 1_000;
   }
 }
 

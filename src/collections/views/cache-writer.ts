@@ -80,7 +80,7 @@ class Writer implements CacheWriter {
       }
     });
     const [outcomes] = await Promise.all([
-      this.#queue.add(puts.map(sizeOf), timeoutMs ?? this.#access.timeoutMs, async (from, to, leftMs) => {
+      this.#queue.add(puts.map(sizeOf), timeoutMs, this.#access, async (from, to, leftMs) => {
         const [outcome] = await Promise.allSettled([this.#sendPuts(puts.slice(from, to), wallMs, leftMs)]);
         return Array(to - from).fill(outcome);
       }),
@@ -104,7 +104,7 @@ class Writer implements CacheWriter {
 
   /** One command for each, because a command has only one answer. */
   #sendEach(operations: readonly Operation[], timeoutMs: number | undefined): Promise<ItemOutcome[]> {
-    return this.#queue.add(operations.map(encodedBytesMax), timeoutMs ?? this.#access.timeoutMs, (from, to, leftMs) => {
+    return this.#queue.add(operations.map(encodedBytesMax), timeoutMs, this.#access, (from, to, leftMs) => {
       const send = async (one: Operation): Promise<boolean> =>
         (await this.#access.write(() => ({ operations: [one], resultOf: asBoolean }), { timeoutMs: leftMs })).result;
       return Promise.allSettled(operations.slice(from, to).map(send));

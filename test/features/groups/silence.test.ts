@@ -1,5 +1,6 @@
 // A member forms a group only once every bootstrap address and every member has answered, or has been silent for half a minute.
 import { equal, match, ok, rejects, throws } from "node:assert/strict";
+import { keyvStore } from "../../../src/adapters/index.ts";
 import { defineLocks, defineMap, type Network } from "../../../src/index.ts";
 import { SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
@@ -184,4 +185,33 @@ scenario("a member that is still reading its log does not count as having answer
   await nodes.join(["a"], { expect: 1 }, { disk, storage: { isDurable: true, open } });
   const groups = await nodes.join(NEW);
   for (const group of groups) equal((await group.query("value")).result, 7);
+});
+
+for (const silent of [false, true]) {
+  scenario(
+    `new members wait until a beacon that was ${silent ? "silent" : "down"} knows the old ones again`,
+    async (nodes) => {
+      const options = { bootstrap: [addressOf(1)] };
+      await nodes.start("beacon");
+      const [a] = (await nodes.join(OLD, { expect: 3 }, options)) as [Counters];
+      await a.execute({ add: 7 });
+      nodes.kill("beacon", { silent });
+      const groups = await nodes.join(NEW, { expect: 3 }, options);
+      await nodes.sleep(15_000);
+      nodes.cut(["beacon"], OLD);
+      await nodes.start("beacon", { bootstrap: [] });
+      await nodes.sleep(6_000);
+      ok(areJoining(groups));
+      nodes.heal();
+      for (const group of groups) equal((await group.query("value")).result, 7);
+    },
+  );
+}
+
+scenario("the default timeouts of a Keyv store wait for a dead address too", async (nodes) => {
+  await deadHost(nodes);
+  await nodes.start("beacon");
+  const store = keyvStore((await nodes.start("a")).collections.join("shop", { expect: 1 }));
+  await Promise.all([store.set("a", "1"), store.delete("b")]);
+  ok(nodes.nowMs() >= 30_000);
 });
