@@ -58,7 +58,7 @@ export interface MemberContext {
   /** The number of members needed to form the group. Undefined for a member that never votes. */
   readonly expect?: number | undefined;
   /** This member is never an initial member. */
-  readonly neverForms?: boolean;
+  readonly neverForms: boolean;
   readonly snapshotEveryEntries: number | undefined;
   /** Whole states are compared this often. Default: ten minutes. */
   readonly compareEveryMs?: number | undefined;
@@ -74,6 +74,8 @@ export interface MemberContext {
   readonly sharedLinks: SharedHeartbeatLinks;
   /** The number of groups on this node. */
   readonly groupCount: () => number;
+  /** True if the peer announces, in any group, that this node's incarnation outranks its own. */
+  readonly defersToThisNode: (peer: PeerId) => boolean;
   /** This member never votes, and is connected to a few others only. */
   readonly isObserver: boolean;
   /** This member is about to leave the group. */
@@ -123,11 +125,13 @@ export type MemberOptions = Pick<
   | "compareEveryMs"
   | "snapshotTurnBytesMin"
   | "isObserver"
+  | "neverForms"
   | "logger"
   | "problems"
   | "probe"
   | "knownVoters"
   | "groupCount"
+  | "defersToThisNode"
 > &
   Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
     readonly storage: StorageFactory;
@@ -141,8 +145,6 @@ export type MemberOptions = Pick<
     readonly support: Support;
     /** The number of members needed to form the group. Undefined for a member that never votes. */
     readonly expect: number | undefined;
-    /** This member is never an initial member. */
-    readonly neverForms: boolean;
     /** A store of this incarnation is quarantined at startup. */
     readonly discard: IncarnationId | undefined;
     /** The option `autoRecover`. Default: false. */

@@ -201,7 +201,12 @@ export class LeaderDuties {
   recordOwnStatus(): void {
     const { self, context } = this.#o;
     const { expect = 0, isDurable } = context;
-    this.history.record(self, { expect, isVolatile: !isDurable, isClosing: context.closeStage() !== "open" });
+    this.history.record(self, {
+      expect,
+      neverForms: context.neverForms,
+      isVolatile: !isDurable,
+      isClosing: context.closeStage() !== "open",
+    });
   }
 
   /** A member answered a liveness request. */

@@ -9,6 +9,7 @@ const ANNOUNCE_MS = 100;
 
 interface Reported {
   readonly isVolatile: boolean;
+  readonly neverForms: boolean;
   /** 0 for versions before 0.4.0. */
   readonly expect: number;
   /** When its close was first seen, on the monotonic clock. */
@@ -34,11 +35,11 @@ export class MemberHistory {
     return most;
   }
 
-  record(member: MemberId, status: Pick<Bond["status"], "isVolatile" | "expect" | "isClosing">): void {
-    const { isVolatile, expect = 0, isClosing = false } = status;
+  record(member: MemberId, status: Pick<Bond["status"], "isVolatile" | "neverForms" | "expect" | "isClosing">): void {
+    const { isVolatile, neverForms = false, expect = 0, isClosing = false } = status;
     const closingSinceMs = isClosing ? (this.#members.get(member)?.closingSinceMs ?? this.#nowMs()) : undefined;
     this.#members.delete(member);
-    this.#members.set(member, { isVolatile, expect, closingSinceMs });
+    this.#members.set(member, { isVolatile, neverForms, expect, closingSinceMs });
     if (this.#members.size <= LIMITS.bondsMax) return;
     const oldest = [...this.#members.keys()].find((one) => !this.#voters().includes(one));
     this.#members.delete(oldest as MemberId);
@@ -52,6 +53,11 @@ export class MemberHistory {
   /** False for a member that has never reported. */
   isOnDisk(member: MemberId): boolean {
     return this.#members.get(member)?.isVolatile === false;
+  }
+
+  /** True if the member's `formation` forbids it to form the group. */
+  neverForms(member: MemberId): boolean {
+    return this.#members.get(member)?.neverForms === true;
   }
 
   /** True if the member is closing or has closed, and has not returned. */

@@ -1,5 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
+import type { MemberHistory } from "./member-history.ts";
 import { addable, type DiskView } from "./voter-change-rule.ts";
 
 /** What decides whether a member should vote instead of another. */
@@ -52,6 +53,22 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
     if (displaced !== undefined) return { newcomer, displaced, heirs: displaced === self ? heirs : [] };
   }
   return undefined;
+}
+
+/**
+ * True if a closing voter is one of a StatefulSet's first pods, and the group can spare it. A later pod would hold its vote if the fleet stopped before
+ * it is back, and the first pods would return without a quorum. It is still replaced once it counts as dead.
+ *
+ * @param group.staying - the voters that answer, and are neither closing nor leaving
+ */
+export function keepsVoteOnClose(
+  voter: MemberId,
+  { voters, staying, learners }: Record<"voters" | "staying" | "learners", readonly MemberId[]>,
+  history: Pick<MemberHistory, "isVolatile" | "neverForms">,
+): boolean {
+  const neverForms = (member: MemberId): boolean => history.neverForms(member);
+  if (history.isVolatile(voter) || neverForms(voter) || staying.length * 2 <= voters.length) return false;
+  return [...voters, ...learners].some(neverForms) && learners.every(neverForms);
 }
 
 function mayDisplace(view: SwapView, learner: MemberId, voter: MemberId): boolean {

@@ -10,7 +10,7 @@ import { type GroupView, VoterManager } from "./voter-manager.ts";
 
 const INCARNATION = store("incarnation") as unknown as IncarnationId;
 const TIMING = { heartbeatTicks: 6, promoteAfterTicks: 4, removeDeadAfterTicks: 20 };
-const HISTORY = { isVolatile: () => false, isClosing: () => false, isCloseDue: () => false };
+const HISTORY = { isVolatile: () => false, neverForms: () => false, isClosing: () => false, isCloseDue: () => false };
 
 const member = (name: string, at = name): MemberId => memberId(peer(name), store(at));
 const [ada, bob, cyd] = [member("ada"), member("bob"), member("cyd")];

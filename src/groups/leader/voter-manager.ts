@@ -7,7 +7,7 @@ import type { RemovalAnswer } from "../peers/frame-codecs.ts";
 import { isStaying, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import type { MemberHistory } from "./member-history.ts";
-import { byClaim, type VoteClaim } from "./vote-swap-rule.ts";
+import { byClaim, keepsVoteOnClose, type VoteClaim } from "./vote-swap-rule.ts";
 import { SWAP_AFTER_TICKS, type SwapperView, VoteSwapper } from "./vote-swapper.ts";
 import {
   addable,
@@ -57,7 +57,7 @@ export interface GroupView {
   readonly incarnation: string;
   readonly commit: Index;
   /** What the members last reported, the leader included. */
-  readonly history: Pick<MemberHistory, "isVolatile" | "isClosing" | "isCloseDue">;
+  readonly history: Pick<MemberHistory, "isVolatile" | "neverForms" | "isClosing" | "isCloseDue">;
   /** The leader joined with `leadership: "never"`. */
   readonly neverLeads: boolean;
   /** The leader itself wants to leave. */
@@ -265,7 +265,12 @@ export class VoterManager {
   /** A member without a disk leaves once it has recorded its work, which takes precedence. */
   #closesOf(view: GroupView, readers: readonly MemberId[], living: readonly MemberId[]): Closes | undefined {
     const { voters, history, others } = view;
-    const closing = voters.filter((voter) => history.isClosing(voter) && !this.#leaving.has(voter));
+    const all = voters.filter((voter) => history.isClosing(voter) && !this.#leaving.has(voter));
+    if (all.length === 0) return undefined;
+    const staying = voters.filter(
+      (voter) => living.includes(voter) && !all.includes(voter) && !this.#leaving.has(voter),
+    );
+    const closing = all.filter((voter) => !keepsVoteOnClose(voter, { voters, staying, learners: readers }, history));
     if (closing.length === 0) return undefined;
     const heirs = others.filter(({ status }) => isHeir(status)).map(memberOf);
     return {

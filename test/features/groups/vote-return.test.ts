@@ -152,3 +152,26 @@ scenario(
     }
   },
 );
+
+scenario("a StatefulSet that stops while its first pod is restarting returns with its first three", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  await fleet.start(THREE);
+  await fleet.of("a").execute({ add: 7 });
+  await fleet.grow(namesOf(6).slice(3), { expect: 3, formation: "never" });
+  await fleet.close(["a"]);
+  await nodes.sleep(5_000);
+  await fleet.of("b").execute({ add: 1 });
+  await fleet.close(namesOf(6).slice(1));
+  await fleet.join(THREE);
+  await nodes.sleep(5_000);
+  equal(fleet.of("a").state, "online");
+  equal(await counted(fleet.of("a"), "strong"), 8);
+});
+
+scenario("the first pods give up their votes if the group would otherwise lose its quorum", async (nodes) => {
+  const fleet = new Fleet(nodes);
+  await fleet.start(THREE);
+  await fleet.grow(namesOf(6).slice(3), { expect: 3, formation: "never" });
+  for (const name of THREE) await fleet.close([name]);
+  equal((await fleet.of("f").execute({ add: 1 })).result, 1);
+});
