@@ -333,6 +333,7 @@ export class GroupRegistry implements Groups {
       spreader: this.#spreader,
       hooks,
       groupCount: () => this.#joined.size,
+      defersToThisNode: (peer) => [...this.#joined.values()].some(({ member }) => defersTo(member, peer)),
       name,
       groupId: idOfName(this.#context.networkId, name),
       runtime,
@@ -437,6 +438,10 @@ function checkGroupName(name: unknown): void {
   if (bytes === 0 || bytes > LIMITS.nameBytesMax) {
     throw badOption("name", `must be 1 to ${LIMITS.nameBytesMax} bytes long, got ${bytes}`);
   }
+}
+
+function defersTo({ bonds, incarnation }: GroupMember, peer: PeerId): boolean {
+  return incarnation !== undefined && bonds.get(peer)?.status.precedence?.senior === incarnation;
 }
 
 /** Compares definitions by name, version, signature, codec and commands, because a reloaded module has new function objects. @throws `definition-conflict` */

@@ -53,7 +53,7 @@ export type FormationStep =
  *
  * 1. A member never forms a group while it sees an open incarnation or a leader. It follows an open incarnation. Among
  *    rivals, it picks that of the bootstrap peers, or else the lowest ID, but never one whose members are about to move
- *    to another. If there is only a leader, it waits for that leader to name this member or open its incarnation.
+ *    to another or are outranked by it. If there is only a leader, it waits for that leader to name this member or open its incarnation.
  * 2. With `expect: n`, the n free members with the lowest peer IDs form the group. The lowest does so immediately. Each other member waits one delay per lower ID
  *    that it sees or may see soon, so that rivals are rare. They are harmless, because only one incarnation can open.
  * 3. With `expect: 1`, a member forms the group alone after one delay, once no peer is left to ask. A second group could acknowledge writes
@@ -154,6 +154,7 @@ export function openOnes(
   const begun = others.filter(({ status }) => status.isOpen && status.origins.length > 0);
   const open = others
     .filter(({ status }) => status.isOpen && !begun.some((later) => isSucceeded(status, later.status)))
+    .filter(({ status }) => !isOutranked(status.incarnation, others))
     .flatMap(({ peer, status: { incarnation, distance } }) =>
       incarnation === undefined ? [] : [{ peer, incarnation, distance }],
     );
@@ -163,6 +164,14 @@ export function openOnes(
   const guided = all.filter(({ peer }) => guides.includes(peer));
   const named = [...new Set((guided.length > 0 ? guided : all).map(({ incarnation }) => incarnation))].sort();
   return guided.length > 0 ? named : named.slice(0, 1);
+}
+
+/** True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn. */
+function isOutranked(incarnation: IncarnationId | undefined, others: readonly Seen[]): boolean {
+  const seniorsOf = (one: IncarnationId | undefined): IncarnationId[] =>
+    others.flatMap(({ status }) => (status.incarnation === one && status.precedence?.senior) || []);
+  const isHere = (senior: IncarnationId): boolean => others.some(({ status }) => status.incarnation === senior);
+  return seniorsOf(incarnation).some((senior) => isHere(senior) && seniorsOf(senior).length === 0);
 }
 
 /** What a member knows while its incarnation is not open. */

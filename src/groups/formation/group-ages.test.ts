@@ -28,6 +28,6 @@ it("after a restart of all members, the wall clock can only add to the age or pu
   deepEqual(boundsOf({ wallMs: 10_000 }), [60_000, Number.POSITIVE_INFINITY]);
 });
 
-it("a restored or recovered group is never young", () => {
-  deepEqual(boundsOf({ reportedMs: 5_000, isExact: true, hasState: true }), [5_000, Number.POSITIVE_INFINITY]);
+it("a restored or recovered group is never young, and keeps its age when all members restart", () => {
+  deepEqual(boundsOf({ reportedMs: 5_000, isExact: true, hasState: true }), [60_000, Number.POSITIVE_INFINITY]);
 });

@@ -43,7 +43,9 @@ export class GroupAges {
 
   /** The least age that this member's incarnation can have. Group time is in the log, so this survives a restart of all members. */
   minMs({ incarnation, timeMs }: Own): number {
-    return Math.floor(Math.max(this.reportedMs(incarnation), timeMs - (emptyStartMs(incarnation) ?? timeMs)));
+    const { position, tokenBase } = startOf(incarnation);
+    const startUs = position + tokenBase;
+    return Math.floor(Math.max(this.reportedMs(incarnation), startUs > 0 ? timeMs - startUs / 1_000 : 0));
   }
 
   /**

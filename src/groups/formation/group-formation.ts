@@ -103,6 +103,7 @@ export class GroupFormation {
   #hasty: IncarnationId | undefined;
   /** The incarnations of the last warning that the bootstrap addresses lead to two groups. */
   #undecided = "";
+  #isUndecided = false;
   /** Since when a single-member leader has seen free members and no other incarnation. */
   #othersSinceUs: number | undefined;
 
@@ -164,6 +165,11 @@ export class GroupFormation {
   /** This member is writing the first entry of a single-member group. It already reports itself as the leader, so that others wait for a slow disk. */
   get isFormingAlone(): boolean {
     return this.#isFormingAlone && !this.#o.context.diskSpace.isFull;
+  }
+
+  /** The store is free, and the bootstrap addresses lead to several incarnations. */
+  get isUndecided(): boolean {
+    return this.#isUndecided;
   }
 
   /** The log of a bound store is being read. The member would look free, so it must not answer other members yet. */
@@ -419,6 +425,7 @@ export class GroupFormation {
   #runStep(step: FormationStep): void {
     this.#timer?.cancel();
     if (step.type !== "found") this.#formationSinceUs = undefined;
+    this.#isUndecided = step.type === "undecided";
     if (step.type === "undecided") this.#warnOfTwoGroups(step.incarnations);
     if (step.type === "wait" || step.type === "undecided" || this.#storage === undefined) return;
     if (step.type === "follow" && this.#imported !== undefined)

@@ -24,8 +24,16 @@ function meet(afterMs: number, precedence: Partial<PrecedenceStatus> | undefined
   const serving = { role: "voter", isEligible: true, isServing: true, leader: peer, position: 1 } as const;
   const bond = { peer, status: statusOf({ incarnation: THEIRS, ...serving, ...reported }) };
   const all: (typeof bond)[] = [];
-  const context = { env: { clock: { monotonicUs: () => nowMs * 1_000 } }, bonds: { all, get: () => all[0] } };
-  const seniority = new Seniority(context as never, { get: () => undefined, bootstrapPeers: [peer] });
+  const context = {
+    env: { clock: { monotonicUs: () => nowMs * 1_000 } },
+    bonds: { all, get: () => all[0] },
+    defersToThisNode: () => precedence?.senior === OURS,
+  };
+  const seniority = new Seniority(context as never, {
+    get: () => undefined,
+    bootstrapPeers: [peer],
+    hasDeparted: () => false,
+  });
   const raftNode = { incarnation: OURS, role: "voter", isOpen: false, timeMs: 0 } as RaftNode;
   seniority.update(raftNode);
   nowMs = afterMs;

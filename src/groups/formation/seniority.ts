@@ -12,7 +12,11 @@ const YOUNG_MS = 3_600_000;
 /** Ages that differ by less than this are in doubt, because reports arrive late and clocks drift. */
 const MARGIN = { ms: 2_000, share: 0.02 } as const;
 
-type Context = Pick<MemberContext, "env" | "bonds" | "groupId">;
+/** Silence does not show that a member with a disk is gone. It may be in a crash loop, whose back-off in Kubernetes is this long at most. */
+const RETURN_MS = 5 * 60_000;
+
+type Context = Pick<MemberContext, "env" | "bonds" | "groupId" | "defersToThisNode">;
+type Directory = Pick<PeerDirectory, "get" | "bootstrapPeers" | "hasDeparted">;
 
 /**
  * Finds the *senior* of a group that started empty within the last hour: an older incarnation with commands that serves at the bootstrap addresses.
@@ -21,14 +25,14 @@ type Context = Pick<MemberContext, "env" | "bonds" | "groupId">;
 export class Seniority {
   readonly ages: GroupAges;
   readonly #c: Context;
-  readonly #directory: Pick<PeerDirectory, "get" | "bootstrapPeers">;
+  readonly #directory: Directory;
   #raftNode: RaftNode | undefined;
   #senior: IncarnationId | undefined;
-  /** The peers that were members of the senior when they last reported. */
-  readonly #seniorPeers = new Set<PeerId>();
+  /** The peers that were members of the senior when they last reported, and until when each may return after discovery has dropped it. */
+  readonly #seniorPeers = new Map<PeerId, number>();
   #outrankedBy: IncarnationId | undefined;
 
-  constructor(context: Context, directory: Pick<PeerDirectory, "get" | "bootstrapPeers">) {
+  constructor(context: Context, directory: Directory) {
     this.#c = context;
     this.#directory = directory;
     this.ages = new GroupAges(context.env.clock);
@@ -64,9 +68,9 @@ export class Seniority {
     const candidate = this.#senior ?? announced ?? this.#findSenior(raftNode);
     this.#senior = candidate !== undefined && this.#isReachable(candidate) ? candidate : undefined;
     const senior = this.#senior ?? announced;
-    // One of the two groups has its own age wrong, and without either no node would be ready.
-    const isDisputed = ({ status }: Seen): boolean =>
-      status.incarnation === senior && status.precedence?.senior === incarnation;
+    // One of the two has its own age wrong, or this node has the older incarnation of a different group. No node would be ready.
+    const isDisputed = ({ peer, status }: Seen): boolean =>
+      status.incarnation === senior && this.#c.defersToThisNode(peer);
     this.#outrankedBy = senior === undefined || bonds.some(isDisputed) ? undefined : senior;
   }
 
@@ -100,16 +104,19 @@ export class Seniority {
     return ownMs < YOUNG_MS && this.ages.reportedMs(other) > ownMs * (1 + MARGIN.share) + MARGIN.ms;
   }
 
-  /** A closed connection does not show that a member is gone, so it counts until discovery drops it, or it reports a different incarnation. */
+  /** A closed connection does not show that a member is gone, so it counts until it leaves, is silent for long, or reports a different incarnation. */
   #isReachable(senior: IncarnationId): boolean {
-    const { bonds, groupId } = this.#c;
+    const { bonds, groupId, env } = this.#c;
+    const nowMs = env.clock.monotonicUs() / 1_000;
     for (const { peer, status } of bonds.all) {
-      if (status.isEligible && belongsTo(status, senior)) this.#seniorPeers.add(peer);
+      if (status.isEligible && belongsTo(status, senior))
+        this.#seniorPeers.set(peer, status.isVolatile ? 0 : nowMs + RETURN_MS);
       else if (status.incarnation !== undefined) this.#seniorPeers.delete(peer);
     }
-    for (const peer of this.#seniorPeers) {
+    for (const [peer, untilMs] of this.#seniorPeers) {
       const isListed = this.#directory.get(peer)?.groups.includes(groupId) === true;
-      if (!isListed && bonds.get(peer) === undefined) this.#seniorPeers.delete(peer);
+      const mayReturn = nowMs < untilMs && !this.#directory.hasDeparted(peer);
+      if (!isListed && !mayReturn && bonds.get(peer) === undefined) this.#seniorPeers.delete(peer);
     }
     return this.#seniorPeers.size > 0;
   }

@@ -27,3 +27,8 @@ export function neverFormsText(group: string, silent: readonly string[], hasBack
   const text = `this node has not found group \`${group}\`, and may not form it (\`formation\`): ${fix}`;
   return silent.length === 0 ? text : `${text}. ${noAnswerFrom(silent)}`;
 }
+
+export function undecidedText(group: string): string {
+  const cause = `the bootstrap addresses lead to two groups named \`${group}\`, so this member joins neither`;
+  return `${cause}: resolve their split brain (\`rival\`), or remove the other cluster's address from \`bootstrap\``;
+}

@@ -13,7 +13,7 @@ import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
-import { awaitsAnswersText, neverFormsText, noAnswerFrom } from "./forming-texts.ts";
+import { awaitsAnswersText, neverFormsText, noAnswerFrom, undecidedText } from "./forming-texts.ts";
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import {
@@ -40,7 +40,7 @@ const VOTE_QUIET_MS = 60_000;
 export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
-  readonly formation: Pick<GroupFormation, "restore" | "wait">;
+  readonly formation: Pick<GroupFormation, "restore" | "wait" | "isUndecided">;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
@@ -124,6 +124,7 @@ export class Health {
     const voters = isCounted ? this.#awaitedVoters : undefined;
     const { isUnfit } = this.#o.member.status();
     const reason = whyOffline({
+      hasNeverForming: eligible.some(({ status }) => status.neverForms === true),
       group,
       expect,
       voters,
@@ -194,7 +195,7 @@ export class Health {
     if (refusal === undefined) return problems.end("storage-full", "");
     const { isDiskFull, cause } = refusal;
     const text = isDiskFull
-      ? `this node has no disk space left for group \`${group}\`: free some space`
+      ? `this node has no disk space left for group \`${group}\`: free some space, or enlarge the volume`
       : `this node cannot write the data of group \`${group}\` to disk: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
     problems.begin("storage-full", "", text, { fields: { cause } });
   }
@@ -229,6 +230,7 @@ export class Health {
   /** The reason why a free member does not form the group, if that is not a lack of members, a rule or a backup that was refused. */
   get #formingWaitReason(): OfflineReason | undefined {
     const { group, expect, neverForms, formation, bonds, roles } = this.#o;
+    if (formation.isUndecided) return { code: "waiting", text: undecidedText(group) };
     if (expect === undefined || this.#roleProblems.barrier !== undefined) return undefined;
     if (formation.restore.reason?.isRefused === true) return undefined;
     const { silent } = formation.wait;

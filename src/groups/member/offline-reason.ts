@@ -20,6 +20,8 @@ export interface OfflineView {
   readonly members: number;
   /** This member may not vote, so it does not count toward `expect`. Default: false. */
   readonly isUnfit?: boolean;
+  /** A connected member may not form the group. Default: false. */
+  readonly hasNeverForming?: boolean;
   /** The number of other members that can vote, as discovery knows them. */
   readonly known: number;
   /** `bootstrap` has not led to any node yet, and may still do so. Default: false. */
@@ -32,6 +34,7 @@ export interface OfflineReason {
   readonly text: string;
 }
 
+const NEVER_FORMING = ". Members whose `formation` forbids them to form the group do not count";
 const FIX_IN_MEMORY =
   "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover` or call `recover`";
 
@@ -53,7 +56,9 @@ export function whyOffline(view: OfflineView): OfflineReason {
     if (seen >= needed) return { code: "waiting", text: `group ${name} is electing a leader` };
     const lost = `group ${name} has no quorum: ${seen} of ${count} voters reachable, ${needed} needed`;
     const fix =
-      view.isInMemory === true ? FIX_IN_MEMORY : "restart them, or call `recover` if they are permanently lost";
+      view.isInMemory === true
+        ? FIX_IN_MEMORY
+        : "restart them, scaling up if need be, or call `recover` if they are permanently lost";
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
   if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
@@ -70,7 +75,10 @@ export function whyOffline(view: OfflineView): OfflineReason {
       code: "waiting",
       text: `${waits}; \`require.vote\` has not admitted this node, so start members that are allowed to vote`,
     };
-  return { code: "waiting", text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`` };
+  return {
+    code: "waiting",
+    text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`${view.hasNeverForming === true ? NEVER_FORMING : ""}`,
+  };
 }
 
 /** Unresponsive voters may only be partitioned away, so only an operator can decide that their group is gone. */

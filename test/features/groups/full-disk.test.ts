@@ -94,7 +94,7 @@ for (const kind of ["files", "simple"] as const) {
       await soon(nodes, () => !isFull(nodes, name));
       const isLogged = (level: string, text: string): boolean =>
         nodes.log.some((line) => line.node === name && line.level === level && line.message === text);
-      const problem = "this node has no disk space left for group `counter`: free some space";
+      const problem = "this node has no disk space left for group `counter`: free some space, or enlarge the volume";
       ok(isLogged("warn", problem));
       await soon(nodes, () => isLogged("info", `resolved: ${problem}`));
       // The member's log is complete, so it can be part of a majority now.

@@ -64,7 +64,8 @@ scenario(
     await nodes.sleep(60_000);
     for (const name of ["observer", "dan"]) await told(nodes, name, "no-quorum", /have exited, stop all observers/);
     await observer.close();
-    await after.execute({ add: 7 }, { timeoutMs: 30_000 });
+    // The new members give up their stores after 10 s, and then wait 30 s for the silent voters.
+    await after.execute({ add: 7 }, { timeoutMs: 60_000 });
     const again = nodes.network("observer").groups.join("counter", { leadership: "observer", machine: Counter });
     deepEqual(await again.query("value"), { position: 1, result: 7 });
   },

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMap } from "../../../src/collections/index.ts";
-import { counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { Counter, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { over, told } from "../../support/groups/problem-kit.ts";
 import { TwoGroups } from "../../support/groups/two-groups.ts";
 
@@ -173,5 +173,46 @@ scenario("young collections are not ready next to older ones, and both keep thei
   await meetAsRivals(nodes, fleet, names);
   deepEqual(fleet.ready(names), ["ada", "bob"]);
   deepEqual([older.get("tea"), younger.get("tea")], [1, 2]);
+  await fleet.endAsRivals();
+});
+
+scenario(
+  "a new member joins the older group, although the outranked one is at its bootstrap addresses too",
+  async (nodes) => {
+    const fleet = await formTwice(nodes);
+    await fleet.group("dan").execute({ add: 100 });
+    await meetAsRivals(nodes, fleet);
+    await fleet.start(["gus"]);
+    await fleet.untilReady(["gus"], 15_000);
+    equal(await counted(fleet.group("gus"), "strong"), 5);
+    await fleet.endAsRivals();
+  },
+);
+
+scenario("a young group stays unready while the older members on disk are in a crash loop", async (nodes) => {
+  const fleet = await formTwice(nodes);
+  await fleet.group("dan").execute({ add: 100 });
+  await meetAsRivals(nodes, fleet);
+  fleet.kill(OLD);
+  await nodes.sleep(40_000);
+  deepEqual(fleet.ready(NEW), []);
+  await fleet.start(OLD);
+  await fleet.untilReady(OLD);
+  deepEqual(fleet.ready(ALL), OLD);
+  await fleet.endAsRivals();
+});
+
+scenario("both sides stay ready if each has the older incarnation of a different group", async (nodes) => {
+  const fleet = await formTwice(nodes);
+  await fleet.group("dan").execute({ add: 100 });
+  const bootstrap = ALL.map((_, at) => `10.0.0.${at + 1}:7000`);
+  for (const side of [NEW, OLD]) {
+    for (const name of side) await nodes.network(name).update({ bootstrap });
+    const tenants = side.map((name) => nodes.network(name).groups.join("tenant", { expect: 3, machine: Counter }));
+    await tenants[0]?.execute({ add: 1 });
+  }
+  await meetAsRivals(nodes, fleet);
+  await nodes.sleep(10_000);
+  deepEqual(fleet.ready(ALL), ALL);
   await fleet.endAsRivals();
 });
