@@ -5,8 +5,6 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-// @ts-expect-error: a plain script has no types
-import { BUSY_V8_OPTIONS } from "../../../scripts/run.mjs";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import { program } from "../../support/program.ts";
 import { runNodes } from "./nodes/run.ts";
@@ -16,7 +14,7 @@ const SEEDS = [1, 2];
 
 /** Runs the command in its own process. Returns its lines of JSON and its exit code. */
 function sim(args: readonly string[], options: { cwd?: string; env?: Record<string, string> } = {}) {
-  const { stdout, status } = spawnSync(process.execPath, [...BUSY_V8_OPTIONS, ...OPTIONS, MAIN, ...args], {
+  const { stdout, status } = spawnSync(process.execPath, [...OPTIONS, MAIN, ...args], {
     encoding: "utf8",
     cwd: options.cwd,
     env: { ...process.env, ...options.env },
