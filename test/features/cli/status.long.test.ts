@@ -128,7 +128,7 @@ describe("mosaik status", () => {
     const sentence = stdout.replace(/\n {2}/g, " ");
     match(
       sentence,
-      /✗ group `jobs` has no quorum: 1 of 3 voters reachable, 2 needed\. Missing: `bob` at .*, `cyd` at .*; restart them/,
+      /✗ group `jobs` has no quorum: 1 of 3 voters reachable, 2 needed\. Missing: `bob` at .*, `cyd` at .*; they were in-memory.*`mosaik recover`/,
     );
     match(sentence, /The same applies to `orders`/);
   });
