@@ -31,8 +31,8 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 const IDLE_RETRY_MS = { firstMs: 100, maxMs: 30_000 };
 /** An urgent source is dialled again within this time. An answer of this age still counts for a new inquiry. */
 const URGENT_RETRY_MS = { firstMs: 100, maxMs: 1_000 };
-/** A source whose peer has gone is urgent for this long, which covers a restart. */
-const RETURN_MS = 60_000;
+/** A source stays urgent for this long after this node has lost its last bootstrap peer there. */
+const RETURN_MS = 10 * 60_000;
 /** An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may reach a different node. */
 const SELF_RETRY_MS = { firstMs: 1_000, maxMs: 60_000 };
 /** A peer that closes its link within `STEADY_MS` is dialled again after this time. */
@@ -420,7 +420,8 @@ export class BootstrapAddresses {
 
   #onAnswered(bootstrap: BootstrapItem, source: BootstrapSource, peer: PeerId): void {
     const nowMs = this.#init.nowMs();
-    if (source.failures > 0) source.settlesMs = nowMs + settleMsAfter(nowMs - source.failedMs);
+    if (source.failures > 0 && !this.#hasLivePeer(nowMs))
+      source.settlesMs = nowMs + settleMsAfter(nowMs - source.failedMs);
     source.isSelf = false;
     source.hasAnswered = true;
     source.peer = peer;
@@ -461,12 +462,21 @@ export class BootstrapAddresses {
     this.#scheduleDial(source, undecidedMs || this.#retryMs(source.failures, this.#isUrgent(source, cause)));
   }
 
-  /** True while a group waits for this source, and for a while after a peer there has gone, so that it soon knows this node again after a restart. */
+  /** True while a group waits for this source. Also true while no bootstrap peer is left, because new nodes find this one only through them. */
   #isUrgent({ isSilent, absence, hasAnswered, failedMs }: BootstrapSource, cause: unknown): boolean {
     // Hurrying would not change the mind of a node that has rejected this one.
     if (!isSilent && !isRefusedWith(cause, CLOSE.overloaded)) return false;
     if (this.#inquiries.size > 0 && absence === undefined) return true;
-    return hasAnswered && this.#init.nowMs() - failedMs < RETURN_MS;
+    const nowMs = this.#init.nowMs();
+    return hasAnswered && nowMs - failedMs < RETURN_MS && !this.#hasLivePeer(nowMs);
+  }
+
+  /** True if a known peer is at a bootstrap address, and has not just returned from an outage. */
+  #hasLivePeer(nowMs: number): boolean {
+    return this.#sources().some(
+      ({ peer, failures, settlesMs }) =>
+        peer !== undefined && failures === 0 && nowMs >= settlesMs && this.#init.isKnown(peer),
+    );
   }
 
   /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */

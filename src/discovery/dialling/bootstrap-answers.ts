@@ -1,4 +1,5 @@
 // Decides which bootstrap addresses have answered a node that wants to form a group. Silence is no answer.
+import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
@@ -8,12 +9,14 @@ import { isRefusedWith } from "./retry-after-rejection.ts";
 /** Nothing can listen at a loopback address that fails like this, such as `::1` on a host without IPv6. */
 const UNUSABLE = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
 
-/** Nodes redial a peer that was down after at most as long as the outage has lasted, and after at most `maxMs`. */
-const SETTLE_MS = { outageMinMs: 1_000, minMs: 2_000, maxMs: 30_000 };
+/** Nodes that have lost their only bootstrap peer are connected to it again this soon after its return, even if a dial was pending. */
+const SETTLE_MS = LIMITS.handshakeTimeoutMs + 2_000;
+/** Nodes that start together miss each other for less than this. */
+const OUTAGE_MS_MIN = 1_000;
 
 /** How long a peer that was down may not know the other nodes yet. */
 export function settleMsAfter(outageMs: number): number {
-  return outageMs < SETTLE_MS.outageMinMs ? 0 : Math.min(SETTLE_MS.maxMs, Math.max(SETTLE_MS.minMs, outageMs));
+  return outageMs < OUTAGE_MS_MIN ? 0 : SETTLE_MS;
 }
 
 export interface AnswerView {

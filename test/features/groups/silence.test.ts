@@ -200,7 +200,7 @@ for (const silent of [false, true]) {
       await nodes.sleep(15_000);
       nodes.cut(["beacon"], OLD);
       await nodes.start("beacon", { bootstrap: [] });
-      await nodes.sleep(6_000);
+      await nodes.sleep(2_500);
       ok(areJoining(groups));
       nodes.heal();
       for (const group of groups) equal((await group.query("value")).result, 7);
@@ -214,4 +214,15 @@ scenario("the default timeouts of a Keyv store wait for a dead address too", asy
   const store = keyvStore((await nodes.start("a")).collections.join("shop", { expect: 1 }));
   await Promise.all([store.set("a", "1"), store.delete("b")]);
   ok(nodes.nowMs() >= 30_000);
+});
+
+scenario("the restart of one bootstrap node among several delays no new group", async (nodes) => {
+  const options = { bootstrap: [1, 2, 3, 4].map(addressOf) };
+  for (const name of ["beacon", ...OLD]) await nodes.start(name, options);
+  await nodes.sleep(1_000);
+  nodes.kill("beacon");
+  await nodes.sleep(20_000);
+  await nodes.start("beacon", options);
+  await nodes.sleep(500);
+  await nodes.within(1_000, Promise.all(OLD.map((name) => join(nodes.network(name)).when.online())));
 });
