@@ -56,19 +56,19 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
 }
 
 /**
- * True if a closing voter is one of a StatefulSet's first pods, and the group can spare it. A later pod would hold its vote if the fleet stopped before
- * it is back, and the first pods would return without a quorum. It is still replaced once it counts as dead.
- *
- * @param group.staying - the voters that answer, and are neither closing nor leaving
+ * The closing voter that is one of a StatefulSet's first pods, if the group survives another failure without it. A later pod would hold its vote if the
+ * fleet stopped before it is back, and the first pods would return without a quorum. With three voters, the other two are enough.
  */
-export function keepsVoteOnClose(
-  voter: MemberId,
-  { voters, staying, learners }: Record<"voters" | "staying" | "learners", readonly MemberId[]>,
+export function irreplaceableVoter(
+  group: Record<"voters" | "closing" | "learners", readonly MemberId[]> & { readonly maxVoters: number },
   history: Pick<MemberHistory, "isVolatile" | "neverForms">,
-): boolean {
+): MemberId | undefined {
+  const { voters, closing, learners, maxVoters } = group;
   const neverForms = (member: MemberId): boolean => history.neverForms(member);
-  if (history.isVolatile(voter) || neverForms(voter) || staying.length * 2 <= voters.length) return false;
-  return [...voters, ...learners].some(neverForms) && learners.every(neverForms);
+  if (voters.length <= 3 || Math.min(maxVoters, voters.length + learners.length) < LIMITS.votersMax) return undefined;
+  if (!voters.some(neverForms) || !learners.every(neverForms)) return undefined;
+  const [first, second] = closing.filter((voter) => !neverForms(voter) && !history.isVolatile(voter));
+  return second === undefined ? first : undefined;
 }
 
 function mayDisplace(view: SwapView, learner: MemberId, voter: MemberId): boolean {

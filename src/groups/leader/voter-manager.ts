@@ -7,7 +7,7 @@ import type { RemovalAnswer } from "../peers/frame-codecs.ts";
 import { isStaying, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import type { MemberHistory } from "./member-history.ts";
-import { byClaim, keepsVoteOnClose, type VoteClaim } from "./vote-swap-rule.ts";
+import { byClaim, irreplaceableVoter, type VoteClaim } from "./vote-swap-rule.ts";
 import { SWAP_AFTER_TICKS, type SwapperView, VoteSwapper } from "./vote-swapper.ts";
 import {
   addable,
@@ -120,6 +120,8 @@ export class VoterManager {
   readonly #standIns = new Set<MemberId>();
   /** Learners that missed a roll call. They never skip the waiting time, or they would delay those that answer. */
   readonly #silent = new Set<MemberId>();
+  /** The closing voter that keeps its vote. See `irreplaceableVoter`. */
+  #kept: MemberId | undefined;
 
   /** @param removals - how often the waiting time of each peer is doubled. It outlives this term of leadership */
   constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
@@ -266,16 +268,22 @@ export class VoterManager {
   #closesOf(view: GroupView, readers: readonly MemberId[], living: readonly MemberId[]): Closes | undefined {
     const { voters, history, others } = view;
     const all = voters.filter((voter) => history.isClosing(voter) && !this.#leaving.has(voter));
-    if (all.length === 0) return undefined;
     const staying = voters.filter(
       (voter) => living.includes(voter) && !all.includes(voter) && !this.#leaving.has(voter),
     );
-    const closing = all.filter((voter) => !keepsVoteOnClose(voter, { voters, staying, learners: readers }, history));
+    const mayKeep = all.length > 0 && staying.length * 2 > voters.length;
+    this.#kept = mayKeep ? irreplaceableVoter({ ...view, closing: all, learners: readers }, history) : undefined;
+    const closing = all.filter((voter) => voter !== this.#kept);
     if (closing.length === 0) return undefined;
+    // A voter that would keep its vote by itself is due only with the others, because the whole fleet may be stopping.
+    const isFirstPod = (voter: MemberId): boolean =>
+      irreplaceableVoter({ ...view, closing: [voter], learners: readers }, history) === voter;
+    const isDue = (voter: MemberId): boolean =>
+      (isFirstPod(voter) ? closing : [voter]).every((one) => history.isCloseDue(one));
     const heirs = others.filter(({ status }) => isHeir(status)).map(memberOf);
     return {
       closing: new Set(closing),
-      due: new Set(closing.filter((voter) => history.isCloseDue(voter))),
+      due: new Set(closing.filter(isDue)),
       successors: readers.filter((member) => !this.#silent.has(member) || this.#isReadyForPromotion(member)),
       heirs: new Set(heirs.filter((member) => living.includes(member) || !voters.includes(member))),
     };
@@ -314,7 +322,7 @@ export class VoterManager {
     };
     const isVacant = (member: MemberId): boolean =>
       (isAnyUnfit && mayReplace(disks, self, member)) ||
-      [...missing, ...unheardBy(member)].some((voter) => mayReplace(disks, voter, member)) ||
+      [...missing, ...unheardBy(member)].some((voter) => voter !== this.#kept && mayReplace(disks, voter, member)) ||
       hasRoomFor([...spares, member]);
     // A member that lost its vote while it was away may not know that yet.
     const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));

@@ -161,7 +161,7 @@ scenario("a StatefulSet that stops while its first pod is restarting returns wit
   await fleet.close(["a"]);
   await nodes.sleep(5_000);
   await fleet.of("b").execute({ add: 1 });
-  await fleet.close(namesOf(6).slice(1));
+  await fleet.close(namesOf(6).slice(1), 50);
   await fleet.join(THREE);
   await nodes.sleep(5_000);
   equal(fleet.of("a").state, "online");
@@ -175,3 +175,20 @@ scenario("the first pods give up their votes if the group would otherwise lose i
   for (const name of THREE) await fleet.close([name]);
   equal((await fleet.of("f").execute({ add: 1 })).result, 1);
 });
+
+for (const size of [4, 6]) {
+  scenario(
+    `while a first pod of ${size} is drained, a new pod becomes ready and the group survives a crash`,
+    async (nodes) => {
+      const names = namesOf(size + 1);
+      const [first, second] = names as [string, string];
+      const [fleet, never] = [new Fleet(nodes), { expect: 3, formation: "never" } as const];
+      await fleet.start(names.slice(0, 3));
+      await fleet.grow(names.slice(3, -1), never);
+      await fleet.close([first]);
+      await nodes.within(5_000, fleet.start(names.slice(-1), never));
+      fleet.kill(second);
+      equal((await fleet.of(names[2] as string).execute({ add: 1 })).result, 1);
+    },
+  );
+}
