@@ -243,7 +243,8 @@ scenario("only a voter can report that other members' commands failed", async (n
 });
 
 scenario("who asks for entries and does not read them is sent no more", async (nodes) => {
-  const groups = await nodes.online(NAMES);
+  // By default, these entries would be compacted.
+  const groups = await nodes.online(NAMES, { expect: 3, tuning: { snapshotEveryEntries: 1_000 } });
   for (let i = 0; i < 6; i++) await groups[0]?.execute({ note: "x".repeat(900_000) });
   const mallory = await Mallory.bond(nodes, "ada");
   mallory.link.pause();
