@@ -70,7 +70,7 @@ export const METRICS = {
   groupVotersLagging: gauge(
     "group_voters_lagging",
     "group",
-    "Reachable voters that lag and have made no progress for 30 seconds. A leader counts its followers, and a follower itself.",
+    "Reachable voters that lag without progress for 30 s. A follower counts only itself.",
   ),
   groupTerm: gauge(
     "group_term",
