@@ -54,11 +54,12 @@ scenario(
       2_000,
       nodes.until(() => all.every((network) => linksWith(network, old) === 0)),
     );
+    // Either side may have dialed last.
     await told(
       nodes,
       "old",
       "refused",
-      /rejected this node because its `secret` differs: use the same value on both nodes/,
+      /(rejected this node|was rejected) because its `secret` differs: use the same value on both nodes/,
     );
     await meet(nodes, all, 20_000);
     await old.update({ secret: NEW });

@@ -105,6 +105,8 @@ scenario(
     );
     nodes.kill("cyd");
     disk.crash();
+    // The crash may undo the compaction, and the writes below need space too.
+    disk.files.setRoom(64 * MiB);
     nodes.kill("bob");
     equal(await overwrite(await restart(), 1), count + 4);
   },

@@ -193,6 +193,7 @@ describe("an inspection client", () => {
     deepEqual(degraded.groups.find(({ name }) => name === "orders")?.missing, ["cyd"]);
 
     simulation.node("bob").crash();
+    await simulation.sleep(NOTICED_MS);
     const down = await until("down");
     const [stopped] = down.problems.filter(({ groups }) => groups.includes("orders"));
     deepEqual([stopped?.code, stopped?.level], ["no-quorum", "down"]);

@@ -11,9 +11,11 @@ describe("the choice of a server", () => {
       const [slow, fast] = [serveName(ada, 200), serveName(bob, 5)];
       const client = cyd.network.services.connect(Work);
       await client.when.online({ minimumOf: 2 });
+      // The callers share the calls, because a lone caller finds both servers idle and takes the nearer one.
+      let left = 100;
       await Promise.all(
         times(4, async () => {
-          for (let left = 25; left > 0; left--) await client.call(1);
+          while (left-- > 0) await client.call(1);
         }),
       );
       ok(slow.requests.length >= 2 && slow.requests.length <= 8, `${slow.requests.length} of 100`);

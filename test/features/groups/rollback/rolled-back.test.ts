@@ -143,7 +143,8 @@ for (const hasRestarted of [false, true]) {
       await runClone(nodes, original, leader);
       await nodes.sleep(30_000);
       await expectFullVoter(nodes, original, third);
-      ok(quarantines(nodes) <= 1, "the two processes do not keep replacing their stores");
+      // Each may lose the shared store, and the original may lose its next one to the clone's, once in 30 s.
+      ok(quarantines(nodes) <= 3, "the two processes do not keep replacing their stores");
     },
   );
 }
