@@ -182,7 +182,7 @@ scenario("a member that is still reading its log does not count as having answer
       getRange: (...range: Parameters<typeof read>) => nodes.sleep(8_000).then(() => read(...range)),
     });
   };
-  await nodes.join(["a"], { expect: 1 }, { disk, storage: { isDurable: true, open } });
+  await nodes.join(["a"], { expect: 1, formation: "never" }, { disk, storage: { isDurable: true, open } });
   const groups = await nodes.join(NEW);
   for (const group of groups) equal((await group.query("value")).result, 7);
 });

@@ -1,4 +1,4 @@
-import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
+import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
 import { MosaikError, type Receipt } from "../../../src/env/index.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import { hashBytes, type UniqueId } from "../../../src/identity/index.ts";
@@ -155,3 +155,19 @@ scenario(
     deepEqual(await first.query("value", { consistency: "strong" }), { position: 3, result: 1_011 });
   },
 );
+
+scenario("a voter that lost its store, but not its identity, does not count as its former self", async (nodes) => {
+  const diskOf = (name: string): SimDisk => new SimDisk(name, nodes.world.random.fork(name));
+  const disk = diskOf("cyd");
+  const [ada] = (await nodes.join(["ada"], { expect: 3 }, { disk: diskOf("ada") })) as [Counters];
+  await nodes.join(["bob"], { expect: 3 }, { disk: diskOf("bob") });
+  await nodes.join(["cyd"], { expect: 3 }, { disk });
+  await ada.execute({ add: 1 });
+  nodes.kill("cyd");
+  const options = { disk: diskOf("cyd again"), identitySeed: disk.identitySeed };
+  const [cyd] = (await nodes.join(["cyd"], { expect: 3 }, options)) as [Counters];
+  equal((await cyd.query("value")).result, 1);
+  // The new store is a learner, so only one voter of three is left.
+  nodes.kill(ada.isLeader ? "ada" : "bob");
+  await rejects(cyd.execute({ add: 1 }, { timeoutMs: 15_000 }), { code: "group-offline" });
+});

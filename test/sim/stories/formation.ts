@@ -27,7 +27,7 @@ story(
     // The genesis entry is on its way to both other nodes. One of them does not get it, and may form the group again. The stores of the first attempt
     // are then given up.
     sim.cut(rest, missing);
-    await sim.sleep(5_000);
+    await sim.sleep(45_000);
     equal(
       groups.some(({ state }) => state === "online"),
       false,
