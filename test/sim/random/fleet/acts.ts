@@ -136,4 +136,6 @@ async function returnFromZero({ simulation, random, plan, pods }: Stage): Promis
   await pods.start(FIRST);
   await pods.untilReady("a return from zero");
   for (const ordinal of early) await pods.stop(ordinal);
+  // Three of five voters cannot spare a pod, which the next act may stop.
+  await pods.untilOnlyRunningVote();
 }

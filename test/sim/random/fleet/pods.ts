@@ -95,6 +95,15 @@ export class Pods {
     );
   }
 
+  /** Waits until the pods that did not return have lost their votes. @throws RunViolation */
+  async untilOnlyRunningVote(): Promise<void> {
+    const isRunning = (id: string): boolean => this.running.some(({ node }) => node.peerId === id);
+    const haveLostVotes = (): boolean =>
+      this.running.every(({ group }) => group.members.every(({ id, role }) => role !== "voter" || isRunning(id)));
+    if (await comes({ simulation: this.#simulation }, READY_MS, haveLostVotes, 200)) return;
+    throw new RunViolation("fleet-returns", `stopped pods still vote after ${READY_MS} ms`);
+  }
+
   async #startBeacon(): Promise<string> {
     return (await this.#simulation.addNode("beacon", { bootstrap: [] })).address;
   }
