@@ -19,6 +19,8 @@ export interface SyncFiles {
   rename(from: string, to: string): void;
   /** Makes the names durable. */
   sync(): void;
+  /** The free space of the folder's volume, if it is known. Never throws. */
+  freeBytes?(): number | undefined;
 }
 
 /** A folder on a simulated disk, as one process sees it. */

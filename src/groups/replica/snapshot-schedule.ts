@@ -15,6 +15,8 @@ const LOG_SHARE = 0.5;
 const STEP_BYTES = 1024 * 1024;
 /** On a disk that is running short, a snapshot must free at least this share of its size. */
 const SHORT_LOG_SHARE = 0.25;
+/** The log leaves this much to a file, because it cannot be compacted unless the file can be flushed. */
+const FILE_SPARE_BYTES_MIN = 24 * 1024 * 1024;
 /** The delay before a failed snapshot is repeated. It doubles with each further failure. */
 const RETRY_US = { min: 1_000_000, max: 60_000_000 } as const;
 
@@ -78,6 +80,7 @@ export class SnapshotSchedule {
     if (this.#options.isDiskFull()) return "full";
     const { spareBytes } = this.#options.storage;
     if (spareBytes === undefined) return "ample";
+    if (this.#options.file !== undefined) return spareBytes < FILE_SPARE_BYTES_MIN ? "short" : "ample";
     // A state that does not report its size may have grown by all entries since the last snapshot.
     const growthBytes = this.#options.replica.stateBytes > 0 ? 0 : this.#unsavedBytes + this.#savingBytes;
     return spareBytes < 2 * (this.#stateBytes + STEP_BYTES) + growthBytes ? "short" : "ample";

@@ -21,9 +21,7 @@ import {
 } from "./messages.ts";
 import { seedOf, verdictAt, writeMark } from "./own-tables.ts";
 import { attempt, damageIn, type Sqlite, StoredDatabase } from "./stored-database.ts";
-
-/** A restart reads the journal, so it is kept short. */
-const JOURNAL_BYTES_MAX = 16 * 1_024 * 1_024;
+import { VolumeSpace } from "./volume-space.ts";
 
 export interface KeeperOptions extends Sqlite {
   /** The start of this host's commands. */
@@ -40,6 +38,7 @@ export class FileKeeper implements Calls {
   readonly #options: KeeperOptions;
   readonly #stored: StoredDatabase;
   readonly #incoming: IncomingFiles;
+  readonly #space: VolumeSpace;
   /** The least that the file must have, according to the steps so far. Undefined while the member has no state. */
   #due: { readonly history: string; position: number } | undefined;
   /** Only another file helps. */
@@ -54,6 +53,9 @@ export class FileKeeper implements Calls {
     this.#options = options;
     this.#stored = new StoredDatabase(options);
     this.#incoming = new IncomingFiles(options);
+    // Only a checkpoint frees the space of the journal.
+    const ownBytes = (): number => this.#stored.fileBytes + (this.isFrozen ? 0 : this.gauges.journalBytes);
+    this.#space = new VolumeSpace(options.files, ownBytes);
   }
 
   get damage(): string | undefined {
@@ -61,7 +63,7 @@ export class FileKeeper implements Calls {
   }
 
   get gauges(): FileGauges {
-    return this.#stored.gauges;
+    return { ...this.#stored.gauges, spaceBytes: this.#space.bytes };
   }
 
   get isFrozen(): boolean {
@@ -70,7 +72,7 @@ export class FileKeeper implements Calls {
 
   get isCheckpointDue(): boolean {
     if (this.isFrozen || this.#due === undefined || this.damage !== undefined) return false;
-    return this.#wantsCheckpoint || this.gauges.journalBytes > JOURNAL_BYTES_MAX;
+    return this.#wantsCheckpoint || this.#stored.gauges.journalBytes > this.#space.journalBytesMax;
   }
 
   /** True if the call needs a checkpoint, which a freeze forbids. */
@@ -96,6 +98,7 @@ export class FileKeeper implements Calls {
   }
 
   checkFiles(): void {
+    if (this.#space.hasChanged) this.#reportGauges();
     attempt(() => {
       if (!this.#stored.isDeleted) return;
       this.#thaw();
@@ -123,6 +126,7 @@ export class FileKeeper implements Calls {
       stored.mark = mark;
     }
     this.#compareWithLog();
+    this.#space.measure();
   }
 
   setAside(): void {
@@ -155,7 +159,7 @@ export class FileKeeper implements Calls {
     this.#connection();
     this.#stored.checkpoint();
     this.#wantsCheckpoint = false;
-    this.#options.reply({ type: "progress", steps: 0, ...this.gauges });
+    this.#reportGauges();
   }
 
   read(read: SqlRead): SqlOutcome & { position: number } {
@@ -254,6 +258,7 @@ export class FileKeeper implements Calls {
       weight += weightOf(apply);
     }
     if (this.#freeze?.allows(weight, this.gauges.journalBytes) === false) this.#thaw();
+    this.#space.onCommands(weight);
     return done.length;
   }
 
@@ -271,6 +276,11 @@ export class FileKeeper implements Calls {
     this.#stored.replaceWith(name);
     this.#corruption = undefined;
     this.#isBehind = false;
+    this.#reportGauges();
+  }
+
+  #reportGauges(): void {
+    this.#space.measure();
     this.#options.reply({ type: "progress", steps: 0, ...this.gauges });
   }
 

@@ -17,6 +17,15 @@ export function folderFiles(folder: string): SyncFiles {
       if (!areParentsSynced) for (const parent of ["..", "../.."]) syncFolder(`${folder}/${parent}`);
       areParentsSynced = true;
     },
+    freeBytes() {
+      try {
+        const { bavail, blocks, bsize } = fs.statfsSync(folder);
+        // Some user-space file systems report only zeros.
+        return blocks > 0 ? bavail * bsize : undefined;
+      } catch {
+        return undefined;
+      }
+    },
   };
 }
 

@@ -59,6 +59,11 @@ export class StoredDatabase {
     return { position: this.mark.position, bytes, journalBytes: this.#journal?.bytes ?? 0 };
   }
 
+  /** The size of the file without its journal. */
+  get fileBytes(): number {
+    return this.#fileBytes;
+  }
+
   /** True if the file or its journal was deleted while it is open. `checkpoint` restores them. */
   get isDeleted(): boolean {
     if (this.#db === undefined) return false;

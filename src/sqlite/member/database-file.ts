@@ -71,9 +71,9 @@ export class DatabaseFile implements StateFile {
   }
 
   get stats(): DatabaseFileStats {
-    const { bytes, journalBytes, position } = this.#engine.gauges;
+    const { bytes, journalBytes, position, spaceBytes } = this.#engine.gauges;
     const { backlogBytes } = this.#engine;
-    return { bytes, journalBytes, position, backlogBytes, receivedBytes: this.#receivedBytes };
+    return { bytes, journalBytes, position, spaceBytes, backlogBytes, receivedBytes: this.#receivedBytes };
   }
 
   get isOverfull(): boolean {
