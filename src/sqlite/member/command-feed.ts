@@ -31,7 +31,8 @@ export class CommandFeed {
 
   query(): undefined {}
 
-  snapshot(): (Head | Kept)[] {
+  /** The parameter declares that every version can restore the chunks. */
+  snapshot(_version: number): (Head | Kept)[] {
     return [[this.#history, this.#position], ...this.#kept];
   }
 

@@ -17,7 +17,7 @@ import { removeFolder } from "../file/folder-files.ts";
 import { MemoryFiles } from "../file/memory-files.ts";
 import type { Calls, FileGauges, FileStep } from "../file/messages.ts";
 import { DATABASE } from "../file/stored-database.ts";
-import { CALLER_BYTES } from "../sql/command-format.ts";
+import { CALLER_BYTES, LATEST_VERSION } from "../sql/command-format.ts";
 import { CommandFeed, type Head } from "./command-feed.ts";
 import { type ClientEvents, type EngineCall, EngineClient } from "./engine-client.ts";
 import { linkOnEventLoop, linkToThread } from "./engine-link.ts";
@@ -232,7 +232,7 @@ export class DatabaseFile implements StateFile {
   /** @param send - given for the live replica */
   #defineMachine(send?: (step: FileStep) => void): AnyMachine {
     const create = (): CommandFeed => new CommandFeed(this.#events?.incarnation ?? "", send);
-    return defineStateMachine(MACHINE, { codec: CODEC, signature: SQLITE_BUILD, create });
+    return defineStateMachine(MACHINE, { codec: CODEC, version: LATEST_VERSION, signature: SQLITE_BUILD, create });
   }
 
   async #freeze(isFresh: boolean): Promise<FrozenFile & { readonly position: number }> {

@@ -9,6 +9,8 @@ import { SqlRefusal, type Table, type Value } from "./outcome.ts";
 /** A seed is the caller's random id, and then the number of its call. */
 export const CALLER_BYTES = 16;
 export const SEED_BYTES = 20;
+/** Of the state machine, and of the commands that may be sent once the group has agreed on it. */
+export const LATEST_VERSION = 2;
 const VERSION = 1;
 const VALUE_FORM = 2;
 /** 132 bits, in base64. */

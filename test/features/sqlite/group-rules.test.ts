@@ -29,7 +29,12 @@ function withOtherBuild(
       decode: (bytes: Uint8Array) => bytes,
     };
     const create = () => ({ apply: () => undefined, query: () => undefined });
-    const machine = defineStateMachine(runtime.name, { codec, signature: OTHER_BUILD, create });
+    const machine = defineStateMachine(runtime.name, {
+      codec,
+      version: runtime.version,
+      signature: OTHER_BUILD,
+      create,
+    });
     return network.groups.join(name, { machine, expect: 1 }) as never;
   };
   return replacing(DatabaseFile.prototype, "attach", watch, () =>
