@@ -122,6 +122,12 @@ export class StoredDatabase {
     attempt(() => file?.close());
   }
 
+  /** Leaves a file that is complete without its journal. No transaction may be open, and the file must not be frozen. */
+  closeCleanly(): void {
+    this.checkpoint();
+    this.drop();
+  }
+
   noteDamage(): void {
     attempt(() => this.#files.open(DAMAGED).close());
   }
