@@ -14,12 +14,18 @@ export interface BatchEntry {
   readonly mark: Mark;
 }
 
-/** Commits at least the first command. @returns the commands that it committed */
+/**
+ * Commits at least the first command.
+ *
+ * @param onStart - called before each run of a command
+ * @returns the commands that it committed
+ */
 export function runBatch(
   db: SqlConnection,
   mark: Mark,
   applies: readonly Apply[],
   isOwn: (apply: Apply) => boolean,
+  onStart?: (apply: Apply) => void,
 ): BatchEntry[] {
   const commands: SqlCommand[] = [];
   for (const { bytes } of applies) {
@@ -36,6 +42,7 @@ export function runBatch(
     db.own("BEGIN");
     for (const [i, command] of commands.entries()) {
       const apply = applies[i] as Apply;
+      onStart?.(apply);
       const outcome =
         (i === commands.length - 1 ? undoing : undefined) ?? recentFailureOf(db, command) ?? runCommand(db, command);
       if (!db.isInTransaction) {

@@ -46,6 +46,7 @@ export class FileKeeper implements Calls {
   /** The file lacks what is due. An `expect` can also end that. */
   #isBehind = false;
   #wantsCheckpoint = false;
+  #freeBytes = 0;
   #freeze: Freeze | undefined;
   #rehearsal: { readonly db: SqlConnection; readonly current: Rehearsal } | undefined;
 
@@ -63,7 +64,7 @@ export class FileKeeper implements Calls {
   }
 
   get gauges(): FileGauges {
-    return { ...this.#stored.gauges, spaceBytes: this.#space.bytes };
+    return { ...this.#stored.gauges, freeBytes: this.#freeBytes, spaceBytes: this.#space.bytes };
   }
 
   get isFrozen(): boolean {
@@ -126,6 +127,7 @@ export class FileKeeper implements Calls {
       stored.mark = mark;
     }
     this.#compareWithLog();
+    this.#freeBytes = db.freeBytes;
     this.#space.measure();
   }
 
@@ -258,6 +260,7 @@ export class FileKeeper implements Calls {
       weight += weightOf(apply);
     }
     if (this.#freeze?.allows(weight, this.gauges.journalBytes) === false) this.#thaw();
+    this.#freeBytes = db.freeBytes;
     this.#space.onCommands(weight);
     return done.length;
   }
@@ -274,6 +277,7 @@ export class FileKeeper implements Calls {
 
   #replaceWith(name: string): void {
     this.#stored.replaceWith(name);
+    this.#freeBytes = this.#stored.open().freeBytes;
     this.#corruption = undefined;
     this.#isBehind = false;
     this.#reportGauges();

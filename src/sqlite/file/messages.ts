@@ -68,6 +68,8 @@ export interface FileGauges {
   /** The size of the database, including pages that are only in the journal. */
   readonly bytes: number;
   readonly journalBytes: number;
+  /** The part of `bytes` that deletes have freed, and that writes use first. */
+  readonly freeBytes?: number | undefined;
   /** See `VolumeSpace.bytes`. */
   readonly spaceBytes?: number | undefined;
 }

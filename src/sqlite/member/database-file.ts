@@ -43,6 +43,8 @@ export class DatabaseFile implements StateFile {
   readonly machine: AnyMachine;
   /** The start of this member's commands, by which the engine recognizes those whose outcome is needed. */
   readonly caller: Uint8Array;
+  /** Called after `stats` may have changed. */
+  onGauges: () => void = () => {};
   readonly #env: Env;
   readonly #engine: EngineClient;
   /** Defined while the member has a state. */
@@ -60,7 +62,10 @@ export class DatabaseFile implements StateFile {
     this.#engine = new EngineClient(env, {
       onOutcome,
       onDigest: (position, digest) => this.#events?.onDigest(position, digest),
-      onReplies: () => this.#reportChange(),
+      onReplies: () => {
+        this.#reportChange();
+        this.onGauges();
+      },
     });
     const copies = this.#defineMachine();
     this.machine = attachRuntime({ ...copies }, { ...runtimeOf(copies), file: this, neverThrows: true });
@@ -71,9 +76,9 @@ export class DatabaseFile implements StateFile {
   }
 
   get stats(): DatabaseFileStats {
-    const { bytes, journalBytes, position, spaceBytes } = this.#engine.gauges;
+    const { bytes, journalBytes, position, freeBytes, spaceBytes } = this.#engine.gauges;
     const { backlogBytes } = this.#engine;
-    return { bytes, journalBytes, position, spaceBytes, backlogBytes, receivedBytes: this.#receivedBytes };
+    return { bytes, journalBytes, position, freeBytes, spaceBytes, backlogBytes, receivedBytes: this.#receivedBytes };
   }
 
   get isOverfull(): boolean {

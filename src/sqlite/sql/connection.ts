@@ -109,6 +109,11 @@ export class SqlConnection {
     return this.#isSchemaUncommitted;
   }
 
+  /** The size of the pages that are in the file, but unused. */
+  get freeBytes(): number {
+    return PAGE_BYTES * Number(this.own("PRAGMA freelist_count")[0]?.[0]);
+  }
+
   /** The digest of the rows that were written since `begin`. */
   get written(): number {
     return this.#rows.value;
