@@ -13,9 +13,15 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Plugin } from "esbuild";
 
 export const ROOT = join(import.meta.dirname, "..", "..", "..");
 const TABLE = "docs/internals/compatibility.md";
+const SQLITE_ENTRY = `
+  export * from "./src/sqlite/index.ts";
+  export { sqliteModule } from "./src/sqlite/member/load-sqlite.ts";
+`;
 const CACHE = join(ROOT, "node_modules", ".cache", "mosaik-releases");
 
 /** The version was never released, or this clone does not have its commit. */
@@ -68,8 +74,8 @@ export async function withSource<T>(version: string, use: (folder: string) => Pr
 }
 
 /**
- * Returns a folder with `dist/index.js` of a release, and builds it on first use. It bundles with esbuild, because the release's own build script
- * would have to download the tools of its time.
+ * Returns a folder with `dist/index.js` of a release, and from 0.5.0 on with `dist/sqlite.js`, and builds it on first use. It bundles with esbuild,
+ * because the release's own build script would have to download the tools of its time.
  *
  * @param entry - the source of the main file, for a test that needs internal modules
  * @throws MissingRelease
@@ -88,8 +94,12 @@ export async function buildOf(version: string, entry = 'export * from "./src/ind
     try {
       writeFileSync(join(partial, "package.json"), JSON.stringify({ type: "module" }));
       writeFileSync(join(source, "index.ts"), entry);
+      const hasSqlite = existsSync(join(source, "src", "sqlite"));
+      if (hasSqlite) writeFileSync(join(source, "sqlite.ts"), SQLITE_ENTRY);
       await build({
-        ...{ absWorkingDir: source, entryPoints: ["index.ts"], outdir: join(partial, "dist") },
+        entryPoints: hasSqlite ? ["index.ts", "sqlite.ts"] : ["index.ts"],
+        plugins: hasSqlite ? [await sqliteEmbedderOf(source)] : [],
+        ...{ absWorkingDir: source, outdir: join(partial, "dist") },
         ...{ bundle: true, splitting: true, format: "esm", platform: "node", target: "node20" },
       });
       if (!existsSync(cached)) renameSync(partial, cached);
@@ -98,4 +108,17 @@ export async function buildOf(version: string, entry = 'export * from "./src/ind
       rmSync(partial, { recursive: true, force: true });
     }
   });
+}
+
+/** Embeds SQLite and the release's own thread program, as its package does, because its source is deleted after the build. */
+async function sqliteEmbedderOf(source: string): Promise<Plugin> {
+  const { embedSqlite } = await import(pathToFileURL(join(source, "scripts", "build-sqlite.mjs")).href);
+  return {
+    name: "sqlite",
+    setup: (build) =>
+      build.onLoad({ filter: /embedded\.ts$/ }, async ({ path }) => {
+        const contents: string | null = await embedSqlite(path);
+        return contents === null ? undefined : { contents };
+      }),
+  };
 }

@@ -1,10 +1,10 @@
 // The rules of silence.test.ts next to 0.4.0 members, which do not wait. It needs the git history.
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { latestRelease } from "../../compat/builds/builds.ts";
+import { releaseOf } from "../../compat/builds/builds.ts";
 import { expectErrors, scenario } from "../../support/groups/nodes.ts";
 import { join, oldGroup, startCutOff } from "./silence-kit.ts";
 
-const { createNode: create } = await latestRelease();
+const { createNode: create } = await releaseOf("0.4.0");
 
 scenario("a member that still waits for answers does not complete a group that 0.4.0 members form", async (nodes) => {
   await oldGroup(nodes);

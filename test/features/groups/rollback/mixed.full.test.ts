@@ -1,11 +1,11 @@
-// Rolled-back and cloned stores next to the real code of the latest release. It needs the git history.
+// Rolled-back and cloned stores next to the real code of 0.4.0, which does not detect them. It needs the git history.
 import { equal, notEqual } from "node:assert/strict";
-import { latestRelease } from "../../../compat/builds/builds.ts";
+import { releaseOf } from "../../../compat/builds/builds.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
 import { told } from "../../../support/groups/problem-kit.ts";
 import { addFive, expectFullVoter, expectStores, PATIENT, Pod, runClone, startPods } from "./kit.ts";
 
-const OLD = { create: (await latestRelease()).createNode };
+const OLD = { create: (await releaseOf("0.4.0")).createNode };
 
 async function restart(pod: Pod, options: Pod["options"]): Promise<void> {
   pod.kill();
