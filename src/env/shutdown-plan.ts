@@ -51,6 +51,8 @@ export const SHUTDOWN = {
     leave: { usualMs: 1_500, neededMs: 3_500 },
     /** A member waits for its disk to finish the work in flight, and then to close the store. */
     diskMs: 6_000,
+    /** Within the first of these waits, a database finishes its writes and moves its journal into its file. */
+    fileMs: 3_000,
   },
   /** The node announces its departure, and closes its connections. Those that are still open at the end are destroyed. */
   disconnect: {

@@ -190,6 +190,14 @@ export class FileKeeper implements Calls {
     else this.checkpoint();
   }
 
+  finish(): void {
+    this.#thaw();
+    this.#connection();
+    // Nothing may open the file again.
+    this.#due = undefined;
+    this.#stored.closeCleanly();
+  }
+
   freeze(id: number): { bytes: number; position: number } {
     this.flush();
     this.#freeze ??= new Freeze(this.#options.files, this.gauges, this.#options.frozenBytesMax);

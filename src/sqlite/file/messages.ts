@@ -39,6 +39,8 @@ export interface Calls {
   verdict(position: number): CommandVerdict;
   position(): number;
   flush(): void;
+  /** Leaves a file that is complete without its journal. No request may follow. */
+  finish(): void;
   /** @param isFresh - the file must have all commands so far, so it cannot share an older freeze */
   freeze(id: number, isFresh: boolean): { bytes: number; position: number };
   readFrozen(id: number, from: number, length: number): Uint8Array;

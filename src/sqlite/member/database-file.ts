@@ -221,9 +221,9 @@ export class DatabaseFile implements StateFile {
     this.#engine.step({ type: "set-aside" });
   }
 
-  /** Stops the engine wherever it is. The log has all that the file lacks. */
-  close(): Promise<void> {
-    return this.#engine.close();
+  /** After `wait`, it stops the engine wherever it is. The log has all that the file lacks. */
+  close(wait?: Parameters<StateFile["close"]>[0]): Promise<void> {
+    return this.#engine.close(wait);
   }
 
   async remove(): Promise<void> {

@@ -59,6 +59,7 @@ export class EngineClient {
   start(connect: (events: LinkEvents) => EngineLink): void {
     if (this.#isClosed) return;
     const onEnd = (cause: unknown): void => {
+      if (this.#isClosed) return this.#rejectCalls(closed());
       this.#onEnd(cause);
       this.#restart = this.#env.after(this.#restartMs, () => this.start(connect));
       this.#restartMs = Math.min(RESTART_MS.max, 2 * this.#restartMs);
@@ -101,10 +102,16 @@ export class EngineClient {
     if (this.#calls.delete(id)) this.#enqueue({ type: "abandon", id });
   }
 
-  async close(): Promise<void> {
+  /** @param wait - bounds the wait for the engine to finish its steps and close the file. Without it, the engine stops wherever it is */
+  async close(wait?: (finishing: Promise<unknown>) => Promise<unknown>): Promise<void> {
+    for (const id of this.#calls.keys()) this.#enqueue({ type: "abandon", id });
+    this.#rejectCalls(closed());
+    const mayFinish = wait !== undefined && this.#link !== undefined && this.health.trouble === undefined;
+    const finishing = mayFinish ? this.call("finish", []).catch(() => undefined) : undefined;
+    if (mayFinish) this.#post();
     this.#isClosed = true;
     this.#restart?.cancel();
-    this.#rejectCalls(closed());
+    if (finishing !== undefined) await wait?.(finishing);
     this.#steps.length = 0;
     await this.#link?.close();
     this.#link = undefined;
@@ -121,6 +128,7 @@ export class EngineClient {
   #onReplies(replies: readonly EngineReply[]): void {
     let commands = 0;
     for (const reply of replies) {
+      if (this.#isClosed && !("id" in reply)) continue;
       if (reply.type === "outcome") this.#events.onOutcome(reply.call, reply.position, reply.outcome);
       else if (reply.type === "digest") this.#events.onDigest(reply.position, reply.digest);
       else if (reply.type === "health") this.health = reply;
@@ -133,7 +141,7 @@ export class EngineClient {
       }
     }
     this.backlog.onDone(commands);
-    this.#events.onReplies();
+    if (!this.#isClosed) this.#events.onReplies();
   }
 
   /** @returns how many of the steps were commands */
