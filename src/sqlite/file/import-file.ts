@@ -1,7 +1,5 @@
 /** Turns any SQLite file into a member's file: pages of 4 KiB with checksums, and mosaik's own tables. */
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
-import { configure } from "../sql/configure.ts";
-import { REFERRING_TO_OWN, RESERVED } from "../sql/guard.ts";
 import {
   Damage,
   HEADER,
@@ -15,62 +13,71 @@ import {
   TRAILER_BYTES,
   verifiedSize,
 } from "../sql/pages.ts";
-import { Sandbox } from "../sql/sandbox.ts";
+import { checkIntegrity, rebuildComputedIndexes } from "./import-indexes.ts";
+import { checkUsable, fixQuotes, withUsers } from "./import-schema.ts";
 import { IS_FOREIGN, MARK_FOREIGN, startOf } from "./own-tables.ts";
+import {
+  FailedStatement,
+  type PlainConnection,
+  succeeds,
+  UnusableFile,
+  withPlainConnection,
+} from "./plain-connection.ts";
 import type { Sqlite } from "./stored-database.ts";
 
-const CODES = { ok: 0, noMemory: 7, row: 100, done: 101 } as const;
-/** Read and write, create, and accept URIs. */
-const OPEN_FLAGS = 0x2 | 0x4 | 0x40;
+export { UnusableFile };
+
 const UTF_8 = 1;
-/** Older files may have strings in double quotes. SQLite always loads those, but `VACUUM` needs this option to copy them. */
-const DOUBLE_QUOTED_STRINGS_IN_SCHEMA = 1014;
 const CHUNK_BYTES = 256 * PAGE_BYTES;
 /** The limit of a transfer to another member. */
 const FILE_BYTES_MAX = 15 * 2 ** 30;
 
-/** The fault is the imported file's, not the disk's. The message continues "the file ...". */
-export class UnusableFile extends Error {}
-
 /** Changes `source`. @throws UnusableFile */
 export function convertFile(sqlite: Sqlite, source: string, target: string, history: string): void {
   const isBackup = withFile(sqlite.files, source, prepareSource);
-  withConnection(sqlite, source, (run) => {
-    const finding = run("PRAGMA integrity_check(1)");
-    if (finding !== "ok") throw new UnusableFile(`is corrupt: ${finding.replaceAll("\n", " ")}`);
-    run(`PRAGMA page_size=${PAGE_BYTES}`);
-    run("PRAGMA auto_vacuum=NONE");
-    // Unlike a plain `VACUUM`, this keeps all rowids.
-    run(`VACUUM INTO 'file:${target}?reserve=${TRAILER_BYTES}'`);
+  if (isBackup) copyBackup(sqlite, source, target);
+  else copyForeign(sqlite, source, target);
+  withPlainConnection(sqlite, target, (db) => {
+    const isForeign = db.run(IS_FOREIGN)[0] === "1";
+    for (const sql of startOf(history)) db.run(sql);
+    if (isForeign) db.run(MARK_FOREIGN);
   });
-  withConnection(sqlite, target, (run) => {
-    const isForeign = run(IS_FOREIGN) === "1";
-    for (const sql of startOf(history)) run(sql);
-    if (isForeign) run(MARK_FOREIGN);
-  });
-  // A database has already run on a backup, so nothing may prevent restoring it.
-  if (!isBackup) withConnection(sqlite, target, checkUsable, { hasLimits: true });
   withFile(sqlite.files, target, addChecksums);
+  if (!isBackup) checkUsable(sqlite, target);
 }
 
-/** Finds what SQLite accepts, but would make later statements or all migrations fail. */
-function checkUsable(run: Run): void {
-  const virtual = run("SELECT json_group_array(name) FROM sqlite_schema WHERE type = 'table' AND rootpage = 0");
-  for (const name of JSON.parse(virtual) as string[])
-    run(
-      `SELECT * FROM "${name.replaceAll('"', '""')}" LIMIT 0`,
-      `has the virtual table ${name}, which must be dropped or rebuilt with FTS5 or R-tree`,
-    );
-  const referring = run(REFERRING_TO_OWN);
-  if (referring !== "") throw new UnusableFile(`has a foreign key from ${referring} to a table of mosaik: ${RESERVED}`);
-  const orphans = run(
-    `SELECT "table" || ' that refer to missing rows of ' || parent FROM pragma_foreign_key_check LIMIT 1`,
-    "has an invalid foreign key",
-  );
-  if (orphans !== "")
-    throw new UnusableFile(
-      `has rows in ${orphans}: list them with \`PRAGMA foreign_key_check\`, and fix or delete them`,
-    );
+/** A database has already run on a backup, so only corruption may prevent restoring it. If SQLite cannot compact it, it stays as it is. */
+function copyBackup(sqlite: Sqlite, source: string, target: string): void {
+  withPlainConnection(sqlite, source, (db) => succeeds(() => checkIntegrity(db, true)));
+  const isCompacted = succeeds(() => {
+    withPlainConnection(sqlite, source, (db) => compactInto(db, target));
+    withPlainConnection(sqlite, target, rebuildComputedIndexes);
+  });
+  if (isCompacted) return;
+  sqlite.files.remove(target);
+  sqlite.files.rename(source, target);
+}
+
+function copyForeign(sqlite: Sqlite, source: string, target: string): void {
+  withPlainConnection(sqlite, source, (db) => {
+    try {
+      checkIntegrity(db, false);
+      compactInto(db, target);
+    } catch (cause) {
+      throw cause instanceof FailedStatement ? withUsers(db, cause) : cause;
+    }
+  });
+  withPlainConnection(sqlite, target, (db) => {
+    rebuildComputedIndexes(db);
+    fixQuotes(db);
+  });
+}
+
+function compactInto(db: PlainConnection, target: string): void {
+  db.run(`PRAGMA page_size=${PAGE_BYTES}`);
+  db.run("PRAGMA auto_vacuum=NONE");
+  // Unlike a plain `VACUUM`, this keeps all rowids.
+  db.run(`VACUUM INTO 'file:${target}?reserve=${TRAILER_BYTES}'`);
 }
 
 /** @returns whether it is an unchanged backup */
@@ -121,43 +128,5 @@ function withFile<T>(files: SyncFiles, name: string, use: (file: SyncFile) => T)
     return use(file);
   } finally {
     file.close();
-  }
-}
-
-/** @param fault - what a failure means for the file. @returns the first value of the result */
-type Run = (sql: string, fault?: string) => string;
-
-/** A plain connection, without a member's checksums and guards. With `hasLimits`, it has a member's limits and modules. */
-function withConnection(sqlite: Sqlite, name: string, use: (run: Run) => void, { hasLimits = false } = {}): void {
-  const box = new Sandbox(sqlite.module, sqlite.files);
-  const { c } = box;
-  box.random = sqlite.random;
-  try {
-    const out = c.malloc(4);
-    const opening = c.sqlite3_open_v2(box.put(name), out, OPEN_FLAGS, 0);
-    const db = box.word(out);
-    const check = (code: number, fault = hasLimits ? "exceeds a limit of mosaik" : "cannot be read"): void => {
-      if (box.failure !== undefined) throw box.failure;
-      if (code === CODES.noMemory) throw new RangeError("SQLite is out of memory");
-      if (code !== CODES.ok && code !== CODES.row && code !== CODES.done)
-        throw new UnusableFile(
-          `${fault}: ${box.text(c.sqlite3_errmsg(db)).replace(hasLimits ? "malformed database " : "", "")}`,
-        );
-    };
-    const run: Run = (sql, fault) => {
-      check(c.sqlite3_prepare_v3(db, box.put(sql), -1, 0, out, 0), fault);
-      const statement = box.word(out);
-      check(c.sqlite3_step(statement), fault);
-      const value = box.text(c.sqlite3_value_text(c.sqlite3_column_value(statement, 0)));
-      check(c.sqlite3_finalize(statement));
-      return value;
-    };
-    check(opening);
-    if (hasLimits) configure(box, db, sqlite.random);
-    else c.sqlite3__wasm_db_config_ip(db, DOUBLE_QUOTED_STRINGS_IN_SCHEMA, 1, 0);
-    for (const setting of ["journal_mode=OFF", "synchronous=OFF", "temp_store=FILE"]) run(`PRAGMA ${setting}`);
-    use(run);
-  } finally {
-    box.drop();
   }
 }
