@@ -11,6 +11,7 @@ const FOLDERS: Readonly<Record<string, string>> = {
   "0.2.0": "test/released/0.2.0/programs",
   "0.3.0": "test/released/0.3.0/programs",
   "0.4.0": "test/released/0.4.0/programs",
+  "0.5.0": "test/released/0.5.0/programs",
   types: "test/compat/types/programs",
 };
 /** The output of the programs that run without a second process. */
@@ -33,6 +34,9 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   "0.4.0/client": /^9 left, sent to ada\n$/,
   "0.4.0/retries": /^E_BUSY false,true, 1 key\nhourly, then 0\n$/,
   "0.4.0/rename": /^21\n42\n$/,
+  "0.5.0/database": /^check, 1 left, 1 order, restored tea\n$/,
+  "0.5.0/topics": /^hello in room:7, 0 missed\n$/,
+  "0.5.0/cache": /^1200 1200, 1 computed\n2025\/1 2025\/2, 1 left, rank 1\n$/,
 };
 
 export const RELEASED: Trial = {

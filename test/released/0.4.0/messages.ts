@@ -88,7 +88,7 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
 };
 
 /** An operation is recorded as its code, followed by its fields. */
-function operationSample(operation: Operation): Sample {
+export function operationSample(operation: Operation): Sample {
   const write = (): Uint8Array => {
     const writer = new ByteWriter().u8(operation.code);
     OPERATION_TYPES.of(operation).write(writer, operation);

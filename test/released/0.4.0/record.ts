@@ -5,11 +5,11 @@ import { defineCell } from "../../../src/index.ts";
 import { account, deposit } from "../../features/groups/account.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
+import { pinnedExchanges } from "../exchanges.ts";
 import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
 import { fillDepot, parcelsOf, secret } from "./depot.ts";
-import { pinnedExchanges } from "./exchanges.ts";
 import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 

@@ -1,0 +1,3 @@
+import { testExchanges } from "../exchanges.ts";
+
+testExchanges("0.5.0");
