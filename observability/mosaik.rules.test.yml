@@ -200,6 +200,41 @@ tests:
               summary: "The clocks of b and a peer differ by 40s"
               description: "Nodes reject each other if their clocks differ by more than 50 seconds. Synchronize both clocks with NTP."
 
+  - name: one database nears maxBytes until rows are deleted, and another the end of one volume
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_database_bytes{network="shop",group="stock",instance="a"}', values: "700x9 850x30" }
+      - { series: 'mosaik_database_used_bytes{network="shop",group="stock",instance="a"}', values: "700x9 850x9 300x20" }
+      - { series: 'mosaik_database_used_bytes{network="shop",group="stock",instance="b"}', values: "700x9 850x9 300x20" }
+      - { series: 'mosaik_database_max_bytes{network="shop",group="stock",instance="a"}', values: "1000x40" }
+      - { series: 'mosaik_database_max_bytes{network="shop",group="stock",instance="b"}', values: "1000x40" }
+      - { series: 'mosaik_database_space_bytes{network="shop",group="stock",instance="a"}', values: "5000x40" }
+      # Other files take space from b for ten minutes.
+      - { series: 'mosaik_database_used_bytes{network="shop",group="ledger",instance="a"}', values: "900x40" }
+      - { series: 'mosaik_database_used_bytes{network="shop",group="ledger",instance="b"}', values: "900x40" }
+      - { series: 'mosaik_database_max_bytes{network="shop",group="ledger",instance="b"}', values: "8000x40" }
+      - { series: 'mosaik_database_space_bytes{network="shop",group="ledger",instance="a"}', values: "5000x40" }
+      - { series: 'mosaik_database_space_bytes{network="shop",group="ledger",instance="b"}', values: "5000x9 1000x9 5000x20" }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: MosaikDatabaseFull, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: MosaikDatabaseFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: stock, severity: warning }
+            exp_annotations:
+              summary: "Database stock uses 85% of its size limit"
+              description: "At 100%, writes that add data fail. Delete rows, or raise `maxBytes` on all members if their volumes have space."
+      - { eval_time: 21m, alertname: MosaikDatabaseFull, exp_alerts: [] }
+      - { eval_time: 14m, alertname: MosaikDatabaseVolumeFull, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: MosaikDatabaseVolumeFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: ledger, instance: b, severity: warning }
+            exp_annotations:
+              summary: "Database ledger uses 90% of its disk space on b"
+              description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove other files from it, or delete rows."
+      - { eval_time: 21m, alertname: MosaikDatabaseVolumeFull, exp_alerts: [] }
+
   - name: a ticket of an hour is not renewed for a while, and a short one always is
     interval: 1m
     input_series:

@@ -85,6 +85,20 @@ groups:
         annotations:
           summary: "The collections of {{ $labels.group }} use {{ $value | humanizePercentage }} of their memory limit"
           description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all voters."
+      - alert: MosaikDatabaseFull
+        expr: max by (cluster, namespace, job, network, group) (mosaik_database_used_bytes / mosaik_database_max_bytes) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Database {{ $labels.group }} uses {{ $value | humanizePercentage }} of its size limit"
+          description: "At 100%, writes that add data fail. Delete rows, or raise `maxBytes` on all members if their volumes have space."
+      - alert: MosaikDatabaseVolumeFull
+        expr: max by (cluster, namespace, job, network, group, instance) (mosaik_database_used_bytes / mosaik_database_space_bytes) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Database {{ $labels.group }} uses {{ $value | humanizePercentage }} of its disk space on {{ $labels.instance }}"
+          description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove other files from it, or delete rows."
       - alert: MosaikBacklogFull
         expr: |
           max by (cluster, namespace, job, network, group) (mosaik_group_collections_bytes / mosaik_group_collections_max_bytes) > 0.7

@@ -5,6 +5,7 @@
  * `text()` calls these functions and returns all values in the Prometheus text format. Nothing runs between scrapes.
  * Each network in a process has a separate registry.
  */
+export { DATABASE_SIZES, type DatabaseSizes } from "./database-sizes.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
 export { RELEASED_METRICS } from "./legacy-names.ts";
 export { METRICS } from "./names.ts";

@@ -123,6 +123,21 @@ export const METRICS = {
   ),
 
   databaseBytes: gauge("database_bytes", "group", "Size of this member's copy of a SQLite database."),
+  databaseUsed: gauge(
+    "database_used_bytes",
+    "group",
+    "Size of the database without the pages that deletes have freed.",
+  ),
+  databaseMax: gauge(
+    "database_max_bytes",
+    "group",
+    "The smallest `maxBytes` of this member's handles of the database.",
+  ),
+  databaseSpace: gauge(
+    "database_space_bytes",
+    "group",
+    "The size that this member's volume allows for the database, after a reserve.",
+  ),
   databaseBacklog: gauge(
     "database_backlog_bytes",
     "group",

@@ -6,6 +6,8 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import { INSPECTION_PROTOCOL } from "../inspection/index.ts";
 import { peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import {
+  DATABASE_SIZES,
+  type DatabaseSizes,
   type Labels,
   METRICS,
   type Metric,
@@ -104,7 +106,7 @@ export class NetworkMetrics {
     );
     const removals = [
       failed,
-      ...(member.file === undefined ? [] : this.#addDatabaseMetrics(name, member.file)),
+      ...(member.file === undefined ? [] : this.#addDatabaseMetrics(name, member, member.file)),
       ...addAll(this.#registry, labels, [
         [METRICS.groupOnline, () => Number(member.isOnline)],
         [METRICS.groupLeader, () => Number(member.isLeader)],
@@ -146,7 +148,8 @@ export class NetworkMetrics {
     };
   }
 
-  #addDatabaseMetrics(group: string, file: StateFile): readonly (() => void)[] {
+  #addDatabaseMetrics(group: string, member: object, file: StateFile): readonly (() => void)[] {
+    const sizes = (): DatabaseSizes | undefined => Reflect.get(member, DATABASE_SIZES);
     // It starts at 0, because `rate` misses the first value of a new series.
     const rejections = new Map([["conflict", 0]]);
     this.#rejections.set(group, rejections);
@@ -156,6 +159,9 @@ export class NetworkMetrics {
       this.#registry.registerEach(METRICS.databaseRejected, byReason, { group }),
       ...addAll(this.#registry, { group }, [
         [METRICS.databaseBytes, () => file.bytes],
+        [METRICS.databaseUsed, () => sizes()?.usedBytes],
+        [METRICS.databaseMax, () => sizes()?.maxBytes],
+        [METRICS.databaseSpace, () => sizes()?.spaceBytes],
         [METRICS.databaseBacklog, () => file.stats.backlogBytes],
       ]),
     ];

@@ -1,8 +1,12 @@
 /** Joins the group of a database. The handles of one member share its file and its transactions. */
 import type { Group, GroupRegistry, JoinedMember } from "../../groups/index.ts";
+import { DATABASE_SIZES } from "../../metrics/index.ts";
 import { internalsOf, type Network } from "../../network/index.ts";
+import type { DatabaseFile } from "../member/database-file.ts";
 import type { DatabaseOptions } from "../types.ts";
+import { settingsOf } from "./arguments.ts";
 import { FileClient } from "./file-client.ts";
+import { SizeWatch } from "./size-watch.ts";
 import { Transactions } from "./transaction-retries.ts";
 
 /** A global symbol, because a reloaded module may open the database again. */
@@ -31,5 +35,14 @@ export function joinDatabase(network: Network, name: string, options: DatabaseOp
     Object.defineProperty(member, SHARED, { value });
     void member.shutdown.closed.then(() => value.transactions.close());
   }
+  void group.closed.then(sizeWatchOf(name, member).addHandle(settingsOf(options).maxBytes));
   return { group, member, ...(Reflect.get(member, SHARED) as Shared) };
+}
+
+function sizeWatchOf(name: string, member: JoinedMember["member"]): SizeWatch {
+  if (!Reflect.has(member, DATABASE_SIZES)) {
+    const value = new SizeWatch({ name, file: member.file as DatabaseFile, problems: member.problems });
+    Object.defineProperty(member, DATABASE_SIZES, { value });
+  }
+  return Reflect.get(member, DATABASE_SIZES);
 }
