@@ -6,6 +6,7 @@
 //
 // By default this forms a single-node group. For three nodes, give each MOSAIK_EXPECT=3, the same MOSAIK_SECRET, and a different PORT and
 // MOSAIK_DATA_DIR. Start the first with MOSAIK_LISTEN=127.0.0.1:7100, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7100.
+// examples/kubernetes/stock.yaml deploys it.
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -18,7 +19,12 @@ import { drizzleOf, openDatabase } from "mosaik/sqlite";
 import { migrations, orders, stock } from "./schema.ts";
 
 const network = await Network.fromEnv("shop");
-const db = openDatabase(network, "stock", { expect: Number(process.env["MOSAIK_EXPECT"] ?? 1), migrations });
+const db = openDatabase(network, "stock", {
+  expect: Number(process.env["MOSAIK_EXPECT"] ?? 1),
+  // It depends on the volume, so the manifest sets both.
+  maxBytes: Number(process.env["DATABASE_MAX_MIB"] ?? 1_024) * 2 ** 20,
+  migrations,
+});
 const orm = drizzleOf(drizzle, db, { schema: { orders, stock } });
 
 /** Returns undefined if the item is sold out. The callback runs again after a conflict, so it only uses the database. */

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { DEFAULT_EXPECT } from "../../../src/cli/run-member.ts";
 import { post, TOKEN } from "../../features/cli/serve-kit.ts";
 import { ask, Cluster, check, type Member, POD_NAME, untilReady, untilVoters } from "./members.ts";
+import { runStock } from "./stock-scenario.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -90,6 +91,7 @@ function readUnit(path: string): ReadonlyMap<string, readonly string[]> {
 const CONTAINER = "spec.template.spec.containers.0";
 const orders = readObjects("examples/kubernetes/orders.yaml");
 const checkout = readObjects("examples/kubernetes/checkout.yaml");
+const stock = readObjects("examples/kubernetes/stock.yaml");
 const autoscaler = checkout.get("HorizontalPodAutoscaler checkout");
 const visits = readObjects("examples/kubernetes/visits.yaml");
 const compose = at(parseYaml(read("examples/compose/compose.yaml")), "services.visits");
@@ -111,6 +113,7 @@ describe("the manifests fit together", () => {
   for (const [name, objects, pods] of [
     ["orders", orders, orders.get("StatefulSet orders")],
     ["checkout", checkout, checkout.get("StatefulSet checkout")],
+    ["stock", stock, stock.get("StatefulSet stock")],
     ["visits", visits, visits.get("Deployment visits")],
     ["shop", shop, shop.get("StatefulSet shop")],
   ] as const) {
@@ -145,7 +148,8 @@ describe("the manifests fit together", () => {
       equal(env["MOSAIK_BOOTSTRAP"], `${name}:7000`);
       equal(env["MOSAIK_LISTEN"], "[::]:7000");
       for (const service of [peers, clients]) equal(at(service, "spec.ipFamilyPolicy"), "PreferDualStack");
-      const [expect, group] = objects === shop ? [`${DEFAULT_EXPECT}`, name] : [env["MOSAIK_EXPECT"], "visits"];
+      const expect = objects === shop ? `${DEFAULT_EXPECT}` : env["MOSAIK_EXPECT"];
+      const group = objects === shop || objects === stock ? name : "visits";
       equal(expect, at(pods, "spec.replicas") ?? at(autoscaler, "spec.minReplicas"));
       equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), `/readyz?group=${group}`);
       equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
@@ -154,7 +158,7 @@ describe("the manifests fit together", () => {
   }
 
   it("a StatefulSet starts all at once, and its members are on their volumes; a Deployment's are in memory", () => {
-    for (const [name, objects] of Object.entries({ orders, checkout, shop })) {
+    for (const [name, objects] of Object.entries({ orders, checkout, stock, shop })) {
       const set = objects.get(`StatefulSet ${name}`);
       equal(at(set, "spec.serviceName"), name);
       equal(at(set, "spec.podManagementPolicy"), "Parallel");
@@ -168,9 +172,19 @@ describe("the manifests fit together", () => {
   });
 
   it("a pod's name decides whether it may form the group, except in a Deployment, whose pods have no ordinals", () => {
-    for (const [name, objects] of Object.entries({ orders, checkout, shop }))
+    for (const [name, objects] of Object.entries({ orders, checkout, stock, shop }))
       equal(variablesOf(objects.get(`StatefulSet ${name}`))["MOSAIK_FORMATION"], POD_NAME);
     equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_FORMATION"], undefined);
+  });
+
+  it("a database's volume and memory fit its `maxBytes`, and its transactions have time to finish", () => {
+    const set = stock.get("StatefulSet stock");
+    const formula = /^memory = (\d+) MiB\ndisk +?= (\d+) MiB \+ (\d+) × maxBytes$/m;
+    const [, memoryMib, fixedMib, copies] = formula.exec(read("docs/operating/limits.md")) ?? [];
+    const diskMib = Number(fixedMib) + Number(copies) * Number(variablesOf(set)["DATABASE_MAX_MIB"]);
+    ok(mebibytesOf(at(set, "spec.volumeClaimTemplates.0.spec.resources.requests.storage")) >= diskMib);
+    ok(mebibytesOf(at(set, `${CONTAINER}.resources.limits.memory`)) >= Number(memoryMib));
+    equal(at(set, "spec.template.spec.terminationGracePeriodSeconds"), "35");
   });
 
   it("only the autoscaler sets the size of its StatefulSet, by a resource that the pods request", () => {
@@ -259,10 +273,11 @@ describe("the pods run without privileges", () => {
   const restore = readObjects("examples/kubernetes/restore.yaml").get("Pod orders-restore");
   const scaled = at(checkout.get("StatefulSet checkout"), "spec.template");
   const server = at(shop.get("StatefulSet shop"), "spec.template");
-  const pods = [member, server, scaled, restore, at(visits.get("Deployment visits"), "spec.template")];
+  const database = at(stock.get("StatefulSet stock"), "spec.template");
+  const pods = [member, server, scaled, database, restore, at(visits.get("Deployment visits"), "spec.template")];
 
   it("they meet the `restricted` Pod Security Standard, which a careless pod does not", () => {
-    deepEqual(pods.map(violationsOf), [[], [], [], [], []]);
+    deepEqual(pods.map(violationsOf), [[], [], [], [], [], []]);
     const careless = {
       spec: { hostPID: "true", containers: [{ name: "a" }], volumes: [{ name: "a", hostPath: { path: "/" } }] },
     };
@@ -279,7 +294,8 @@ describe("the pods run without privileges", () => {
     for (const pod of pods)
       deepEqual([at(pod, "spec.securityContext.runAsUser"), at(pod, "spec.securityContext.runAsGroup")], [user, group]);
     equal(at(member, "spec.securityContext.fsGroup"), group);
-    for (const pod of [restore, scaled]) deepEqual(at(pod, "spec.securityContext"), at(member, "spec.securityContext"));
+    for (const pod of [restore, scaled, database])
+      deepEqual(at(pod, "spec.securityContext"), at(member, "spec.securityContext"));
     const folder = at(member, "spec.containers.0.volumeMounts.0.mountPath");
     match(dockerfile, new RegExp(`install -d -o ${user} -g ${group} .*${folder}$[^]*^VOLUME ${folder}$`, "m"));
   });
@@ -348,6 +364,12 @@ describe("members run with the environment of their manifest", () => {
     await end(ada);
     await untilReady(bob, "shop");
     match(await increment(bob), /"result":2\b/);
+  });
+
+  it("a database: no acknowledged order is lost when the leader is killed, or in a backup and a restore", async () => {
+    const env = variablesOf(stock.get("StatefulSet stock"));
+    await using cluster = await Cluster.of(env, "examples/stock/main.ts");
+    await runStock(cluster, Number(env["DATABASE_MAX_MIB"]) * 2 ** 20);
   });
 
   it("systemd: one unit on each of three hosts, and one of them may be down", async () => {

@@ -6,7 +6,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { build } from "esbuild";
+import { build, type Plugin } from "esbuild";
+// @ts-expect-error: a plain script has no types
+import { embedSqlite } from "../../../scripts/build-sqlite.mjs";
 import { freePort } from "../../support/children.ts";
 import { Child } from "../../support/launcher.ts";
 
@@ -18,6 +20,16 @@ const START_MS = 60_000;
 
 /** Stands for the name of a StatefulSet's pod in a manifest's environment. Member 1 has the ordinal 0. */
 export const POD_NAME = "metadata.name";
+
+/** Puts SQLite into the bundle, as the build does for the package. */
+const SQLITE: Plugin = {
+  name: "sqlite",
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /embedded\.ts$/ }, async ({ path }) => {
+      const contents = await embedSqlite(path);
+      return contents === null ? undefined : { contents };
+    }),
+};
 
 export interface Member {
   readonly process: Child;
@@ -54,6 +66,7 @@ export class Cluster implements AsyncDisposable {
       platform: "node",
       format: "esm",
       target: "node20",
+      plugins: [SQLITE],
     });
     return cluster;
   }
@@ -72,6 +85,10 @@ export class Cluster implements AsyncDisposable {
     return { process: child, url: (await child.firstLine("its URL", START_MS)).replace(/\/$/, "") };
   }
 
+  dataDirOf(number: number): string {
+    return this.#path(`data-${number}`);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#children.map((child) => child.kill()));
     rmSync(this.#folder, { recursive: true });
@@ -82,7 +99,7 @@ export class Cluster implements AsyncDisposable {
     return {
       ...env,
       ...(env["MOSAIK_FORMATION"] === POD_NAME ? { MOSAIK_FORMATION: `${name}-${number - 1}` } : {}),
-      ...(MOSAIK_DATA_DIR === undefined ? {} : { MOSAIK_DATA_DIR: this.#path(`data-${number}`) }),
+      ...(MOSAIK_DATA_DIR === undefined ? {} : { MOSAIK_DATA_DIR: this.dataDirOf(number) }),
       ...(MOSAIK_SECRET_FILE === undefined ? {} : { MOSAIK_SECRET_FILE: this.#path("secret") }),
       MOSAIK_LISTEN: `${address}:${this.#port}`,
       MOSAIK_BOOTSTRAP: MOSAIK_BOOTSTRAP.replaceAll(":7000", `:${this.#port}`),

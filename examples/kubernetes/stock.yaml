@@ -1,0 +1,156 @@
+# Three members of a SQLite database, which run examples/stock. See docs/operating/deploy.md for the commands.
+# The volume, `maxBytes` and the memory follow the section "Databases" of docs/operating/limits.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: stock
+spec:
+  clusterIP: None
+  ipFamilyPolicy: PreferDualStack
+  # Members must discover each other before they are ready, because readiness requires a quorum.
+  publishNotReadyAddresses: true
+  selector:
+    app: stock
+  ports:
+    - name: mosaik
+      port: 7000
+---
+# The service for clients, which routes only to ready members.
+apiVersion: v1
+kind: Service
+metadata:
+  name: stock-http
+spec:
+  ipFamilyPolicy: PreferDualStack
+  selector:
+    app: stock
+  ports:
+    - name: http
+      port: 80
+      targetPort: http
+---
+# Draining Kubernetes nodes evicts only one member at a time, whatever the number of replicas.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: stock
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: stock
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: stock
+spec:
+  serviceName: stock
+  replicas: 3
+  # Start all pods together, or the first one would wait forever for a quorum. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app: stock
+  template:
+    metadata:
+      labels:
+        app: stock
+    spec:
+      # Allows 5 s for preStop, 10 s for in-flight requests and 17 s for `network.close()`, which lets transactions finish.
+      terminationGracePeriodSeconds: 35
+      # A zone or a host that fails should take only one member with it.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: stock
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: stock
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        # Makes the volume writable for this user.
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: stock
+          image: registry.example/stock:1
+          command: [node, /app/main.mjs]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+          resources:
+            # The data is in a file, so this does not grow with `maxBytes`.
+            limits:
+              memory: 1Gi
+          env:
+            - name: MOSAIK_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: mosaik
+                  key: secret
+            # All IPv6 and IPv4 addresses. Also works on a host without IPv6.
+            - name: MOSAIK_LISTEN
+              value: "[::]:7000"
+            # The service name resolves to all pods, so it does not change when you scale.
+            - name: MOSAIK_BOOTSTRAP
+              value: stock:7000
+            # The number of members needed to form the group. Do not change it when you scale.
+            - name: MOSAIK_EXPECT
+              value: "3"
+            # Only the first three pods may form the group, so pods that a scale-up adds never form a second one.
+            - name: MOSAIK_FORMATION
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: MOSAIK_DATA_DIR
+              value: /data
+            # The application passes this as `maxBytes`. Before you raise it, enlarge the volumes by twice as much.
+            - name: DATABASE_MAX_MIB
+              value: "8192"
+          ports:
+            - name: mosaik
+              containerPort: 7000
+            - name: http
+              containerPort: 8080
+          readinessProbe:
+            httpGet:
+              path: /readyz?group=stock
+              port: http
+            periodSeconds: 2
+          # Passes even while the member is waiting for others, because killing it would not help.
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: http
+            timeoutSeconds: 5
+            failureThreshold: 6
+          lifecycle:
+            preStop:
+              # Kubernetes keeps routing requests to a terminating pod for a moment.
+              exec:
+                command: [sleep, "5"]
+          volumeMounts:
+            - name: data
+              mountPath: /data
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        # Mount on one host at a time, because the data directory's lock does not work on network file systems.
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            # Two copies of a full file, 3 GiB for the log and the journal, and 1 GiB for the file system.
+            storage: 20Gi
