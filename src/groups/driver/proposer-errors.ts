@@ -40,6 +40,13 @@ export function overloaded(rejected: readonly unknown[]): MosaikError {
   });
 }
 
+/** The error for a command that waited for a copy of the database until its deadline. */
+export function heldForCopy(rejected: readonly unknown[]): MosaikError {
+  const text =
+    "the write was not sent, because writes wait until a backup or a member's copy has finished: retry later";
+  return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected } });
+}
+
 /** The error for a command that was not sent because the disks of the leader or of a majority accept no entries. */
 export function storageFull(rejected: readonly unknown[], path: string): MosaikError {
   return mosaikError(

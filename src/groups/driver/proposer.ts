@@ -12,6 +12,7 @@ import { type CallDeadline, endUsOf } from "./default-timeout.ts";
 import {
   closedBeforeSending,
   DEFAULT_NO_LEADER_REASON,
+  heldForCopy,
   type NoLeaderReason,
   noLeaderBeforeDeadline,
   outcomeForgotten,
@@ -31,6 +32,8 @@ export interface LeaderConnection {
   readonly isFull: boolean;
   /** Undefined while the leader can append. If disks are full, the path of this node's store, or an empty string if its disk is not one of them. */
   readonly noRoomAt: string | undefined;
+  /** Commands that were not sent yet must wait. See `WriteHold`. */
+  readonly isHeld?: boolean;
   openSession(key: string): void;
   closeSession(key: string): void;
   /** Sends batches. @returns false on backpressure; `pump` is called again when it clears */
@@ -506,7 +509,9 @@ export class Proposer {
     const batches: NumberedBatch[] = [];
     let bytes = 0;
     let commands = 0;
+    const isHeld = this.#route?.isHeld === true;
     for (let operation = this.#nextUnsent(); operation !== undefined; operation = this.#nextUnsent()) {
+      if (isHeld && operation.number === 0) break;
       const batch = this.#batchOf(operation);
       commands += batch.count;
       const isFull = bytes + bytesOf(batch) > FRAME_BYTES_MAX || commands > FRAME_COMMANDS_MAX;
@@ -581,6 +586,7 @@ export class Proposer {
       const path = cause === undefined ? this.#route?.noRoomAt : undefined;
       if (code === "closed") operation.call.onFailed(closedBeforeSending(cause));
       else if (path !== undefined) operation.call.onFailed(storageFull(values, path));
+      else if (cause === undefined && this.#route?.isHeld === true) operation.call.onFailed(heldForCopy(values));
       else operation.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
     } else if (this.#sent.get(operation.number) !== undefined) {
       const offline = code === "group-offline" ? this.#offline() : undefined;

@@ -2,6 +2,7 @@ import type { GroupProblems } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { FileProgress } from "../catch-up/file-source.ts";
 import type { AttachedFile } from "../raft-node/attached-file.ts";
+import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { OfflineReason } from "./offline-reason.ts";
 
 const MiB = 1024 * 1024;
@@ -11,7 +12,8 @@ const COPY_QUIET_MS = 10_000;
 export interface FileProblemsOptions {
   readonly group: string;
   readonly problems: GroupProblems;
-  readonly file: () => AttachedFile | undefined;
+  readonly selfId: PeerId;
+  readonly raftNode: () => Pick<RaftNode, "file" | "writeHold"> | undefined;
   readonly describe: (peer: PeerId) => string;
 }
 
@@ -20,6 +22,7 @@ export class FileProblems {
   readonly #options: FileProblemsOptions;
   #isDamaged = false;
   #isOverloaded = false;
+  #isHeld = false;
 
   constructor(options: FileProblemsOptions) {
     this.#options = options;
@@ -27,13 +30,13 @@ export class FileProblems {
 
   /** A backlog becomes a problem, and stops being one, with time alone. */
   get needsCheck(): boolean {
-    return this.#isOverloaded || this.#options.file()?.hasBacklog === true;
+    return this.#isOverloaded || this.#isHeld || this.#file?.hasBacklog === true;
   }
 
   /** Why the file keeps this member offline, if it does. */
   get offline(): OfflineReason | undefined {
-    const { group, file } = this.#options;
-    const { copy, damage, trouble } = file() ?? {};
+    const { group } = this.#options;
+    const { copy, damage, trouble } = this.#file ?? {};
     if (trouble !== undefined)
       return { code: "storage-full", text: `this node cannot write database \`${group}\`: ${trouble}` };
     if (copy !== undefined) return { code: "waiting", text: this.#copyText(copy) };
@@ -42,10 +45,11 @@ export class FileProblems {
 
   /** @param reported - the text of the problem that is already open, because it is why the member is offline */
   refresh(reported: string): void {
-    const { problems, file } = this.#options;
-    const copy = file()?.copy;
+    const { problems } = this.#options;
+    const copy = this.#file?.copy;
     this.reportDamage();
     this.#reportBacklog();
+    this.#reportHold();
     const text = copy && this.#copyText(copy);
     if (text === undefined || text === reported) problems.end("waiting", "copy");
     else problems.begin("waiting", "copy", text, { quietMs: COPY_QUIET_MS });
@@ -53,15 +57,29 @@ export class FileProblems {
 
   /** Also called for each change, because a small file is repaired between two refreshes, and the log must still show the damage. */
   reportDamage(): void {
-    const damage = this.#options.file()?.damage;
+    const damage = this.#file?.damage;
     if (damage !== undefined) this.#options.problems.begin("file-damaged", "", this.#damageText(damage));
     else if (this.#isDamaged) this.#options.problems.end("file-damaged", "");
     this.#isDamaged = damage !== undefined;
   }
 
+  get #file(): AttachedFile | undefined {
+    return this.#options.raftNode()?.file;
+  }
+
+  #reportHold(): void {
+    const { group, problems, selfId, describe } = this.#options;
+    const holder = this.#options.raftNode()?.writeHold.holder;
+    this.#isHeld = holder !== undefined;
+    if (holder === undefined) return problems.end("database-behind", "held");
+    const cause = `${holder === selfId ? "this node" : describe(holder)} cannot keep more of them during a backup or a member's copy`;
+    const fix = "they continue when it ends, so let it finish or cancel it, and give the next one a faster connection";
+    problems.begin("database-behind", "held", `writes to database \`${group}\` wait or fail, because ${cause}: ${fix}`);
+  }
+
   #reportBacklog(): void {
     const { group, problems } = this.#options;
-    const file = this.#options.file();
+    const file = this.#file;
     this.#isOverloaded = file?.isOverloaded === true && file.trouble === undefined;
     if (!this.#isOverloaded) return problems.end("database-behind", "");
     const fix = "unless a migration is running, look for statements that lack an index, write less, or check the disk";
@@ -73,9 +91,7 @@ export class FileProblems {
   }
 
   #damageText(damage: string): string {
-    const lastResort = this.#options.file()?.hasSurplus
-      ? "run `recover` with `force` on one member"
-      : "restore a backup";
+    const lastResort = this.#file?.hasSurplus ? "run `recover` with `force` on one member" : "restore a backup";
     const fix = `the node copies the file from another member; if none has a sound file, ${lastResort}`;
     return `this node cannot serve database \`${this.#options.group}\`, because ${damage}: ${fix}`;
   }

@@ -70,7 +70,7 @@ export class Health {
     this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
     const describe = (peer: PeerId): string => this.#peerDisplayName(peer);
     this.#roleProblems = new RoleProblems({ ...options, describe });
-    this.#fileProblems = new FileProblems({ ...options, describe, file: () => options.member.raftNode?.file });
+    this.#fileProblems = new FileProblems({ ...options, describe, raftNode: () => options.member.raftNode });
     this.lastVoters = new LastVoters(options);
     this.lagging = new LaggingVoters(options);
     this.#pair = new TwoVoterWarning(options);

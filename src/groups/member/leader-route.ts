@@ -35,7 +35,7 @@ export class LeaderRoute {
     if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
       return this.#switchRouteIfChanged(undefined, 0, () => this.#clearRoute());
     }
-    this.#switchRouteIfChanged(bond, bond.status.term, () => this.#routeToPeer(bond));
+    this.#switchRouteIfChanged(bond, bond.status.term, () => this.#routeToPeer(bond, raftNode));
   }
 
   /** Accepts a reply if it comes from the member that was asked. */
@@ -65,6 +65,9 @@ export class LeaderRoute {
       get noRoomAt() {
         return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);
       },
+      get isHeld() {
+        return raftNode.writeHold.holder !== undefined;
+      },
       openSession: (key) => {
         if (this.#mayWrite(raftNode)) raftNode.duties.openSession(key, this.#selfId);
       },
@@ -86,7 +89,7 @@ export class LeaderRoute {
     return verdict === "allowed";
   }
 
-  #routeToPeer(bond: Bond): void {
+  #routeToPeer(bond: Bond, raftNode: RaftNode | undefined): void {
     this.#reads.setRoute((request) => bond.send({ type: "read", request }));
     this.#proposer.setRoute({
       get isFull() {
@@ -94,6 +97,9 @@ export class LeaderRoute {
       },
       get noRoomAt() {
         return bond.status.isFull ? "" : undefined;
+      },
+      get isHeld() {
+        return raftNode?.writeHold.holder !== undefined;
       },
       openSession: (key) => bond.send({ type: "open-session", key }),
       closeSession: (key) => bond.send({ type: "close-session", key }),

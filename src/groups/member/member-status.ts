@@ -39,6 +39,7 @@ export function statusOf(
     isAsking: member.formation.wait.silent.length > 0,
     precedence: precedence.statusOf(raftNode),
     ...(options.autoRecovers === true && { autoRecovers: true }),
+    ...(raftNode?.writeHold.isReported === true && { holdsWrites: true }),
     ...statusOfRaftNode(raftNode),
     ...(member.formation.isBindingRestored ? { isOpen: true } : {}),
     ...(member.formation.isFormingAlone ? { leader: options.selfId } : {}),

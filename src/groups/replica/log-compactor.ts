@@ -1,6 +1,6 @@
 import { LIMITS, type Logger } from "../../env/index.ts";
 import type { Index, Raft } from "../../raft/index.ts";
-import { applyPins, type LogPin } from "./log-pins.ts";
+import { applyPins, ENTRY_OVERHEAD_BYTES, type LogPin } from "./log-pins.ts";
 import type { SnapshotSchedule } from "./snapshot-schedule.ts";
 
 export interface LogCompactorOptions {
@@ -27,6 +27,7 @@ export class LogCompactor {
   readonly #schedule: SnapshotSchedule;
   /** The result of `#tailStart`, which is too slow for every tick. */
   #tail: { readonly snapshot: Index; readonly start: Index } | undefined;
+  #pinned = { index: 0, snapshot: 0, bytes: 0 };
 
   constructor(options: LogCompactorOptions, schedule: SnapshotSchedule) {
     this.#options = options;
@@ -62,6 +63,19 @@ export class LogCompactor {
     if (upTo <= base) return;
     const needed = [...pins().map(({ index }) => index), ...followers()];
     if (!needed.some((index) => index >= base && index < upTo)) compact(snapshot, upTo);
+  }
+
+  /** True if the log between one of these indexes and the snapshot is still there, and near its limit. */
+  isNearLimit(indexes: readonly Index[]): boolean {
+    const { raft } = this.#options;
+    const snapshot = raft.snapshot?.index ?? 0;
+    const index = Math.min(snapshot, ...indexes.filter((one) => one >= raft.base.index));
+    if (index !== this.#pinned.index || snapshot !== this.#pinned.snapshot) {
+      let bytes = 0;
+      for (let at = snapshot; at > index; at--) bytes += (raft.entry(at)?.data.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+      this.#pinned = { index, snapshot, bytes };
+    }
+    return this.#schedule.isNearPinLimit(this.#pinned.bytes);
   }
 
   #tailStart(snapshot: Index): Index {

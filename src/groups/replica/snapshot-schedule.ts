@@ -17,6 +17,8 @@ const STEP_BYTES = 1024 * 1024;
 const SHORT_LOG_SHARE = 0.25;
 /** The log leaves this much to a file, because it cannot be compacted unless the file can be flushed. */
 const FILE_SPARE_BYTES_MIN = 24 * 1024 * 1024;
+/** Writes wait once the log for a file's copy takes this share of its limit, or of the disk space. The rest is for the log up to the next snapshot. */
+const PINNED_SHARE_MAX = 0.75;
 /** The delay before a failed snapshot is repeated. It doubles with each further failure. */
 const RETRY_US = { min: 1_000_000, max: 60_000_000 } as const;
 
@@ -74,6 +76,13 @@ export class SnapshotSchedule {
     const { file, storage } = this.#options;
     const duringTransfer = file === undefined ? 2 * (storage.snapshot?.bytes ?? 0) : FROZEN_LOG_BYTES_MAX;
     return Math.max(LIMITS.pinnedLogBytesMin, this.everyBytes) + duringTransfer;
+  }
+
+  /** True if writes should wait while this much log is kept for the copy of a file. */
+  isNearPinLimit(bytes: number): boolean {
+    const { file, storage } = this.#options;
+    const limit = Math.min(this.pinnedBytesMax, bytes + (storage.spareBytes ?? Number.POSITIVE_INFINITY));
+    return file !== undefined && bytes > PINNED_SHARE_MAX * limit;
   }
 
   get diskSpace(): DiskSpace {

@@ -69,7 +69,7 @@ export interface SnapshotterOptions extends SnapshotScheduleOptions, LogCompacto
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
   readonly #schedule: SnapshotSchedule;
-  readonly #compactor: LogCompactor;
+  readonly compactor: LogCompactor;
   /** `Replica.stateBytes` at the last snapshot. */
   #stateBytes: number;
   #isSaving = false;
@@ -88,7 +88,7 @@ export class Snapshotter {
   constructor(options: SnapshotterOptions) {
     this.#options = options;
     this.#schedule = new SnapshotSchedule(options);
-    this.#compactor = new LogCompactor(options, this.#schedule);
+    this.compactor = new LogCompactor(options, this.#schedule);
     this.#stateBytes = options.replica.stateBytes;
   }
 
@@ -112,7 +112,7 @@ export class Snapshotter {
   /** Called every tick. */
   tick(): void {
     if (this.#build !== undefined && this.#schedule.diskSpace !== "ample") this.#markUrgent();
-    this.#compactor.tick();
+    this.compactor.tick();
   }
 
   get #hasStateShrunk(): boolean {
@@ -291,7 +291,7 @@ export class Snapshotter {
     this.#isRefused = false;
     this.#lacksSpace = false;
     // A snapshot that was fetched meanwhile may go further.
-    if (this.#options.raft.base.index < index && !this.#options.scope.isClosed) this.#compactor.onSaved(index);
+    if (this.#options.raft.base.index < index && !this.#options.scope.isClosed) this.compactor.onSaved(index);
   }
 
   #onFailed(cause: unknown): void {

@@ -64,7 +64,12 @@ export class FileKeeper implements Calls {
   }
 
   get gauges(): FileGauges {
-    return { ...this.#stored.gauges, freeBytes: this.#freeBytes, spaceBytes: this.#space.bytes };
+    return {
+      ...this.#stored.gauges,
+      freeBytes: this.#freeBytes,
+      spaceBytes: this.#space.bytes,
+      freeze: this.#freeze?.use,
+    };
   }
 
   get isFrozen(): boolean {
@@ -267,7 +272,7 @@ export class FileKeeper implements Calls {
       if (apply.isSampled) this.#options.reply({ type: "digest", position: apply.position, digest: mark.digest >>> 0 });
       weight += weightOf(apply);
     }
-    if (this.#freeze?.allows(weight, this.gauges.journalBytes) === false) this.#thaw();
+    if (this.#freeze?.allows(weight, this.gauges) === false) this.#thaw();
     this.#freeBytes = db.freeBytes;
     this.#space.onCommands(weight);
     return done.length;
@@ -338,7 +343,9 @@ export class FileKeeper implements Calls {
   }
 
   #thaw(): void {
-    this.#freeze?.close();
+    if (this.#freeze === undefined) return;
+    this.#freeze.close();
     this.#freeze = undefined;
+    this.#reportGauges();
   }
 }

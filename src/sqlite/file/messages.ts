@@ -74,6 +74,15 @@ export interface FileGauges {
   readonly freeBytes?: number | undefined;
   /** See `VolumeSpace.bytes`. */
   readonly spaceBytes?: number | undefined;
+  /** Undefined unless the file is frozen. */
+  readonly freeze?: FreezeUse | undefined;
+}
+
+export interface FreezeUse {
+  /** The weight of the commands since the freeze started. */
+  readonly commandBytes: number;
+  /** Of the nearest limit. The freeze ends above 1. */
+  readonly share: number;
 }
 
 export interface FileHealth {

@@ -26,6 +26,10 @@ import { SQLITE_BUILD } from "./load-sqlite.ts";
 
 export const MACHINE = "mosaik/sqlite";
 const BACKLOG_BYTES_MAX = 32 * 1_024 * 1_024;
+/** Writes wait once a freeze has used this share of a limit. The rest is for the writes in flight. */
+const HOLD_SHARE = 0.75;
+/** They do not wait for a frozen file that was not read for this long, whether its reader or its disk has stalled. */
+const STALLED_MS = 30_000;
 const HISTORY_BYTES = 32;
 const CODEC = { name: "sql/1", encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
 
@@ -52,9 +56,13 @@ export class DatabaseFile implements StateFile {
   #folder: string | undefined;
   #remove: (() => Promise<void>) | undefined;
   #receivedBytes = 0;
+  #frozenReadMs = 0;
   /** How far the log has come since the replica was last restored, and whether the file turned out to have more than the whole log. */
   #log = { position: 0, isShort: false };
-  #reported: { isOverfull: boolean; trouble?: string | undefined; damage?: string | undefined } = { isOverfull: false };
+  #reported: { isOverfull: boolean } & Partial<Pick<StateFile, "holdsWrites" | "trouble" | "damage">> = {
+    isOverfull: false,
+    holdsWrites: false,
+  };
 
   constructor(env: Env, onOutcome: ClientEvents["onOutcome"]) {
     this.#env = env;
@@ -87,6 +95,10 @@ export class DatabaseFile implements StateFile {
 
   get isOverloaded(): boolean {
     return this.#engine.backlog.isOverloaded;
+  }
+
+  get holdsWrites(): boolean {
+    return this.#reported.holdsWrites === true && this.#isFreezeNearLimit;
   }
 
   get trouble(): string | undefined {
@@ -230,6 +242,14 @@ export class DatabaseFile implements StateFile {
     await this.#remove?.();
   }
 
+  /** The commands that wait for the thread probably cost as much as the earlier ones. */
+  get #isFreezeNearLimit(): boolean {
+    const { gauges, backlogBytes } = this.#engine;
+    const { share = 0, commandBytes = 0 } = gauges.freeze ?? {};
+    if (share === 0 || this.#env.clock.monotonicMs() - this.#frozenReadMs > STALLED_MS) return false;
+    return share * (1 + backlogBytes / commandBytes) > HOLD_SHARE;
+  }
+
   get #name(): string {
     return this.#folder === undefined ? "the database file" : `the database file ${this.#folder}/${DATABASE}`;
   }
@@ -243,9 +263,14 @@ export class DatabaseFile implements StateFile {
   async #freeze(isFresh: boolean): Promise<FrozenFile & { readonly position: number }> {
     const engine = this.#engine;
     const id = engine.newId();
+    const onRead = <T>(answer: T): T => {
+      this.#frozenReadMs = this.#env.clock.monotonicMs();
+      this.#reportChange();
+      return answer;
+    };
     return {
-      ...(await engine.call("freeze", [id, isFresh])),
-      read: (from, length) => engine.call("readFrozen", [id, from, length]),
+      ...onRead(await engine.call("freeze", [id, isFresh])),
+      read: (from, length) => engine.call("readFrozen", [id, from, length]).then(onRead),
       close: () => engine.call("thaw", [id]).catch(() => undefined),
     };
   }
@@ -270,9 +295,11 @@ export class DatabaseFile implements StateFile {
 
   #reportChange(): void {
     const { isOverfull, trouble, damage } = this;
+    const holdsWrites = this.#isFreezeNearLimit;
     const last = this.#reported;
-    if (isOverfull === last.isOverfull && trouble === last.trouble && damage === last.damage) return;
-    this.#reported = { isOverfull, trouble, damage };
+    const hasSameLoad = isOverfull === last.isOverfull && holdsWrites === last.holdsWrites;
+    if (hasSameLoad && trouble === last.trouble && damage === last.damage) return;
+    this.#reported = { isOverfull, holdsWrites, trouble, damage };
     this.#events?.onChange();
   }
 }

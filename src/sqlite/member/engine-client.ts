@@ -162,6 +162,7 @@ export class EngineClient {
     const trouble = `its thread has ended (${cause})`;
     this.#link = undefined;
     this.health = { ...this.health, trouble };
+    this.gauges = { ...this.gauges, freeze: undefined };
     this.#rejectCalls(unusable(trouble));
     if (this.#reached !== undefined) {
       this.#steps.unshift({ ...this.#reached, position: this.#reachedPosition, isStart: false });
