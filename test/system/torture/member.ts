@@ -135,6 +135,7 @@ async function answerOf(asked: Question): Promise<Answers[Question["ask"]]> {
     case "insert-row":
     case "count-rows":
     case "all-rows":
+    case "restored-rows":
       return database.answer(asked);
     default:
       return bank.answer(asked);

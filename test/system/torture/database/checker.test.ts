@@ -4,11 +4,16 @@ import { type DatabaseFindings, judgeDatabase } from "./checker.ts";
 import type { Rows } from "./protocol.ts";
 
 const holding = (...ids: number[]): Rows => ({ integrity: "ok", rows: ids.map((id) => [id, 7]) });
-const wrongOf = (findings: Partial<DatabaseFindings>): readonly string[] =>
-  judgeDatabase({ inserts: ["ok", "fail", "unknown"], reads: [], members: [holding(0)], ...findings }, 0).wrong;
+const wrongOf = ({ members = [holding(0)], ...findings }: Partial<DatabaseFindings>): readonly string[] =>
+  judgeDatabase({ inserts: ["ok", "fail", "unknown"], reads: [], members, restored: members[0], ...findings }, 0).wrong;
 
 test("a row of unknown outcome may be there or not", () => {
   deepEqual([wrongOf({}), wrongOf({ members: [holding(0, 2)] })], [[], []]);
+});
+
+test("a backup that restores other rows, or none, is found", () => {
+  match(String(wrongOf({ restored: holding() })), /restored backup has different rows/);
+  match(String(wrongOf({ restored: undefined })), /restored backup is unreadable/);
 });
 
 test("lost, repeated and refused rows, stale reads and unequal members are found", () => {

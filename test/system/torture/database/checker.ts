@@ -8,6 +8,8 @@ export interface DatabaseFindings {
   readonly reads: readonly { readonly count: number; readonly acknowledgedBefore: number }[];
   /** What each member holds at the end. Undefined if it did not answer. */
   readonly members: readonly (Rows | undefined)[];
+  /** What a backup from the end restores. Undefined if that failed. */
+  readonly restored: Rows | undefined;
 }
 
 export interface DatabaseVerdict {
@@ -22,13 +24,15 @@ export function countsOfDatabase({ inserts, reads }: DatabaseFindings) {
 }
 
 export function judgeDatabase(findings: DatabaseFindings, minutes: number): DatabaseVerdict {
-  const { inserts, reads, members } = findings;
+  const { inserts, reads, members, restored } = findings;
   const [first] = members;
   const wrong = first === undefined ? [] : wrongRows(inserts, first);
   for (const [number, member] of members.entries()) {
     if (member?.integrity !== "ok") wrong.push(`the file of member ${number} is ${member?.integrity ?? "unreadable"}`);
     else if (String(member.rows) !== String(first?.rows)) wrong.push(`member ${number} has different rows`);
   }
+  if (restored?.integrity !== "ok") wrong.push(`the restored backup is ${restored?.integrity ?? "unreadable"}`);
+  else if (String(restored.rows) !== String(first?.rows)) wrong.push("the restored backup has different rows");
   for (const { count, acknowledgedBefore } of reads)
     if (count < acknowledgedBefore) wrong.push(`a strong read saw ${count} of ${acknowledgedBefore} acknowledged rows`);
   const { ok } = countsOfDatabase(findings);

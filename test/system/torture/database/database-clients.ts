@@ -32,10 +32,11 @@ export class DatabaseClients {
     await Promise.all(this.#running);
   }
 
-  /** Reads all rows from each member. */
+  /** Reads all rows from each member, and from a restored backup. */
   async finish(): Promise<DatabaseFindings> {
-    const members = await Promise.all(this.#cluster.members.map(rowsOf));
-    return { inserts: this.#inserts, reads: this.#reads, members };
+    const members = await Promise.all(this.#cluster.members.map((member) => rowsOf(member, "all-rows")));
+    const restored = await rowsOf(this.#random.pick(this.#cluster.members), "restored-rows");
+    return { inserts: this.#inserts, reads: this.#reads, members, restored };
   }
 
   async #run(): Promise<void> {
@@ -61,9 +62,9 @@ export class DatabaseClients {
   }
 }
 
-async function rowsOf(member: NodeProcess): Promise<Rows | undefined> {
+async function rowsOf(member: NodeProcess, ask: "all-rows" | "restored-rows"): Promise<Rows | undefined> {
   for (const endMs = performance.now() + PEACE_MS; performance.now() < endMs; await sleep(RETRY_MS)) {
-    const rows = await member.ask({ ask: "all-rows" }).catch(() => undefined);
+    const rows = await member.ask({ ask }).catch(() => undefined);
     if (rows !== undefined) return rows;
   }
   return undefined;

@@ -1,4 +1,4 @@
-import { MosaikError, type Network } from "../../../../src/index.ts";
+import { MosaikError, Network } from "../../../../src/index.ts";
 import { type Database, type DatabaseOptions, openDatabase } from "../../../../src/sqlite/index.ts";
 import { DATABASE, type DatabaseAnswers, type DatabaseQuestion, type Rows } from "./protocol.ts";
 
@@ -24,7 +24,9 @@ export class MemberDatabase {
       case "count-rows":
         return Number((await this.db.query("SELECT count(*) AS count FROM rows")).rows[0]?.["count"]);
       case "all-rows":
-        return this.#all();
+        return rowsOf(this.db);
+      case "restored-rows":
+        return this.#restore();
     }
   }
 
@@ -40,10 +42,19 @@ export class MemberDatabase {
     }
   }
 
-  async #all(): Promise<Rows> {
-    const { rows: integrity } = await this.db.query("PRAGMA integrity_check");
-    const sql = "SELECT id, luck FROM rows ORDER BY number";
-    const { rows } = await this.db.query<[number, number]>(sql, [], { arrays: true });
-    return { integrity: integrity[0]?.["integrity_check"], rows };
+  async #restore(): Promise<Rows> {
+    const network = await Network.create("restored", { listen: "127.0.0.1:0", logger: false });
+    try {
+      return await rowsOf(openDatabase(network, DATABASE, { expect: 1, from: this.db.backup() }));
+    } finally {
+      await network.close();
+    }
   }
+}
+
+async function rowsOf(db: Database): Promise<Rows> {
+  const { rows: integrity } = await db.query("PRAGMA integrity_check");
+  const sql = "SELECT id, luck FROM rows ORDER BY number";
+  const { rows } = await db.query<[number, number]>(sql, [], { arrays: true });
+  return { integrity: integrity[0]?.["integrity_check"], rows };
 }

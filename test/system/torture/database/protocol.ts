@@ -6,7 +6,8 @@ export const DATABASE = "rows";
 export type DatabaseQuestion =
   | { readonly ask: "insert-row"; readonly row: number; readonly isTransaction: boolean }
   | { readonly ask: "count-rows" }
-  | { readonly ask: "all-rows" };
+  | { readonly ask: "all-rows" }
+  | { readonly ask: "restored-rows" };
 
 /** All that one member holds. */
 export interface Rows {
@@ -21,4 +22,6 @@ export interface DatabaseAnswers {
   /** A strong read. */
   readonly "count-rows": number;
   readonly "all-rows": Rows;
+  /** The rows of a new database that starts from a backup. */
+  readonly "restored-rows": Rows;
 }
