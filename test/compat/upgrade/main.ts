@@ -12,7 +12,7 @@
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { buildOf, MissingRelease, ROOT } from "../builds/releases.ts";
@@ -68,6 +68,7 @@ async function run(): Promise<number> {
   if (next === undefined) return 3;
   const former: object = await import(pathToFileURL(wanted.former).href);
   const [hasCollections, hasQueues] = ["defineMap" in former, "defineQueue" in former];
+  const hasDatabase = existsSync(join(dirname(wanted.former), "sqlite.js"));
   let isRight = true;
   for (const name of wanted.scenarios) {
     const tell = (what: string): void => console.log(`${name}: ${what}`);
@@ -77,6 +78,7 @@ async function run(): Promise<number> {
         next,
         hasCollections,
         hasQueues,
+        hasDatabase,
         isDurable: name === "disk",
         tell,
       });

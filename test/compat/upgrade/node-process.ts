@@ -3,6 +3,7 @@ import { pathToFileURL } from "node:url";
 import type * as Mosaik from "../../../src/index.ts";
 import { type AccessSettings, accessOf } from "./access-process.ts";
 import { Counters } from "./counters.ts";
+import { Bookkeeper } from "./database.ts";
 import { type Entry, ledgerOf } from "./ledger.ts";
 
 // A node of a given build, in a separate process. Its parent tells it when to start and stop sending commands and stream values.
@@ -29,6 +30,8 @@ export interface NodeSettings {
   readonly hasCollections: boolean;
   /** The node also runs jobs and calls a service, which the observers serve. Both exist since 0.3.0. */
   readonly hasQueues?: boolean;
+  /** The voter also writes to a database, which exists since 0.5.0. */
+  readonly hasDatabase?: boolean;
   /** Default: the node has no tickets. */
   readonly access?: AccessSettings | undefined;
 }
@@ -63,7 +66,13 @@ const tuning = { snapshotEveryEntries: 200 };
 const group = network.groups.join("ledger", { ...role, tuning, machine: ledgerOf(mosaik, settings.isNext) });
 const shop = settings.hasCollections ? network.collections.join("shop", { ...role, tuning }) : undefined;
 const counters = shop && new Counters(mosaik, shop, { timeoutMs: TIMEOUT_MS });
-const groups = shop === undefined ? [group] : [group, shop];
+const bookkeeper = settings.hasDatabase
+  ? new Bookkeeper(await import(new URL("sqlite.js", pathToFileURL(settings.build)).href), network, {
+      ...{ client, isNext: settings.isNext },
+      options: { expect: voters, tuning, timeoutMs: TIMEOUT_MS },
+    })
+  : undefined;
+const groups = [group, shop, bookkeeper?.db.group].filter((joined) => joined !== undefined);
 
 let isSending = false;
 let sent = 0;
@@ -133,6 +142,8 @@ const ORDERS = {
         repeat(() => counters.burst(`bursts of ${client}`)),
         ...moreLoad.map(repeat),
       ];
+    if (bookkeeper !== undefined)
+      workers = [...workers, repeat(() => bookkeeper.write()), repeat(() => bookkeeper.transact())];
     // The parent hears of a failed worker when it calls `stop`.
     for (const worker of workers) worker.catch(() => {});
   },
@@ -140,10 +151,11 @@ const ORDERS = {
   stop: async () => {
     isSending = false;
     await Promise.all(workers);
-    return { commands: sent, parcels, counters: counters?.acknowledged };
+    return { commands: sent, parcels, counters: counters?.acknowledged, rows: bookkeeper?.sent };
   },
   pages: async () => (await group.query("pages", { timeoutMs: TIMEOUT_MS })).result,
   counters: async () => (await counters?.read()) ?? {},
+  book: async () => bookkeeper?.read(),
   /** Opens a worker and a schedule, which stay open, and runs a job. Returns `done`, or the code of the error. */
   job: async () => {
     const jobs = shop?.collection(mosaik.defineQueue<null, string>("jobs"));

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Tally } from "./counters.ts";
+import { type Book, problemsIn } from "./database.ts";
 import type { Page } from "./ledger.ts";
 import { Node } from "./node.ts";
 import type { Arrivals } from "./node-process.ts";
@@ -16,6 +17,8 @@ export interface RollingOptions {
   readonly hasCollections: boolean;
   /** The former build has job queues and services, so the load uses them. Otherwise the next one must reject jobs while such a member remains. */
   readonly hasQueues: boolean;
+  /** The former build has `mosaik/sqlite`, so the members also write to a database. */
+  readonly hasDatabase: boolean;
   /** Each member has a data directory. Otherwise it is in memory, and its successor is another peer. */
   readonly isDurable: boolean;
   /** Each build serves alone for so long. */
@@ -56,6 +59,8 @@ class Rolling {
   readonly #all = new Set<Node>();
   /** The number of acknowledged commands by client. */
   readonly #acknowledged = new Map<string, number>();
+  /** The number of acknowledged rows by client. */
+  readonly #rows = new Map<string, number>();
   readonly #parcels = new Map<string, number>();
   readonly #tally = new Tally();
 
@@ -107,6 +112,13 @@ class Rolling {
     if (this.#options.hasCollections) this.#options.tell(this.#tally.summary);
     for (const node of this.#observers) problems.push(...(await this.#arrivalsAt(node)));
     const sum = (counts: Map<string, number>): number => [...counts.values()].reduce((all, count) => all + count, 0);
+    if (this.#options.hasDatabase) {
+      for (const node of this.#members) {
+        const [book] = await within("a strong read of the database", node.tell("book"));
+        problems.push(...problemsIn(book as Book, this.#rows).map((what) => `${node.client} reads: ${what}`));
+      }
+      this.#options.tell(`${sum(this.#rows)} writes and transactions of the database were acknowledged`);
+    }
     return { commands: sum(this.#acknowledged), values: sum(this.#parcels), problems };
   }
 
@@ -117,7 +129,7 @@ class Rolling {
 
   /** @param place - the place of a member. Undefined for an observer */
   async #start(place: number | undefined, isNext: boolean): Promise<Node> {
-    const { former, next, isDurable, hasCollections, hasQueues } = this.#options;
+    const { former, next, isDurable, hasCollections, hasQueues, hasDatabase } = this.#options;
     const isVoter = place !== undefined;
     const client = `${isNext ? "new" : "old"} ${isVoter ? `member ${place}` : "observer"} #${this.#acknowledged.size + this.#all.size}`;
     const bootstrap = [...this.#all].map(({ address }) => address);
@@ -130,6 +142,7 @@ class Rolling {
       isVoter,
       hasCollections,
       hasQueues,
+      hasDatabase: hasDatabase && isVoter,
     });
     const [node] = (await within(`${client} starts`, starting)) as [Node];
     this.#all.add(node);
@@ -147,6 +160,7 @@ class Rolling {
   async #stop(node: Node): Promise<void> {
     const [sent] = await within(`all that ${node.client} sent is acknowledged`, node.tell("stop"));
     this.#acknowledged.set(node.client, sent?.commands ?? 0);
+    if (sent?.rows !== undefined) this.#rows.set(node.client, sent.rows);
     this.#tally.add(sent?.counters);
     if (this.#observers.includes(node)) this.#parcels.set(node.client, sent?.parcels ?? 0);
   }
