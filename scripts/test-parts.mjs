@@ -56,6 +56,7 @@ function fullParts(seed) {
     upgrade(RELEASES.at(-1)),
     search("whole", 5, []),
     search("mixed", 1.5),
+    search("sqlite-mixed", 1),
     search("gateway", 1.5),
     ...["sqlite", "fleet", "jobs", "access", "streams", "hostile", "services"].map((story) => search(story, 1)),
   ];

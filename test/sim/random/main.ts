@@ -26,7 +26,7 @@ Each seed is run five times: bare Raft members, and bare gossip, whose messages 
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
 every twentieth lets all jobs fail for an hour, every third scales a service up and down, and every odd one runs a bank in a database.
 --story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, sqlite, jobs, outage or scaling;
-mixed, collections and jobs next to members of a release, which needs the git history;
+mixed, collections and jobs next to members of a release, which needs the git history, or sqlite-mixed, the same for a database;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
 fleet, with scale-ups next to silent members, lost zones, rolled-back disks and returns from zero;
 gateway, with remote clients whose requests are lost, delayed, resent and duplicated by a proxy;

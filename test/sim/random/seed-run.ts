@@ -104,6 +104,11 @@ export const runSeedSqlite: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runSqlite(seed, { keepTrace })), core: undefined };
 };
 
+/** A database run in which members switch between today's code and the latest release. It needs the git history. */
+export const runSeedSqliteMixed: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runSqlite(seed, { keepTrace, release: await latestRelease() })), core: undefined };
+};
+
 export const runSeedJobs: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runJobs(seed, { keepTrace })), core: undefined };
 };

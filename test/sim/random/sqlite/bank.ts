@@ -29,12 +29,14 @@ export interface Statement {
 export function migrationsOf(hasBallast: boolean): readonly [string, string] {
   const accounts = Array.from({ length: ACCOUNTS }, (_, id) => `(${id}, ${FIRST_BALANCE})`);
   return [
-    `CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INT NOT NULL CHECK (balance >= 0));
-     INSERT INTO accounts VALUES ${accounts.join(", ")};
+    `CREATE TABLE accounts (
+       id INTEGER PRIMARY KEY, balance INT NOT NULL CHECK (balance >= 0), opened TEXT DEFAULT '2001-02-03' CHECK (opened <= CURRENT_DATE));
+     INSERT INTO accounts (id, balance) VALUES ${accounts.join(", ")};
      CREATE TABLE ballast AS SELECT zeroblob(${hasBallast ? BALLAST_BYTES : 0}) AS bytes;
      CREATE TABLE transfers (
-       number INTEGER PRIMARY KEY, id INT NOT NULL, source INT REFERENCES accounts, target INT REFERENCES accounts, amount INT,
-       by_trigger INT, memo TEXT, luck INT DEFAULT (random() % 1000000000), at TEXT DEFAULT CURRENT_TIMESTAMP);
+       number INTEGER PRIMARY KEY, id INT NOT NULL, source INT REFERENCES accounts ON DELETE RESTRICT,
+       target INT REFERENCES accounts, amount INT, by_trigger INT, memo TEXT,
+       luck INT DEFAULT (random() % 1000000000), at TEXT DEFAULT CURRENT_TIMESTAMP);
      CREATE TRIGGER book AFTER INSERT ON transfers WHEN new.by_trigger BEGIN
        UPDATE accounts SET balance = balance + new.amount WHERE id = new.target;
        UPDATE accounts SET balance = balance - new.amount WHERE id = new.source;
@@ -48,6 +50,10 @@ export function migrationsOf(hasBallast: boolean): readonly [string, string] {
 
 export const ADD_TO_BALANCE = "UPDATE accounts SET balance = balance + ? WHERE id = ?";
 
+/** The results of these two have a different digest in each version of the commands. The first is empty, and the second is a rejection. */
+export const FIND_OVERDRAFTS = "SELECT id, balance FROM accounts WHERE balance < 0";
+export const CLOSE_USED_ACCOUNT = "DELETE FROM accounts WHERE id = ?";
+
 /** @param byTrigger - the statement also moves the money */
 export function insertOf({ id, source, target, amount }: Transfer, byTrigger: boolean) {
   const sql = `INSERT INTO transfers (id, source, target, amount, by_trigger, memo)
@@ -60,7 +66,7 @@ export const WRONG_STATEMENTS = [
   { reason: "not-null", sql: "UPDATE accounts SET balance = NULL" },
   { reason: "foreign-key", sql: "INSERT INTO transfers (id, source) VALUES (0, -1)" },
   { reason: "sql", sql: "DELETE FROM nowhere" },
-  { reason: "unique", sql: "INSERT OR ROLLBACK INTO accounts VALUES (0, 0)" },
+  { reason: "unique", sql: "INSERT OR ROLLBACK INTO accounts (id, balance) VALUES (0, 0)" },
   {
     reason: "too-many-steps",
     sql: "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) UPDATE accounts SET balance = (SELECT max(i) FROM n)",
@@ -79,7 +85,8 @@ export async function readEverything(db: Database, options?: QueryOptions) {
   const rowsOf = async <Row>(sql: string): Promise<Row[]> => (await db.query<Row>(sql, [], options)).rows;
   return {
     integrity: await rowsOf<{ integrity_check: string }>("PRAGMA integrity_check"),
-    schema: await rowsOf("SELECT name, sql FROM sqlite_schema"),
+    schema: await rowsOf("SELECT name, sql FROM sqlite_schema ORDER BY name"),
+    accounts: await rowsOf("SELECT * FROM accounts"),
     deploys: await rowsOf("SELECT * FROM deploys"),
     postings: await rowsOf<Posting>("SELECT * FROM transfers ORDER BY number"),
     statement: await readStatement(db, options),

@@ -3,6 +3,7 @@
  *
  * - `plan.ts` draws the plan of a seed, and `run.ts` plays it. `members.ts` starts the nodes and injects the faults.
  * - `episodes.ts` has the faults of the database's file.
+ * - `rollout.ts` mixes today's code with that of a release.
  * - `bank.ts` has the SQL, and `teller.ts` is a program on one node that uses it.
  * - `ledger.ts` records what the tellers saw, and checks it against the final state.
  */

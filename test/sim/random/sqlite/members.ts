@@ -2,7 +2,8 @@ import { type SeededRandom, SimulationError } from "../../../../src/env/index.ts
 import { type AnyMachine, type Group, THIS_CODE } from "../../../../src/groups/index.ts";
 import type { FaultKind } from "../../../../src/sim/fault-counter.ts";
 import type { SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
-import { type Database, openDatabase } from "../../../../src/sqlite/index.ts";
+import type { Database } from "../../../../src/sqlite/index.ts";
+import { openDatabase } from "../../../compat/builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { GroupMembers } from "../nodes/cast.ts";
 import { DISK_EPISODES } from "../nodes/disk-episodes.ts";
@@ -68,15 +69,27 @@ export class Members {
     await this.expect("all are online after the start", () => this.#cast.areAllOnline);
   }
 
-  async sufferFaults(): Promise<void> {
+  async sufferFaults(kinds: readonly FaultKind[]): Promise<void> {
     const running = new Set<Promise<void>>();
-    for (const kind of this.#plan.faults) {
+    for (const kind of kinds) {
       if (running.size >= EPISODES_AT_ONCE) await Promise.race(running);
       const ending = this.#run(kind).finally(() => running.delete(ending));
       running.add(ending);
       await this.simulation.sleep(this.#random.between(50, 1_000));
     }
     await Promise.all(running);
+  }
+
+  /** Restarts these members one at a time, as a rolling deploy does. */
+  async restartInTurn(nodes: readonly SimulatedNode[]): Promise<void> {
+    this.simulation.networkFaults.clear();
+    await this.expect("all are online before a rolling deploy", () => this.#cast.areAllOnline);
+    for (const node of nodes) {
+      if (await this.waits.ends(node, "network.close", node.close())) node.exit();
+      await node.restart();
+      await this.expect(`all are online after the restart of ${node.name}`, () => this.#cast.areAllOnline);
+      await this.simulation.sleep(this.#random.between(1, 1_000));
+    }
   }
 
   /** Ends all faults. Some runs then put an older copy of a whole disk back. */

@@ -13,6 +13,14 @@ export interface SqlitePlan {
   readonly tuning: GroupTuning;
   /** Each kind comes once, in this order. */
   readonly faults: readonly FaultKind[];
+  /**
+   * What happens halfway through the faults, if some members run a release.
+   *
+   * - `none`: the versions stay mixed.
+   * - `roll-back`: all members are upgraded, and then all are rolled back.
+   * - `agree`: all members are upgraded, and the group agrees on today's version of the state machine while transactions run.
+   */
+  readonly upgrade: "none" | "roll-back" | "agree";
 }
 
 const MEMBERSHIP: readonly FaultKind[] = ["late-join", "leave", "close", "lost-store", "transfer"];
@@ -41,5 +49,7 @@ export function drawSqlitePlan(random: SeededRandom): SqlitePlan {
       ...(random.chance(1, 2) && { sessionTtlMs: 1_000 }),
     },
     faults,
+    // Members in memory would lose more stores than a run allows.
+    upgrade: isDurable ? random.pick(["none", "none", "roll-back", "agree", "agree"]) : "none",
   };
 }

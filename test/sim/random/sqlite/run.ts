@@ -1,14 +1,19 @@
+import { isDeepStrictEqual } from "node:util";
 import { LIMITS, MosaikError } from "../../../../src/env/index.ts";
+import type { Network } from "../../../../src/network/index.ts";
 import { simulate } from "../../../../src/sim/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { openDatabase } from "../../../../src/sqlite/index.ts";
+import { LATEST_VERSION } from "../../../../src/sqlite/sql/command-format.ts";
+import { type Build, CURRENT } from "../../../compat/builds/builds.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { readEverything } from "./bank.ts";
 import { type Backup, Ledger } from "./ledger.ts";
 import { type Home, Members } from "./members.ts";
 import { drawSqlitePlan, type SqlitePlan } from "./plan.ts";
+import { Rollout } from "./rollout.ts";
 import { type BankContext, Teller, TRANSFERS } from "./teller.ts";
 
 const TELLERS_PER_NODE = 2;
@@ -18,6 +23,10 @@ const RECOVER_MS = 3_500;
 const HALF_OPEN_MS = LIMITS.keepAliveTimeoutMs + LIMITS.keepAliveIntervalMs;
 /** Tellers continue for so long after the faults, and none of their calls may fail. */
 const CALM_MS = 2_000;
+/** A group agrees on a version ten minutes after its last member got it. Tellers rest until shortly before. */
+const BEFORE_AGREEMENT_MS = 595_000;
+
+type State = Awaited<ReturnType<typeof readEverything>>;
 
 export interface SqliteRunOptions {
   readonly keepTrace?: boolean;
@@ -25,6 +34,8 @@ export interface SqliteRunOptions {
   readonly onTrace?: (text: string) => void;
   /** Replaces parts of the seed's plan. */
   readonly plan?: Partial<SqlitePlan>;
+  /** Some members run this release instead of today's code. */
+  readonly release?: Build;
 }
 
 /**
@@ -33,7 +44,8 @@ export interface SqliteRunOptions {
  */
 export async function runSqlite(seed: number, options: SqliteRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options, makeDisk: (random, onStep) => new FileDisk(random, onStep) });
-  const run = new SqliteRun(simulation, { ...drawSqlitePlan(simulation.random.fork("sqlite-plan")), ...options.plan });
+  const plan = { ...drawSqlitePlan(simulation.random.fork("sqlite-plan")), ...options.plan };
+  const run = new SqliteRun(simulation, plan, options.release);
   let cause: unknown;
   let hasFailed = false;
   try {
@@ -46,16 +58,25 @@ export async function runSqlite(seed: number, options: SqliteRunOptions = {}): P
   return simulation.report(verdictOf(hasFailed, cause), run.operations, []);
 }
 
+function agreedVersionOf(network: Network): number | undefined {
+  return (network.inspect().groups[0] as { agreed?: { version: number } } | undefined)?.agreed?.version;
+}
+
 class SqliteRun implements BankContext {
   readonly members: Members;
   readonly ledger: Ledger;
   readonly operations = { ok: 0, notApplied: 0, unknown: 0 };
   phase: BankContext["phase"] = "faults";
+  workload: BankContext["workload"] = "all";
   readonly #simulation: Simulation;
   readonly #plan: SqlitePlan;
   readonly #tellers: Teller[] = [];
+  readonly #rollout: Rollout | undefined;
+  /** The final state, and a backup of it. */
+  #final: { readonly state: State; readonly backup: Backup } | undefined;
 
-  constructor(simulation: Simulation, plan: SqlitePlan) {
+  constructor(simulation: Simulation, plan: SqlitePlan, release: Build | undefined) {
+    this.#rollout = release && new Rollout(simulation, release);
     this.#simulation = simulation;
     this.#plan = plan;
     this.ledger = new Ledger(simulation);
@@ -72,7 +93,7 @@ class SqliteRun implements BankContext {
     const { members } = this;
     const simulation = this.#simulation;
     await members.form();
-    await members.sufferFaults();
+    await this.#sufferFaults();
     await members.heal();
     await this.#untilAllPagesAreReadable();
     await simulation.sleep(RECOVER_MS + (this.#plan.faults.includes("half-open") ? HALF_OPEN_MS : 0));
@@ -90,6 +111,44 @@ class SqliteRun implements BankContext {
   async evaluate(): Promise<void> {
     for (const backup of this.ledger.backups) await this.#open(backup);
     this.ledger.checkHistory();
+    if (this.#final === undefined) return;
+    const { state, backup } = this.#final;
+    const restored = await this.#open(backup);
+    const part = (Object.keys(state) as (keyof State)[]).find((key) => !isDeepStrictEqual(restored?.[key], state[key]));
+    if (part !== undefined)
+      throw new RunViolation("equal-states", `the final backup of ${backup.node} restores different ${part}`);
+  }
+
+  async #sufferFaults(): Promise<void> {
+    const { members } = this;
+    const { faults, upgrade } = this.#plan;
+    const rollout = this.#rollout;
+    if (rollout === undefined || upgrade === "none") return members.sufferFaults(faults);
+    const half = Math.floor(faults.length / 2);
+    await members.sufferFaults(faults.slice(0, half));
+    rollout.target = CURRENT;
+    await members.restartInTurn(rollout.pending);
+    if (upgrade === "agree") await this.#untilAgreed();
+    else {
+      rollout.target = rollout.release;
+      await members.restartInTurn(rollout.pending);
+      rollout.target = undefined;
+    }
+    await members.sufferFaults(faults.slice(half));
+  }
+
+  async #untilAgreed(): Promise<void> {
+    const { members } = this;
+    const simulation = this.#simulation;
+    const hasAgreed = (): boolean =>
+      members.homes.every(({ node }) => agreedVersionOf(node.network) === LATEST_VERSION);
+    this.workload = "none";
+    await simulation.sleep(BEFORE_AGREEMENT_MS);
+    this.workload = "transactions";
+    await members.expect("the group agrees on today's version", hasAgreed);
+    simulation.trace.add("sim", `version ${LATEST_VERSION} is agreed`);
+    await simulation.sleep(500);
+    this.workload = "all";
   }
 
   #startTellers(home: Home): void {
@@ -133,17 +192,21 @@ class SqliteRun implements BankContext {
     const deploys = this.#simulation.faults.get("deploy");
     if (first.deploys.length > 1 || first.deploys.length < deploys)
       throw new RunViolation("deploys", `the migration ran ${first.deploys.length} times`);
+    const { node, db } = this.#simulation.random.pick(homes);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of db.backup()) chunks.push(chunk);
+    this.#final = { state: first, backup: { node: node.name, chunks, ids: [] } };
   }
 
-  #checkFile(what: string, { integrity, statement }: Awaited<ReturnType<typeof readEverything>>): void {
+  #checkFile(what: string, { integrity, statement }: State): void {
     const problems = integrity.map((row) => row.integrity_check).join("; ");
     if (problems !== "ok") throw new RunViolation("file-survives", `${what} is corrupt: ${problems}`);
     this.ledger.checkStatement(what, statement);
   }
 
   /** Starts a new database from the backup, in a separate simulation. */
-  async #open({ node, chunks, ids }: Backup): Promise<void> {
-    let state: Awaited<ReturnType<typeof readEverything>> | undefined;
+  async #open({ node, chunks, ids }: Backup): Promise<State | undefined> {
+    let state: State | undefined;
     try {
       await simulate(
         async (sim) => {
@@ -156,8 +219,9 @@ class SqliteRun implements BankContext {
     } catch (cause) {
       throw new RunViolation("file-survives", `a backup of ${node} cannot be restored: ${cause}`, cause);
     }
-    if (state === undefined) return;
+    if (state === undefined) return undefined;
     this.#checkFile(`a backup of ${node}`, state);
     ids.push(...state.statement.ids);
+    return state;
   }
 }

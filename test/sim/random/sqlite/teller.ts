@@ -2,7 +2,16 @@ import { MosaikError, type SeededRandom } from "../../../../src/env/index.ts";
 import type { Receipt } from "../../../../src/index.ts";
 import type { CallOptions, Result } from "../../../../src/sqlite/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { ACCOUNTS, ADD_TO_BALANCE, insertOf, readStatement, type Transfer, WRONG_STATEMENTS } from "./bank.ts";
+import {
+  ACCOUNTS,
+  ADD_TO_BALANCE,
+  CLOSE_USED_ACCOUNT,
+  FIND_OVERDRAFTS,
+  insertOf,
+  readStatement,
+  type Transfer,
+  WRONG_STATEMENTS,
+} from "./bank.ts";
 import type { Attempt, Ledger } from "./ledger.ts";
 import { type Home, isAlive, type Members } from "./members.ts";
 
@@ -33,6 +42,8 @@ export interface BankContext {
   readonly operations: { ok: number; notApplied: number; unknown: number };
   /** From `calm` on, no call may fail. When it is `over`, tellers end after their present call. */
   phase: "faults" | "calm" | "over";
+  /** `none` lets minutes pass cheaply. `transactions` keeps some open at almost any moment. */
+  workload: "all" | "none" | "transactions";
 }
 
 type Ended<T> = { readonly value: T } | { readonly error: unknown };
@@ -74,8 +85,9 @@ export class Teller {
     ];
     await this.#call("when.online", () => db.when.online());
     while (this.#context.phase !== "over" && isAlive(this.#home)) {
-      await this.#random.pick(acts)();
-      await this.#pause(this.#random.between(1, THINK_MS_MAX));
+      const { workload } = this.#context;
+      if (workload !== "none") await (workload === "all" ? this.#random.pick(acts) : inTransaction)();
+      await this.#pause(workload === "transactions" ? 1 : this.#random.between(1, THINK_MS_MAX));
     }
     this.#hasEnded = true;
   }
@@ -108,7 +120,10 @@ export class Teller {
       if (this.#random.chance(1, 4))
         await db.transaction(addAndUndo).catch((error: unknown) => error === UNDONE || Promise.reject(error));
       await add(-transfer.amount, transfer.source);
-      return db.query(...insertOf(transfer, false));
+      const inserted = await db.query(...insertOf(transfer, false));
+      if (this.#random.chance(1, 2)) await db.query(FIND_OVERDRAFTS);
+      if (this.#random.chance(1, 4)) await db.query(CLOSE_USED_ACCOUNT, [transfer.source]).catch(ignoreRestriction);
+      return inserted;
     }, options);
   }
 
@@ -265,6 +280,10 @@ export class Teller {
       if (node.machine.life === life) node.machine.env.after(ms, resolve);
     });
   }
+}
+
+function ignoreRestriction(error: unknown): void {
+  if (!MosaikError.is(error, "command-rejected") || !error.message.includes("FOREIGN KEY")) throw error;
 }
 
 function isUnknown(error: unknown): error is MosaikError {
