@@ -5,6 +5,7 @@ import {
   blankDatabase,
   bufferOf,
   clearTrailer,
+  countedBytes,
   Damage,
   HEADER,
   isIntact,
@@ -66,9 +67,14 @@ function checkedDatabase(file: SyncFile): SyncFile {
       stamp(copy, at / PAGE_BYTES + 1);
       file.write(copy, at);
     },
-    truncate: (bytes) => file.truncate(bytes),
+    truncate(bytes) {
+      // This ends a checkpoint and removes the journal's flag, which must not happen before the pages are durable.
+      file.sync();
+      file.truncate(bytes);
+    },
     sync: () => file.sync(),
-    size: () => file.size(),
+    // Without the flag. SQLite would delete the journal of a file that seems empty.
+    size: () => Math.min(file.size(), Math.max(PAGE_BYTES, countedBytes(file))),
     close: () => file.close(),
   };
 }

@@ -15,6 +15,7 @@ import {
 } from "../sql/pages.ts";
 import { checkIntegrity, rebuildComputedIndexes } from "./import-indexes.ts";
 import { checkUsable, fixQuotes, withUsers } from "./import-schema.ts";
+import { hasFlag } from "./journal-flag.ts";
 import { IS_FOREIGN, MARK_FOREIGN, startOf } from "./own-tables.ts";
 import {
   FailedStatement,
@@ -31,6 +32,9 @@ const UTF_8 = 1;
 const CHUNK_BYTES = 256 * PAGE_BYTES;
 /** The limit of a transfer to another member. */
 const FILE_BYTES_MAX = 15 * 2 ** 30;
+const LACKS_JOURNAL =
+  "was copied from a running or crashed member, so it lacks the writes in that member's journal: use a backup, or copy it after a graceful " +
+  "shutdown. To do without those writes, run `mosaik restore` with `--accept-data-loss GROUP`";
 
 /** Changes `source`. @throws UnusableFile */
 export function convertFile(sqlite: Sqlite, source: string, target: string, history: string): void {
@@ -87,6 +91,7 @@ function prepareSource(file: SyncFile): boolean {
   file.read(page, 0);
   if (size === 0) throw new UnusableFile("is empty");
   if (page.toString("latin1", 0, MAGIC.length) !== MAGIC) throw new UnusableFile("is not a SQLite database");
+  if (hasFlag(file)) throw new UnusableFile(LACKS_JOURNAL);
   // The header stores 65,536 as 1.
   const pageBytes = page.readUInt16BE(HEADER.pageBytes) === 1 ? 65_536 : page.readUInt16BE(HEADER.pageBytes);
   if (size % pageBytes !== 0) throw new UnusableFile("is truncated");

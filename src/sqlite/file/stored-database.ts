@@ -5,6 +5,7 @@ import { journalOf } from "../sql/file-system.ts";
 import { Trouble } from "../sql/outcome.ts";
 import { blankDatabase, Damage, PAGE_BYTES, readVerified, verifiedSize } from "../sql/pages.ts";
 import { CheckedFiles, type CheckedJournal } from "./checked-files.ts";
+import { removeFlag, writeFlag } from "./journal-flag.ts";
 import type { FileGauges } from "./messages.ts";
 import { type Mark, NO_MARK, readMark, startOf } from "./own-tables.ts";
 
@@ -39,8 +40,6 @@ export function damageIn(cause: unknown): string | undefined {
 }
 
 export class StoredDatabase {
-  /** As of the last commit or `open`. */
-  mark: Mark = NO_MARK;
   readonly #sqlite: Sqlite;
   readonly #files: SyncFiles;
   #db: SqlConnection | undefined;
@@ -48,10 +47,24 @@ export class StoredDatabase {
   #file: SyncFile | undefined;
   #journal: CheckedJournal | undefined;
   #fileBytes = 0;
+  #mark: Mark = NO_MARK;
+  /** The size of the database when this connection wrote the journal's flag. Undefined if it has not since the last checkpoint. */
+  #flaggedPages: number | undefined;
 
   constructor(sqlite: Sqlite) {
     this.#sqlite = sqlite;
     this.#files = sqlite.files;
+  }
+
+  /** As of the last commit or `open`. */
+  get mark(): Mark {
+    return this.#mark;
+  }
+
+  /** Set it after each commit, before the commit is reported. */
+  set mark(mark: Mark) {
+    this.#mark = mark;
+    if (this.#flaggedPages === undefined) this.#flagJournal();
   }
 
   get gauges(): FileGauges {
@@ -119,6 +132,7 @@ export class StoredDatabase {
     this.#db?.box.drop();
     this.#db = undefined;
     this.#file = undefined;
+    this.#flaggedPages = undefined;
     attempt(() => file?.close());
   }
 
@@ -139,6 +153,8 @@ export class StoredDatabase {
     const journal = this.#journal as CheckedJournal;
     if (journal.bytes > 0) {
       journal.sync();
+      // The pages that the file gains would overwrite the flag.
+      this.#flagJournal();
       this.#writeNote(NOTE.prefix + framesOf(db));
       db.own("PRAGMA wal_checkpoint(FULL)");
       this.#writeNote(NOTE.done);
@@ -147,6 +163,9 @@ export class StoredDatabase {
       files.remove(NOTE.done);
     }
     this.#fileBytes = verifiedSize(this.#file as SyncFile);
+    // SQLite has removed it, unless the journal was lost.
+    removeFlag(this.#file as SyncFile);
+    this.#flaggedPages = undefined;
     if (this.isDeleted) this.#restoreDeleted();
   }
 
@@ -184,6 +203,21 @@ export class StoredDatabase {
     this.drop();
     this.#files.rename(DATABASE, PREVIOUS);
     this.#clear();
+  }
+
+  /** A full disk must stop neither reads nor the checkpoint that frees space, so after an error the next commit tries again. */
+  #flagJournal(): void {
+    const db = this.#db;
+    attempt(() => {
+      if (db === undefined || framesOf(db) === 0) return;
+      const pages = db.own("PRAGMA page_count")[0]?.[0] as number;
+      if (pages === this.#flaggedPages) return;
+      this.#journal?.sync();
+      // If the note of the last checkpoint came back after a power loss, the next `open` would delete the journal.
+      if (this.#flaggedPages === undefined) this.#files.sync();
+      writeFlag(this.#file as SyncFile, pages);
+      this.#flaggedPages = pages;
+    });
   }
 
   /** False for a file that is missing, or that `startEmpty` did not finish. */

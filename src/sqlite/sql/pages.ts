@@ -13,7 +13,7 @@ export const JOURNAL_MODE = { rollback: 1, wal: 2 } as const;
 const TRAILER_AT = PAGE_BYTES - TRAILER_BYTES;
 const CHECKSUM_AT = PAGE_BYTES - 4;
 /** SQLite never writes the page at 1 GiB, because Windows locks bytes there. */
-const LOCK_PAGE = 2 ** 30 / PAGE_BYTES + 1;
+export const LOCK_PAGE = 2 ** 30 / PAGE_BYTES + 1;
 
 /** The file is wrong, so trying again does not help. The message continues "the database file ...". */
 export class Damage extends Error {}
@@ -62,6 +62,13 @@ export function verifiedSize(file: SyncFile): number {
   const bytes = readVerified(file, 0, HEADER.end).readUInt32BE(HEADER.pages) * PAGE_BYTES;
   if (file.size() < bytes) throw new Damage("is truncated");
   return bytes;
+}
+
+/** Like `verifiedSize`, for a first page that may be torn, or not ours. */
+export function countedBytes(file: SyncFile): number {
+  const count = Buffer.alloc(4);
+  file.read(count, HEADER.pages);
+  return count.readUInt32BE() * PAGE_BYTES;
 }
 
 /** A database without tables. SQLite would create one without reserved bytes. */
