@@ -12,12 +12,12 @@ export interface WrittenBytes<T> {
 /**
  * Writes a file atomically: data goes to `PATH.part`, which is synced and renamed, or removed after a failure.
  *
- * @param fill - writes the content
+ * @param fill - writes the content to the file `part`
  * @throws `CliFailure`; errors of `fill`
  */
 export async function writeWholeFile<T>(
   path: string,
-  fill: (write: (bytes: Uint8Array) => Promise<void>) => Promise<T>,
+  fill: (write: (bytes: Uint8Array) => Promise<void>, part: string) => Promise<T>,
 ): Promise<T> {
   await checkTarget(path);
   const { realFileSystem } = await import("../storage/file/index.ts");
@@ -27,7 +27,7 @@ export async function writeWholeFile<T>(
     await files.rm(part, { force: true });
     const file = await files.open(part, "wx", 0o600);
     try {
-      const written = await fill((bytes) => file.writeFile(bytes));
+      const written = await fill((bytes) => file.writeFile(bytes), part);
       await file.sync();
       await checkOwner(part, await file.stat());
       const disk = realFileSystem();

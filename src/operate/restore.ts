@@ -77,5 +77,7 @@ export async function checkRoomFor(
   const id = found?.id ?? idOfName(UniqueId.from(networkOf()), group);
   if (found?.hasBegun !== true && !(await hasBegun(files, dataDir, id))) return;
   const text = `group \`${group}\` already exists in ${dataDir}, and a restore never overwrites a group`;
-  throw new OperatorError("group-exists", `${text}: stop all its nodes, and move their data directories away first`);
+  const fix =
+    "check the file by restoring it into an empty directory, then stop all the group's nodes, and move their data directories away";
+  throw new OperatorError("group-exists", `${text}: ${fix}`);
 }

@@ -1,5 +1,5 @@
 import { existsSync, promises as files } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import type { CheckedBackup, FoundGroup } from "../../operate/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
@@ -20,13 +20,16 @@ into the data directory. Then start exactly as many nodes as \`expect\` specifie
 including this one. The group becomes available once they all have the state.
 It changes nothing if the group exists there, or if FILE is a backup of a group
 with a different name. FILE may be a pipe, or \`-\` for standard input.
-For a database, FILE is any SQLite file.
+For a database, FILE is any SQLite file. The command tries the whole import, which
+needs room for two more copies. It rejects a file that was copied from a running
+or crashed member, because that lacks the latest writes.
 
 Exit codes: 0 done, 1 rejected.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",
   usesNetwork: false,
   options: {
     "from-group": { type: "string", value: "NAME", help: "restore a backup of group NAME as GROUP" },
+    "accept-data-loss": { type: "string", value: "GROUP", help: "restore a member's file without its journal" },
     ...OPERATOR_OPTIONS,
     network: NETWORK_OPTIONS.network,
   },
@@ -35,6 +38,10 @@ Exit codes: 0 done, 1 rejected.`,
     const [group = "", file = ""] = call.arguments;
     if (isStandardInput(file) && process.stdin.isTTY)
       throw wrongUsage("cannot read a binary backup from a terminal: pass a FILE, or use a pipe");
+    const accepted = call.values["accept-data-loss"];
+    if (accepted !== undefined && accepted !== group)
+      throw wrongUsage("`--accept-data-loss` does not match GROUP: nothing was changed");
+    const acceptsLoss = accepted !== undefined;
     const { checkBackup, checkKind, checkRoomFor, RestoreFolder, readPieces } = await import("../../operate/index.ts");
     const { realFileSystem } = await import("../../storage/file/index.ts");
     const dataDir = resolve(settings.dataDir);
@@ -54,16 +61,20 @@ Exit codes: 0 done, 1 rejected.`,
     };
     // A pipe can be read only once, so it is verified only while it is copied.
     const verified = isPipe(file) ? undefined : await verify(read("verifying"));
-    if (verified?.isDatabase === true) await checkJournals(file);
+    if (verified?.isDatabase === true) await checkJournals(file, acceptsLoss);
     await checkRoom(verified);
 
     const folder = new RestoreFolder(real, dataDir);
     const path = folder.pathOf(group);
     await checkOwner(dataDir);
     const { backup, bytes, found } = await inFolders([dataDir, folder.path], () =>
-      writeWholeFile(path, async (write) => {
+      writeWholeFile(path, async (write, part) => {
         const copied = await copyVerified(read("copying"), write, verify);
-        // The group may have formed while a slow pipe was read.
+        if (copied.backup.isDatabase === true) {
+          await checkRoom(copied.backup);
+          await checkImport(call, part, readPieces(real, part), acceptsLoss);
+        }
+        // The group may have formed meanwhile.
         return { ...copied, found: await checkRoom(copied.backup) };
       }),
     );
@@ -96,6 +107,19 @@ async function copyVerified(
   return { backup, bytes };
 }
 
+/** Only SQLite can tell whether the service will accept the file. @throws `snapshot-refused`, `CliFailure` */
+async function checkImport(
+  { output, signals }: Pick<CliCall, "output" | "signals">,
+  path: string,
+  pieces: AsyncGenerator<Uint8Array, void, void>,
+  acceptsLoss: boolean,
+): Promise<void> {
+  const { acceptMissingWrites, tryImport } = await import("../../sqlite/check/index.ts");
+  if (acceptsLoss && acceptMissingWrites(dirname(path), basename(path)))
+    output.note("mosaik: the file lacks the writes in its member's journal");
+  await tryImport(withProgress(output, "checking", pieces), `${path}.check`, signals.asked);
+}
+
 /** Creates the directories that are missing, and removes those again if `work` fails. */
 async function inFolders<T>(paths: readonly string[], work: () => Promise<T>): Promise<T> {
   const missing = paths.filter((path) => !existsSync(path));
@@ -117,12 +141,18 @@ function checkSource(file: string, source: string | undefined, expected: string)
 }
 
 /** A SQLite file without its journal lacks its latest writes, or has half of a transaction. @throws `CliFailure` */
-async function checkJournals(file: string): Promise<void> {
+async function checkJournals(file: string, acceptsLoss: boolean): Promise<void> {
   const target = await files.realpath(file);
-  // The last is the journal of a member's own copy.
-  for (const journal of ["-wal", "-journal", ".journal"].map((ending) => target + ending)) {
-    if (!(await hasContent(journal))) continue;
-    const fix = "copy the database with `VACUUM INTO` in `sqlite3`, or with `mosaik backup`, and restore that copy";
+  const copy = "copy the database with `VACUUM INTO` in `sqlite3`, and restore that copy";
+  const fixes = {
+    "-wal": copy,
+    "-journal": copy,
+    // Version 0.5.0 does not flag a member's file, so only this shows what it lacks.
+    ".journal": "use `mosaik backup`, or pass `--accept-data-loss GROUP` to do without the latest writes",
+  };
+  for (const [ending, fix] of Object.entries(fixes)) {
+    const journal = target + ending;
+    if ((acceptsLoss && ending === ".journal") || !(await hasContent(journal))) continue;
     throw new CliFailure(EXIT.no, "not-readable", `${file} is incomplete without ${journal}: ${fix}`);
   }
 }

@@ -1,6 +1,6 @@
 // `mosaik backup`, `restore` and the commands on collections, as processes, against a database on a real disk and thread.
 import { deepEqual, equal, match } from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -25,8 +25,8 @@ describe("the command, with a database", () => {
     networks.push(network);
     return network;
   };
-  const restore = (group: string, from: string, node: string) =>
-    mosaik(["restore", group, from, "--data-dir", dataDirOf(node)]);
+  const restore = (group: string, from: string, node: string, ...more: string[]) =>
+    mosaik(["restore", group, from, "--data-dir", dataDirOf(node), ...more]);
 
   before(async () => {
     const network = await start("ada");
@@ -75,6 +75,47 @@ describe("the command, with a database", () => {
     ]);
     match(mixed.stderr, /is not a SQLite file, but group `shop` is a database/);
     equal(mixed.exitCode, 1);
+  });
+
+  it("rejects what the import would reject, also from a pipe, and keeps the file that is waiting", async () => {
+    const damaged = readFileSync(file);
+    damaged.fill(0, 1_000_000, 1_000_100);
+    const other = join(folder, "damaged.sqlite");
+    writeFileSync(other, damaged);
+    equal((await restore("shop", file, "eve")).exitCode, 0);
+    const piped = startMosaik(["restore", "shop", "-", "--data-dir", dataDirOf("eve")], { stdio: "pipe" });
+    piped.stdin?.end(damaged);
+    for (const { stderr, exitCode } of [await endOf(piped), await restore("shop", other, "eve")]) {
+      match(stderr, /wrong checksum in page 245/);
+      equal(exitCode, 1);
+    }
+    deepEqual(readdirSync(join(folder, "eve", "restore")), ["shop"]);
+    deepEqual(readFileSync(join(folder, "eve", "restore", "shop")), readFileSync(file));
+  });
+
+  it("restores a running member's file only if missing writes are accepted, and a stopped member's with all rows", async () => {
+    const network = await start("fay");
+    const db = openDatabase(network, "shop", { expect: 1, migrations });
+    await db.query("INSERT INTO stock (item) VALUES ('tea')");
+    for await (const _ of db.backup());
+    await db.query("INSERT INTO stock (item) VALUES ('rye')");
+    const databases = join(folder, "fay", "databases");
+    const own = join(databases, readdirSync(databases)[0] as string, "data.sqlite");
+    const copy = join(folder, "running.sqlite");
+    copyFileSync(own, copy);
+    for (const from of [own, copy]) {
+      const { stderr, exitCode } = await restore("shop", from, "gus");
+      match(stderr, /--accept-data-loss/);
+      deepEqual([exitCode, readdirSync(dataDirOf("gus"))], [1, []]);
+    }
+    equal((await restore("shop", copy, "gus", "--accept-data-loss", "other")).exitCode, 2);
+    match((await restore("shop", own, "gus", "--accept-data-loss", "shop")).stderr, /lacks the writes/);
+    await network.close();
+    equal((await restore("shop", own, "hal")).exitCode, 0);
+    for (const [name, items] of Object.entries({ gus: ["tea"], hal: ["tea", "rye"] })) {
+      const restored = openDatabase(await start(name), "shop", { expect: 1, migrations });
+      deepEqual(await column(restored, "SELECT item FROM stock"), items);
+    }
   });
 
   it("says that it has no collections", async () => {
