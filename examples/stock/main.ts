@@ -13,7 +13,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { desc, eq } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
-import { Network } from "mosaik";
+import { MosaikError, Network } from "mosaik";
 import { handler } from "mosaik/http";
 import { drizzleOf, openDatabase } from "mosaik/sqlite";
 import { migrations, orders, stock } from "./schema.ts";
@@ -52,8 +52,10 @@ async function answer({ method, url = "/" }: IncomingMessage, response: ServerRe
       response.end(`${JSON.stringify(latest)}\n`);
     }
   } catch (error) {
-    console.error(error);
-    response.writeHead(500).end();
+    // Orders for the same item kept overtaking this one until its deadline. Nothing was written, so the client can safely retry.
+    const isBusy = MosaikError.is(error, "command-rejected") && error.details.reason === "conflict";
+    if (!isBusy) console.error(error);
+    response.writeHead(isBusy ? 503 : 500).end();
   }
 }
 

@@ -64,7 +64,10 @@ export async function runStock(cluster: Cluster, maxBytes: number): Promise<void
 async function order(members: readonly Member[], ids: string[], count: number, onOrder?: () => unknown): Promise<void> {
   const client = async ({ url, process }: Member): Promise<void> => {
     for (let failures = 0; ids.length < count && process.isAlive; ) {
+      const before = ids.length;
       const reply = await ask(`${url}/coffee`, "POST").catch(String);
+      // All clients compete for one row, so an order may lose to others until its deadline.
+      if (reply.startsWith("503") && ids.length > before) continue;
       if (reply === "409 sold out") return;
       if (reply.startsWith("201 ")) {
         ids.push(reply.slice(4));
