@@ -7,6 +7,9 @@ import { recentFailureOf, recordMigration } from "./failed-migrations.ts";
 import type { Apply } from "./messages.ts";
 import { type Mark, recordRejection, seedOf, writeMark } from "./own-tables.ts";
 
+/** A batch ends once its results and its pages have this size, because each command has only checked that it fits alone. */
+const BATCH_BYTES_MAX = 2 * 1_024 * 1_024;
+
 export interface BatchEntry {
   readonly apply: Apply;
   /** Kept only for this host's commands, because results can be large. */
@@ -39,6 +42,7 @@ export function runBatch(
   /** @returns the entries, or why the last of `commands` has undone the transaction. @throws SqlRefusal - of an own statement */
   const attempt = (): BatchEntry[] | SqlRefusal => {
     const done: BatchEntry[] = [];
+    let bytes = 0;
     db.own("BEGIN");
     for (const [i, command] of commands.entries()) {
       const apply = applies[i] as Apply;
@@ -51,12 +55,14 @@ export function runBatch(
         return outcome as SqlRefusal;
       }
       const digest = digestAfter((done.at(-1)?.mark ?? mark).digest, db, outcome);
-      if (outcome instanceof SqlRefusal) recordRejection(db, apply.position, outcome);
+      if (outcome instanceof SqlRefusal) recordRejection(db, apply.position, outcome, command.version);
       recordMigration(db, command, outcome);
       const after = { history: mark.history, position: apply.position, digest, seed: seedOf(apply.bytes) };
       done.push({ apply, outcome: isOwn(apply) ? outcome : undefined, mark: after });
       // A new schema could make the statements below fail. All members must find that out, even if the next command would repair it.
       if (db.hasChangedSchema) break;
+      bytes += db.usedBytes;
+      if (db.hasOrderedVirtualTables || bytes >= BATCH_BYTES_MAX) break;
     }
     writeMark(db, (done.at(-1) as BatchEntry).mark);
     db.own("COMMIT");
@@ -70,6 +76,7 @@ export function runBatch(
     const result = refusalOr(() => ({ ended: attempt() }));
     if (db.isInTransaction) db.own("ROLLBACK");
     if (dropsKeys) db.own("PRAGMA foreign_keys=ON");
+    if ((commands[0] as SqlCommand).migration > 0) db.dropTemporary();
     if (!(result instanceof SqlRefusal)) {
       if (!(result.ended instanceof SqlRefusal)) return result.ended;
       undoing = result.ended;

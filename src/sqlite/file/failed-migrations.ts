@@ -2,6 +2,7 @@
 import { digestOfMigration, type SqlCommand } from "../sql/command-format.ts";
 import type { SqlConnection } from "../sql/connection.ts";
 import { type SqlOutcome, SqlRefusal } from "../sql/outcome.ts";
+import { NO_SPACE } from "../sql/space-limit.ts";
 
 const MINUTES = 5;
 const LASTS_MS = MINUTES * 60_000;
@@ -23,15 +24,19 @@ export function recordMigration(db: SqlConnection, command: SqlCommand, outcome:
   const { migration, timeMs } = command;
   if (migration === 0) return;
   if (!(outcome instanceof SqlRefusal)) db.own("DELETE FROM _mosaik_failed_migrations WHERE number = ?", [migration]);
-  // The reason `migration` means that the script has not run.
-  else if (outcome.reason !== "migration" && recentFailureOf(db, command) === undefined) {
+  // The reason `migration` means that the script has not run. The next sender may have more space.
+  else if (
+    outcome.reason !== "migration" &&
+    outcome.message !== NO_SPACE.message &&
+    recentFailureOf(db, command) === undefined
+  ) {
     const row = [migration, attemptOf(command), timeMs, outcome.reason, outcome.message];
     db.own("DELETE FROM _mosaik_failed_migrations WHERE time <= ?", [timeMs - LASTS_MS]);
     db.own("INSERT INTO _mosaik_failed_migrations VALUES (?, ?, ?, ?, ?)", row);
   }
 }
 
-/** A script may succeed with higher limits. */
-function attemptOf({ statements, maxSteps, maxBytes }: SqlCommand): string {
-  return `${digestOfMigration(statements[0]?.sql ?? "")} ${maxSteps} ${maxBytes}`;
+/** A script may succeed with higher limits, or a later version. */
+function attemptOf({ version, statements, maxSteps, maxBytes }: SqlCommand): string {
+  return `${digestOfMigration(statements[0]?.sql ?? "")} ${maxSteps} ${maxBytes}${version === 1 ? "" : ` ${version}`}`;
 }

@@ -57,10 +57,16 @@ export function writeMark(db: SqlConnection, { history, position, digest, seed }
 }
 
 /** Runs for each rejection instead of once for a batch, because the size of the file must not depend on where batches end. */
-export function recordRejection(db: SqlConnection, position: number, { reason, message }: SqlRefusal): void {
+export function recordRejection(db: SqlConnection, position: number, refusal: SqlRefusal, version: number): void {
+  const { reason, message, code } = refusal;
   // A full database must still record that it is full. The next command sets its own limit again.
   db.limitFile(Number.POSITIVE_INFINITY);
-  const row = [position, reason, message.slice(0, MESSAGE_CHARACTERS_MAX)];
+  // Since version 2, the code follows the reason.
+  const row = [
+    position,
+    version >= 2 && code !== undefined ? `${reason} ${code}` : reason,
+    message.slice(0, MESSAGE_CHARACTERS_MAX),
+  ];
   db.own("INSERT INTO _mosaik_rejections VALUES (NULL, ?, ?, ?)", row);
   db.own("DELETE FROM _mosaik_rejections WHERE id = last_insert_rowid() - ?", [REJECTIONS_MAX]);
 }
@@ -68,7 +74,10 @@ export function recordRejection(db: SqlConnection, position: number, { reason, m
 /** @param position - of a command that the file has */
 export function verdictAt(db: SqlConnection, position: number): CommandVerdict {
   const [found] = db.own("SELECT reason, message FROM _mosaik_rejections WHERE position = ?", [position]);
-  if (found !== undefined) return new SqlRefusal(...(found as ConstructorParameters<typeof SqlRefusal>));
+  if (found !== undefined) {
+    const [reason, code] = (found[0] as string).split(" ");
+    return new SqlRefusal(reason as string, found[1] as string, code);
+  }
   const [oldest] = db.own("SELECT id, position FROM _mosaik_rejections ORDER BY id LIMIT 1") as [number, number][];
   return oldest !== undefined && oldest[0] > 1 && position < oldest[1] ? "too-old" : "applied";
 }

@@ -35,6 +35,7 @@ const ROLLBACK_TO = /\brollback\s+(?:transaction\s+)?to\b/i;
 const READING_WORDS = new Set(["select", "with", "values", "explain", "pragma"]);
 const TRANSACTION_WORDS = new Set(["begin", "commit", "end", "rollback"]);
 const SAVEPOINT_WORDS = new Set(["savepoint", "release"]);
+const DELETING_WORDS = new Set(["delete", "select", "rollback", ...SAVEPOINT_WORDS]);
 
 export interface DatabaseSettings {
   readonly timeoutMs: number;
@@ -123,6 +124,11 @@ export function statementsOf(statements: unknown, isInTransaction: boolean): Bou
 
 export function mayBeRead({ sql }: BoundStatement): boolean {
   return READING_WORDS.has(firstWordOf(sql));
+}
+
+/** True if each statement deletes, reads, or controls a savepoint. */
+export function onlyDeletes(statements: readonly BoundStatement[]): boolean {
+  return statements.every(({ sql }) => DELETING_WORDS.has(firstWordOf(sql)));
 }
 
 function firstWordOf(sql: string): string {

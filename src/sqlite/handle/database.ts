@@ -160,7 +160,7 @@ export class DatabaseHandle implements Database {
     const level = this.#joined.transactions.current;
     const serve = async (): Promise<T> => {
       try {
-        return await work(level);
+        return await (level === undefined ? work(level) : level.track(() => work(level)));
       } catch (cause) {
         if (
           !hasReachedCaller(cause) &&
@@ -173,7 +173,7 @@ export class DatabaseHandle implements Database {
     };
     if (level === undefined) return allowUnhandledIn(this.group, serve(), wait);
     // A conflict fails all waiting statements, and the callback stops at the first. The transaction reports that error, or runs again.
-    return allowUnhandled(serve(), undefined, (error) => level.transaction.hasFailedWith(error));
+    return allowUnhandled(serve(), undefined, (error) => level.reports(error));
   }
 
   #runMigrated<T>(options: Deadline, work: (call: OpenCall) => Promise<T>): Promise<T> {

@@ -1,13 +1,13 @@
 /** The adapter for Drizzle. It takes the library as an argument, so that mosaik does not depend on it. */
 import { badOption, kindOf } from "../../env/index.ts";
 import type { Database, Parameter, Result, Value } from "../types.ts";
-import { convertBlobs, objectsOf } from "./results.ts";
+import { convertBlobs, lastRowidOf, objectsOf } from "./results.ts";
 
 type DrizzleSchema = Record<string, unknown>;
 /** What `drizzleOf` returns. Drizzle is optional, so the published declarations ignore an error in these imports. */
 export type DrizzleDatabase<S extends DrizzleSchema> = import("drizzle-orm/sqlite-core").BaseSQLiteDatabase<
   "async",
-  { rows: unknown[]; changes: number },
+  { rows: unknown[]; changes: number; lastInsertRowid: number | bigint },
   S
 > &
   Pick<import("drizzle-orm/sqlite-proxy").SqliteRemoteDatabase<S>, "batch">;
@@ -40,7 +40,8 @@ const ARRAYS = { arrays: true };
 
 /**
  * A Drizzle database whose `transaction` is `database.transaction`, so its callback may run again. Every transaction is serializable, whatever
- * its `behavior`. Drizzle wraps errors, so the `MosaikError` of a statement is in `cause`.
+ * its `behavior`. Drizzle wraps errors, so the `MosaikError` of a statement is in `cause`. A transaction conflicts over the `lastInsertRowid` of a
+ * result only if its callback reads it.
  *
  * @param drizzle - from `drizzle-orm/sqlite-proxy`
  */
@@ -75,9 +76,12 @@ export function drizzleOf<S extends DrizzleSchema = Record<string, never>>(
   return Object.assign(orm, { transaction }) as DrizzleDatabase<S>;
 }
 
-function replyOf({ rows, columns = [], changes }: Result, method: string): Reply {
+function replyOf(result: Result, method: string): Reply {
+  const { rows, columns = [], changes } = result;
   for (const row of rows) convertBlobs(row);
-  return { rows: method === "get" ? rows[0] : rows, columns, changes };
+  const reply = { rows: method === "get" ? rows[0] : rows, columns, changes };
+  if (method !== "run") return reply;
+  return Object.defineProperty(reply, "lastInsertRowid", { enumerable: true, get: () => lastRowidOf(result) });
 }
 
 /** Drizzle maps arrays to the fields of a query. Raw SQL has no fields, so its `get` and `all` need objects. */
@@ -88,7 +92,8 @@ function nameRawColumns(session: Session, one: Client): void {
   session.extractRawGetValueFromBatchResult = get;
   const raw: Client = async (sql, params, method) => {
     const reply = await one(sql, params, method);
-    return { ...reply, rows: method === "all" ? all(reply) : method === "get" ? get(reply) : reply.rows };
+    if (method !== "all" && method !== "get") return reply;
+    return { ...reply, rows: method === "all" ? all(reply) : get(reply) };
   };
   const prepareQuery = session.prepareQuery.bind(session);
   session.prepareQuery = (...args) => {

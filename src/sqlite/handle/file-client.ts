@@ -3,9 +3,11 @@ import { CallMap, type Env, MosaikError, mosaikError } from "../../env/index.ts"
 import type { CommandVerdict } from "../file/messages.ts";
 import { DatabaseFile, storageFull } from "../member/database-file.ts";
 import { CALLER_BYTES, encodeCommand, SEED_BYTES, type SqlCommand } from "../sql/command-format.ts";
+import type { Rehearsed } from "../sql/commands.ts";
 import type { SqlOutcome } from "../sql/outcome.ts";
-import type { BoundStatement } from "./arguments.ts";
+import { type BoundStatement, onlyDeletes } from "./arguments.ts";
 import type { OpenCall } from "./open-calls.ts";
+import { limitsOf } from "./write-limits.ts";
 
 /** The share of its remaining time that a write may expect to wait for the thread. */
 const WAIT_SHARE = 0.25;
@@ -14,6 +16,8 @@ const BACKUP_CHUNK_BYTES = 1_024 * 1_024;
 export type { CommandVerdict };
 
 interface Content {
+  /** The one that the group had agreed on when the call began. */
+  readonly version: number;
   readonly statements: (BoundStatement & { readonly seen?: string })[];
   readonly maxSteps: number;
   readonly maxBytes: number;
@@ -97,7 +101,7 @@ export class FileClient {
         },
       );
     return {
-      bytes: encodeCommand(commandOf(draft, draft.statements)),
+      bytes: encodeCommand(this.#commandOf(draft, draft.statements)),
       reported: new Promise((resolve) => this.#waiting.set(draft.number, resolve)),
       forget: () => this.#waiting.delete(draft.number),
     };
@@ -109,7 +113,7 @@ export class FileClient {
     maxSteps: number,
     isWeak: boolean,
   ): Promise<{ outcome: SqlOutcome; position: number }> {
-    const read = { timeMs: this.#env.clock.wallMs(), maxSteps, sql, params };
+    const read = { timeMs: this.#env.clock.wallMs(), maxSteps, spaceBytes: this.#file.stats.spaceBytes, sql, params };
     const outcome = await this.#waitFor(
       call,
       isWeak ? this.#file.callWeak("read", read) : this.#file.call("read", read),
@@ -117,15 +121,17 @@ export class FileClient {
     return { outcome, position: outcome.position };
   }
 
-  async rehearse(
-    call: OpenCall,
-    draft: CommandDraft,
-    statement: BoundStatement,
-  ): Promise<{ outcome: SqlOutcome; isAdded: boolean }> {
-    const command = commandOf(draft, [...draft.statements, statement]);
-    const { outcome, seen } = await this.#waitFor(call, this.#file.call("rehearse", command));
-    if (seen !== undefined) draft.statements.push({ ...statement, seen });
-    return { outcome, isAdded: seen !== undefined };
+  async rehearse(call: OpenCall, draft: CommandDraft, statement: BoundStatement): Promise<Rehearsed> {
+    const command = this.#commandOf(draft, [...draft.statements, statement]);
+    const rehearsed = await this.#waitFor(call, this.#file.call("rehearse", command));
+    if (rehearsed.seen !== undefined) draft.statements.push({ ...statement, seen: rehearsed.seen });
+    return rehearsed;
+  }
+
+  /** The size to which a write of this version may grow the file. */
+  bytesMaxOf(version: number, maxBytes: number): number {
+    const limits = limitsOf({ version, maxBytes }, this.#file.stats, false);
+    return Math.min(limits.maxBytes, limits.spaceBytes ?? maxBytes);
   }
 
   verdictOf(call: OpenCall, position: number): Promise<CommandVerdict> {
@@ -156,11 +162,11 @@ export class FileClient {
     call.onEnd(() => this.#file.abandon(answer));
     return call.wait(answer).catch((cause: unknown) => this.rethrow(cause));
   }
-}
 
-function commandOf(
-  { seed, timeMs, maxSteps, maxBytes, migration = 0 }: CommandDraft,
-  statements: Content["statements"],
-): SqlCommand {
-  return { seed, timeMs, maxSteps, maxBytes, migration, statements };
+  #commandOf(draft: CommandDraft, statements: Content["statements"]): SqlCommand {
+    const { version, seed, timeMs, maxSteps, migration = 0 } = draft;
+    // A script can do anything after its first word.
+    const isDelete = migration === 0 && onlyDeletes(statements);
+    return { version, seed, timeMs, maxSteps, migration, statements, ...limitsOf(draft, this.#file.stats, isDelete) };
+  }
 }

@@ -2,6 +2,7 @@
 import { type Env, MosaikError, type ProblemReporter, tryWithin } from "../../env/index.ts";
 import type { Consistency, Group } from "../../groups/index.ts";
 import { digestOfMigration } from "../sql/command-format.ts";
+import { NO_TEMPORARY } from "../sql/guard.ts";
 import type { BoundStatement } from "./arguments.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import { rejection } from "./results.ts";
@@ -14,6 +15,7 @@ const STEPS_MAX = 50_000_000;
 const RETRY_MS = 250;
 /** SQLite's message may quote much of the script. */
 const PROBLEM_CHARACTERS_MAX = 500;
+const TEMPORARY_HINT = "a migration may use them once all members have run 0.6.0 or later for ten minutes";
 /** A member that may not write waits until another one has sent the migration. */
 const TEMPORARY = [
   "group-offline",
@@ -120,7 +122,8 @@ export class Migrator {
       await calls.run({ timeoutMs: Number.POSITIVE_INFINITY }, (call) => runner.write(call, draft));
     } catch (cause) {
       if (!MosaikError.is(cause, "command-rejected", "group-full", "too-large")) throw cause;
-      throw rejection("migration", `migration ${number} failed: ${textOf(cause)}`);
+      const hint = cause.message.includes(NO_TEMPORARY) ? `; ${TEMPORARY_HINT}` : "";
+      throw rejection("migration", `migration ${number} failed: ${textOf(cause)}${hint}`);
     }
   }
 }

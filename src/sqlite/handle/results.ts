@@ -1,16 +1,19 @@
 /** Turns what the engine reports into the application's results and errors. */
 import { types } from "node:util";
 import { MosaikError, mosaikError } from "../../env/index.ts";
-import type { SqlOutcome, Table } from "../sql/outcome.ts";
+import type { Rowid, SqlRefusal, Table } from "../sql/outcome.ts";
+import { NO_SPACE } from "../sql/space-limit.ts";
 import type { Result, Value } from "../types.ts";
 
 /** Errors whose stack already leads to the application's call. */
 const ATTRIBUTED = new WeakSet<object>();
+/** Of each result with `arrays`. Reading the `lastRowid` of a transaction's statement has an effect, so it is not part of the result. */
+const TABLES = new WeakMap<object, Table>();
 
-export function rejection(reason: string, message: string): MosaikError {
+export function rejection(reason: string, message: string, sqliteCode?: string): MosaikError {
   return mosaikError("command-rejected", message, {
     outcome: "not-applied",
-    details: { reason },
+    details: sqliteCode === undefined ? { reason } : { reason, sqliteCode },
     hidden: { data: undefined },
   });
 }
@@ -19,24 +22,30 @@ export function isConflict(error: unknown): boolean {
   return MosaikError.is(error, "command-rejected") && error.details.reason === "conflict";
 }
 
-/** @param bytesMax - this member's `maxBytes` @throws `command-rejected`, `group-full` */
-export function tablesOf(outcome: SqlOutcome, bytesMax: number): readonly Table[] {
-  if (!("reason" in outcome)) return outcome.tables;
-  if (outcome.reason !== "full") throw rejection(outcome.reason, outcome.message);
-  throw mosaikError(
-    "group-full",
-    "the write would grow the database beyond `maxBytes`: delete rows, or raise the limit",
-    {
-      outcome: "not-applied",
-      details: { bytesMax },
-      hidden: { rejected: [] },
-    },
-  );
+export function rejectionOf({ reason, message, code }: SqlRefusal): MosaikError {
+  return rejection(reason, message, code);
 }
 
-export function resultOf<Row>({ columns, rows, changes }: Table, position: number, isArrays = false): Result<Row> {
-  if (isArrays) return { rows: rows as Row[], columns, changes, position };
-  return { rows: objectsOf(columns, rows) as Row[], changes, position };
+/** @param bytesMax - below this member's `maxBytes` if its volume is the limit */
+export function databaseFull({ message }: SqlRefusal, maxBytes: number, bytesMax: number): MosaikError {
+  const text =
+    bytesMax < maxBytes || message === NO_SPACE.message
+      ? "the write needs more space than this member's volume has free: write or delete fewer rows at a time, free some space, or enlarge the volume"
+      : "the write would grow the database beyond `maxBytes`: delete rows, or raise the limit";
+  return mosaikError("group-full", text, { outcome: "not-applied", details: { bytesMax }, hidden: { rejected: [] } });
+}
+
+export function resultOf<Row>(table: Table, position: number, isArrays = false): Result<Row> {
+  const { columns, rows, changes } = table;
+  if (!isArrays) return { rows: objectsOf(columns, rows) as Row[], changes, position };
+  const result = { rows: rows as Row[], columns, changes, position };
+  TABLES.set(result, table);
+  return result;
+}
+
+/** For a result with `arrays`. 0 if its call or transaction has inserted nothing. */
+export function lastRowidOf(result: Result): Rowid {
+  return TABLES.get(result)?.lastRowid ?? 0;
 }
 
 /** Turns the blobs of a row into Buffers, which ORMs expect from a driver. */

@@ -1,16 +1,17 @@
 /** The path of a statement: a read goes to this member's thread once it is recent enough, and a write goes through the group's log. */
 import { MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
 import type { Consistency, Group, JoinedMember } from "../../groups/index.ts";
-import type { SqlOutcome, Table } from "../sql/outcome.ts";
+import { LATEST_VERSION } from "../sql/command-format.ts";
+import type { Rehearsed } from "../sql/commands.ts";
+import type { SqlOutcome, Table, Tables } from "../sql/outcome.ts";
 import type { QueryOptions } from "../types.ts";
 import type { BoundStatement, DatabaseSettings } from "./arguments.ts";
 import type { CommandDraft, CommandVerdict, FileClient } from "./file-client.ts";
 import type { OpenCall } from "./open-calls.ts";
 import { committedWriteOf, receiptOf, resultUnknown } from "./receipts.ts";
-import { tablesOf } from "./results.ts";
+import { databaseFull, rejectionOf } from "./results.ts";
 
-export interface Executed {
-  readonly tables: readonly Table[];
+export interface Executed extends Tables {
   readonly position: number;
 }
 
@@ -51,17 +52,14 @@ export class StatementRunner {
       : { tables: this.tablesOf(outcome), position };
   }
 
-  /** Starts a command, which has one clock and one seed for all its statements. */
+  /** Starts a command, which has one version, one clock and one seed for all its statements. */
   draft(statements: BoundStatement[], maxSteps = this.#settings.maxSteps, migration?: number): CommandDraft {
-    return this.#file.draft({ statements, maxSteps, maxBytes: this.#settings.maxBytes, migration });
+    const { maxBytes } = this.#settings;
+    return this.#file.draft({ version: this.#version, statements, maxSteps, maxBytes, migration });
   }
 
   /** Runs a statement after those of the draft, and adds it to them unless it ended the transaction. The file does not change. */
-  rehearse(
-    call: OpenCall,
-    draft: CommandDraft,
-    statement: BoundStatement,
-  ): Promise<{ outcome: SqlOutcome; isAdded: boolean }> {
+  rehearse(call: OpenCall, draft: CommandDraft, statement: BoundStatement): Promise<Rehearsed> {
     return this.#file.rehearse(call, draft, statement);
   }
 
@@ -84,7 +82,8 @@ export class StatementRunner {
         throw resultUnknown(receiptOf({ incarnation, position }), position, cause);
       };
       const outcome = isRunHere ? await call.wait(reported).catch(unknown) : undefined;
-      if (outcome !== undefined) return { tables: this.tablesOf(outcome), position };
+      if (outcome !== undefined)
+        return { tables: this.tablesOf(outcome), rowids: (outcome as Tables).rowids, position };
       this.#assertApplied(
         await this.#file.verdictOf(call, position).catch(unknown),
         receiptOf({ incarnation, position }),
@@ -122,7 +121,15 @@ export class StatementRunner {
 
   /** @throws `command-rejected`, `group-full` */
   tablesOf(outcome: SqlOutcome): readonly Table[] {
-    return tablesOf(outcome, this.#settings.maxBytes);
+    if (!("reason" in outcome)) return outcome.tables;
+    if (outcome.reason !== "full") throw rejectionOf(outcome);
+    const { maxBytes } = this.#settings;
+    throw databaseFull(outcome, maxBytes, this.#file.bytesMaxOf(this.#version, maxBytes));
+  }
+
+  /** A member that is still replaying its log may not know the latest agreement. An earlier version is always accepted. */
+  get #version(): number {
+    return Math.min(LATEST_VERSION, this.#member.raftNode?.replica.agreed?.version ?? 1);
   }
 
   get #incarnation(): string {

@@ -3,13 +3,15 @@
  * the callback only ever sees one state of the database, and a run that only reads, or that throws, is serializable without a commit.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { LIMITS, MosaikError, mosaikError, wrongCall } from "../../env/index.ts";
+import { atEndOfTurn, LIMITS, MosaikError, mosaikError, wrongCall } from "../../env/index.ts";
 import { encodeMessagePack } from "../../wire/index.ts";
+import { CONFLICT } from "../sql/commands.ts";
 import type { Table } from "../sql/outcome.ts";
 import type { BoundStatement } from "./arguments.ts";
 import type { CommandDraft } from "./file-client.ts";
+import { InsertedIds } from "./inserted-ids.ts";
 import type { OpenCall } from "./open-calls.ts";
-import { isConflict, keepStack, rejection } from "./results.ts";
+import { isConflict, keepStack, rejection, rejectionOf } from "./results.ts";
 import type { StatementRunner } from "./statement-runner.ts";
 
 const STATEMENTS_MAX = 1_000;
@@ -35,6 +37,7 @@ export class Transaction {
   readonly #runner: StatementRunner;
   readonly #call: OpenCall;
   readonly #draft: CommandDraft;
+  readonly #ids = new InsertedIds();
   #statements = 0;
   #bytes: number = OVERHEAD_BYTES.command;
   #mayHaveWritten = false;
@@ -61,11 +64,15 @@ export class Transaction {
 
   async commit(): Promise<void> {
     if (!this.#mayHaveWritten) return;
+    const statements = this.#ids.startCommit(this.#draft.statements, this.#draft.version);
     try {
-      await this.#runner.write(this.#call, this.#draft);
+      const { rowids = [] } = await this.#runner.write(this.#call, { ...this.#draft, statements });
+      this.#ids.onCommitted(rowids);
     } catch (cause) {
       // The callback has seen all results already.
-      if (!MosaikError.is(cause, "result-unavailable")) throw cause;
+      if (MosaikError.is(cause, "result-unavailable")) return this.#ids.onResultLost(cause.details.position);
+      this.#ids.onFailed();
+      throw cause;
     }
   }
 
@@ -103,12 +110,15 @@ export class Transaction {
     this.#assertAlive();
     let canContinue = false;
     try {
-      const { outcome, isAdded } = await this.#runner.rehearse(this.#call, this.#draft, statement);
+      const index = this.#draft.statements.length;
+      const { outcome, seen, rowids } = await this.#runner.rehearse(this.#call, this.#draft, statement);
       this.#call.activity = waitingForCallback;
-      canContinue = isAdded;
+      if (rowids !== undefined && !this.#ids.update(rowids)) throw rejectionOf(CONFLICT);
+      canContinue = seen !== undefined;
       // `INSERT OR FAIL` keeps the rows before the one that fails.
       this.#mayHaveWritten ||= "reason" in outcome || outcome.tables[0]?.isRead !== true;
-      return this.#runner.tablesOf(outcome)[0] as Table;
+      const table = this.#runner.tablesOf(outcome)[0] as Table;
+      return Object.defineProperty(table, "lastRowid", { get: this.#ids.add(index, table.lastRowid ?? 0) });
     } catch (cause) {
       this.hasConflict ||= this.#failure === undefined && isConflict(cause);
       if (!canContinue) this.fail(cause);
@@ -123,23 +133,55 @@ export class Level {
   readonly #context: LevelContext;
   #lastCall: Promise<unknown> = Promise.resolve();
   #isOpen = true;
+  /** The application's calls whose result has not reached it. */
+  readonly #pending = new Set<Promise<unknown>>();
+  /** The first one that failed after the callback had returned, so that the callback cannot have handled it. */
+  #lateFailure: { readonly cause: unknown } | undefined;
 
   constructor(transaction: Transaction, context: LevelContext) {
     this.transaction = transaction;
     this.#context = context;
   }
 
-  /** Runs the callback, and waits for the calls that it has started. */
+  /** Runs the callback, and waits for the calls that it has started. It fails if one of those fails after the callback has returned. */
   async run<T>(work: () => Promise<T>): Promise<T> {
+    let value: T;
     try {
       // An ORM's query starts only when it is awaited, which must happen in the context too.
-      return await this.#context.run(this, async () => await work());
+      value = await this.#context.run(this, async () => await work());
     } catch (cause) {
       throw keepStack(cause);
     } finally {
       this.#isOpen = false;
+      if (this.#pending.size > 0) await Promise.allSettled(this.#pending);
       await this.#lastCall;
     }
+    if (this.#lateFailure !== undefined) throw this.#lateFailure.cause;
+    return value;
+  }
+
+  /** Every call of the application goes through this, including its validation. */
+  async track<T>(work: () => Promise<T>): Promise<T> {
+    if (!this.#isOpen) return await work();
+    const call = work().catch(async (cause: unknown) => {
+      // Invalid arguments fail immediately, although a callback that does not await the call is just about to return.
+      await new Promise<void>(atEndOfTurn);
+      if (!this.#isOpen) this.#lateFailure ??= { cause };
+      throw cause;
+    });
+    this.#pending.add(call);
+    try {
+      return await call;
+    } finally {
+      this.#pending.delete(call);
+    }
+  }
+
+  /** True if the transaction, or this level, reports this error to the application. */
+  reports(error: unknown): boolean {
+    return (
+      this.transaction.hasFailedWith(error) || (this.#lateFailure !== undefined && this.#lateFailure.cause === error)
+    );
   }
 
   query(statement: BoundStatement): Promise<Table> {

@@ -1,6 +1,7 @@
 /** The state machine of a database's group. Its state is how far the file must be, and the commands that the file may still lack. */
 import type { ApplyContext } from "../../groups/index.ts";
 import type { Apply, FileStep } from "../file/messages.ts";
+import { SEED_BYTES, versionOf } from "../sql/command-format.ts";
 
 /** Members compare the digest after the first command in each window of the group's time. */
 const SAMPLE_MS = 64;
@@ -23,7 +24,9 @@ export class CommandFeed {
     this.#send = send;
   }
 
-  apply(bytes: Uint8Array, { position, timeMs }: ApplyContext): void {
+  apply(command: Uint8Array, { position, timeMs, version }: ApplyContext): void {
+    // An older member would reject a command that the group has not agreed on, so all must.
+    const bytes = versionOf(command) > version ? command.subarray(0, SEED_BYTES) : command;
     const window = Math.floor(timeMs / SAMPLE_MS);
     this.#add({ type: "apply", position, isSampled: window !== this.#window, bytes });
     this.#window = window;

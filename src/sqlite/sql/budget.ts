@@ -2,8 +2,11 @@
  * Stops a statement that takes too many steps, or too much memory, stack or disk. All members must stop the same statements, so only what a
  * statement asks for counts, and never what the host has left or what the connection has cached.
  */
+import type { Internals } from "./internals.ts";
 import { SqlRefusal } from "./outcome.ts";
 import type { Native, Sandbox } from "./sandbox.ts";
+import { NO_SPACE, type SpaceLimit } from "./space-limit.ts";
+import { NS_PER_BYTE } from "./value-costs.ts";
 
 const MIB = 1_024 * 1_024;
 export const STEPS_PER_TICK = 1_000;
@@ -28,6 +31,13 @@ const COMPILE_STACK_BYTES_MAX = 64 * 1_024;
  * stops only an endless one, such as indexing an endless view.
  */
 const INNER_STEPS = { min: 100_000_000, perStep: 4 };
+/**
+ * The limit for the work on large values, as `ValueCosts` estimates it. It is separate from the steps, and a lower `maxSteps` does not lower it, so
+ * that the steps of a statement are the same in all versions.
+ */
+const VALUE_NS = { min: 2_500_000_000, perStep: 50 };
+/** A smaller value is read from its page, without a copy. */
+const LOADED_BYTES_MIN = 4_000;
 const [CONFIG_MALLOC, CONFIG_GETMALLOC] = [4, 5];
 /** The fields of `sqlite3_mem_methods`. */
 const ALLOCATOR = { malloc: 0, free: 4, realloc: 8, bytes: 32 };
@@ -36,15 +46,24 @@ const isPowerOfTwo = (count: number): boolean => (count & (count - 1)) === 0;
 
 type Phase = "idle" | "compiling" | "running";
 
+export interface Limits {
+  readonly maxSteps: number;
+  readonly temporaryBytesMax: number;
+  readonly limitsValues: boolean;
+}
+
 export class Budget {
   /** Why the statement was stopped. */
   refusal: SqlRefusal | undefined;
   readonly #box: Sandbox;
+  #connection: { readonly internals: Internals; readonly space: SpaceLimit } | undefined;
   #phase: Phase = "idle";
   #statement = 0;
   #maxSteps = 0;
   #steps = 0;
   #innerSteps = 0;
+  #limitsValues = false;
+  #valueNs = 0;
   #temporaryBytesMax = 0;
   #temporaryBytes = 0;
   #memoryBytes = 0;
@@ -66,8 +85,24 @@ export class Budget {
       : this.#phase === "compiling";
   }
 
+  /** True while the outermost statement itself handles a value, and not the page cache or a virtual table. */
+  get chargesValues(): boolean {
+    return this.#limitsValues && this.#phase === "running" && this.#box.stackBytes === this.#outerStackBytes;
+  }
+
+  /** What the command or read has used so far. */
+  get used(): { readonly steps: number; readonly valueNs: number } {
+    return { steps: this.#steps, valueNs: this.#valueNs };
+  }
+
+  watch(internals: Internals, space: SpaceLimit): void {
+    this.#connection = { internals, space };
+  }
+
   /** Starts a command or a read. */
-  reset(maxSteps: number, temporaryBytesMax: number): void {
+  reset({ maxSteps, temporaryBytesMax, limitsValues }: Limits): void {
+    this.#limitsValues = limitsValues;
+    this.#valueNs = 0;
     this.#maxSteps = maxSteps;
     this.#temporaryBytesMax = temporaryBytesMax;
     this.#steps = 0;
@@ -78,6 +113,7 @@ export class Budget {
   enter(phase: Phase, statement: number): void {
     this.#statement = statement;
     this.#phase = phase;
+    if (this.refusal !== undefined) this.#connection?.internals.setInterrupted(false);
     this.refusal = undefined;
     this.#memoryBytes = 0;
     this.#temporaryBytes = 0;
@@ -89,9 +125,31 @@ export class Budget {
     const { stackBytes } = this.#box;
     this.#outerStackBytes ??= stackBytes;
     if (this.#phase !== "running") return true;
-    if (stackBytes === this.#outerStackBytes) this.#steps += STEPS_PER_TICK;
-    else this.#innerSteps += STEPS_PER_TICK;
+    if (stackBytes !== this.#outerStackBytes) this.#innerSteps += STEPS_PER_TICK;
+    else {
+      this.#steps += STEPS_PER_TICK;
+      if (this.#connection?.space.onTick() === false) this.#interrupt(NO_SPACE);
+    }
     return this.#hasStepsLeft();
+  }
+
+  /** Call it before SQLite writes a row. */
+  onRow(bytes: number): void {
+    if (this.#phase === "running" && this.#connection?.space.onRow(bytes) === false) this.#interrupt(NO_SPACE);
+  }
+
+  /** Call it only while `chargesValues` is true. */
+  chargeValues(ns: number): void {
+    this.#valueNs += ns;
+    if (this.#valueNs <= VALUE_NS.min || this.#valueNs <= VALUE_NS.perStep * this.#maxSteps) return;
+    const message = "interrupted, because it reads large values too often: add an index, or raise `maxSteps`";
+    this.#interrupt(new SqlRefusal("too-many-steps", message));
+  }
+
+  /** Stops the statement before its next row, because the steps until the next tick could take long. */
+  #interrupt(refusal: SqlRefusal): void {
+    this.refusal ??= refusal;
+    this.#connection?.internals.setInterrupted(true);
   }
 
   #hasStepsLeft(): boolean {
@@ -106,7 +164,9 @@ export class Budget {
   /** For the files of sorts and intermediate results. */
   mayGrowTemporary(bytes: number): boolean {
     this.#temporaryBytes += bytes;
-    if (this.#phase !== "running" || this.#temporaryBytes <= this.#temporaryBytesMax) return true;
+    if (this.#phase !== "running") return true;
+    if (this.#connection?.space.allowsTemporary(bytes) === false) return this.#stop(NO_SPACE.reason, NO_SPACE.message);
+    if (this.#temporaryBytes <= this.#temporaryBytesMax) return true;
     const mebibytes = Math.floor(this.#temporaryBytesMax / MIB);
     return this.#stop("too-large", `the statement needs over ${mebibytes} MiB of temporary files: sort fewer rows`);
   }
@@ -117,6 +177,7 @@ export class Budget {
       const fits = this.#memoryBytes <= COMPILE_BYTES_MAX && this.#box.stackBytes <= COMPILE_STACK_BYTES_MAX;
       return fits || this.#stop("too-large", "the statement is too complex: nest fewer subqueries, views or triggers");
     }
+    if (bytes >= LOADED_BYTES_MIN && this.chargesValues) this.chargeValues(NS_PER_BYTE.load * bytes);
     if (this.#phase === "idle" || bytes < CHARGED.bytesMin) return true;
     if (!isPowerOfTwo(bytes) && !this.isCompiling) this.#steps += Math.floor(bytes / CHARGED.bytesPerStep);
     if (!this.#hasStepsLeft()) return false;

@@ -6,7 +6,7 @@ import { decodeCommand, digestOfMigration, encodeCommand, SEED_BYTES, type SqlCo
 
 const seed = new Uint8Array(SEED_BYTES).fill(7);
 const COMMAND: SqlCommand = {
-  ...{ seed, timeMs: 1, maxSteps: 2, maxBytes: 3, migration: 0 },
+  ...{ version: 1, seed, timeMs: 1, maxSteps: 2, maxBytes: 3, migration: 0 },
   statements: [
     { sql: "a", params: [null, 5, 0.5, "é", Uint8Array.of(9), 2n ** 63n - 1n] },
     { sql: "b", params: [], seen: "c" },
@@ -24,7 +24,14 @@ test("a command of version 1 keeps its bytes", () => {
 test("further items are ignored, and another version is no command", () => {
   const body = [1, 2, 3, 0, [["a", [], null, "later"]], "later"];
   deepEqual(decodeCommand(withBody(1, body)).statements, [{ sql: "a", params: [] }]);
-  deepEqual(decodeCommand(withBody(2, body)).statements, []);
+  deepEqual(decodeCommand(withBody(3, body)).statements, []);
+});
+
+test("only a command of version 2 carries the space of its sender", () => {
+  const command = { ...COMMAND, version: 2, spaceBytes: 4, statements: [{ sql: "a", params: [] }] };
+  equal(Buffer.from(encodeCommand(command)).toString("hex"), `${"07".repeat(20)}0296010203009192a1619004`);
+  deepEqual(decodeCommand(encodeCommand(command)), command);
+  equal(decodeCommand(encodeCommand({ ...command, version: 1 })).spaceBytes, undefined);
 });
 
 test("wrong types are no command", () => {

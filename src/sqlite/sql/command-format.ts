@@ -1,8 +1,10 @@
 /**
  * What a command of the log holds: its seed, one byte with the version, and the MessagePack array
- * `[timeMs, maxSteps, maxBytes, migration, [[sql, params, seen?], …]]`. Readers ignore further items of the command and of a statement.
+ * `[timeMs, maxSteps, maxBytes, migration, [[sql, params, seen?], …], spaceBytes?]`. Readers ignore further items of the command and of a
+ * statement. docs/internals/sqlite.md lists what version 2 changes. Since 0.6.0: version 2, and its `spaceBytes`.
  */
 import { createHash } from "node:crypto";
+import { MosaikError } from "../../env/index.ts";
 import { decodeMessagePack, encodeMessagePack } from "../../wire/index.ts";
 import { SqlRefusal, type Table, type Value } from "./outcome.ts";
 
@@ -11,10 +13,11 @@ export const CALLER_BYTES = 16;
 export const SEED_BYTES = 20;
 /** Of the state machine, and of the commands that may be sent once the group has agreed on it. */
 export const LATEST_VERSION = 2;
-const VERSION = 1;
 const VALUE_FORM = 2;
 /** 132 bits, in base64. */
 const DIGEST_LENGTH = 22;
+/** The codec limits the memory of what it encodes, which this many rows never reach. */
+const DIGEST_ROWS = 64;
 
 export interface Statement {
   readonly sql: string;
@@ -25,12 +28,15 @@ export interface Statement {
 
 /** Everything but the data that the effect of some statements may depend on. */
 export interface SqlCommand {
+  readonly version: number;
   /** Identifies the call, and determines its random numbers. */
   readonly seed: Uint8Array;
   /** The caller's wall clock. */
   readonly timeMs: number;
   readonly maxSteps: number;
   readonly maxBytes: number;
+  /** What the sender's volume had for the file and this command, if the sender knew. */
+  readonly spaceBytes?: number | undefined;
   /**
    * The number of the migration whose script is the only statement, from 1. 0 for other commands. In a baseline, that statement has no SQL, and
    * its parameters are the digests of all migrations up to this one.
@@ -40,13 +46,15 @@ export interface SqlCommand {
   readonly statements: readonly Statement[];
 }
 
-export function encodeCommand({ seed, timeMs, maxSteps, maxBytes, migration, statements }: SqlCommand): Uint8Array {
+export function encodeCommand(command: SqlCommand): Uint8Array {
+  const { version, seed, timeMs, maxSteps, maxBytes, spaceBytes, migration, statements } = command;
   const numbers = [timeMs, maxSteps, maxBytes, migration].map(Math.floor);
   const items = statements.map(({ sql, params, seen }) => (seen === undefined ? [sql, params] : [sql, params, seen]));
-  const body = encodeMessagePack([...numbers, items], VALUE_FORM).bytes;
+  const space = spaceBytes === undefined ? [] : [Math.floor(spaceBytes)];
+  const body = encodeMessagePack([...numbers, items, ...space], VALUE_FORM).bytes;
   const bytes = new Uint8Array(SEED_BYTES + 1 + body.length);
   bytes.set(seed);
-  bytes[SEED_BYTES] = VERSION;
+  bytes[SEED_BYTES] = version;
   bytes.set(body, SEED_BYTES + 1);
   return bytes;
 }
@@ -54,16 +62,20 @@ export function encodeCommand({ seed, timeMs, maxSteps, maxBytes, migration, sta
 /** Never throws, because the bytes are committed. Invalid ones become a command without statements, which every member rejects. */
 export function decodeCommand(bytes: Uint8Array): SqlCommand {
   const seed = bytes.subarray(0, SEED_BYTES);
-  const [timeMs, maxSteps, maxBytes, migration, items] = fieldsOf(bytes);
+  const version = versionOf(bytes);
+  const [timeMs, maxSteps, maxBytes, migration, items, space] = fieldsOf(bytes);
   const hasNumbers = isCount(timeMs) && isCount(maxSteps) && isCount(maxBytes) && isCount(migration);
   if (!hasNumbers || !Array.isArray(items) || !items.every(isStatement))
-    return { seed, timeMs: 0, maxSteps: 0, maxBytes: 0, migration: 0, statements: [] };
+    return { version: 1, seed, timeMs: 0, maxSteps: 0, maxBytes: 0, migration: 0, statements: [] };
   const statements = items.map(([sql, params, seen]) => (seen == null ? { sql, params } : { sql, params, seen }));
-  return { seed, timeMs, maxSteps, maxBytes, migration, statements };
+  const command = { version, seed, timeMs, maxSteps, maxBytes, migration, statements };
+  return version >= 2 && isCount(space) ? { ...command, spaceBytes: space } : command;
 }
 
+export const versionOf = (bytes: Uint8Array): number => bytes[SEED_BYTES] ?? 0;
+
 function fieldsOf(bytes: Uint8Array): readonly unknown[] {
-  if (bytes[SEED_BYTES] !== VERSION) return [];
+  if (versionOf(bytes) < 1 || versionOf(bytes) > LATEST_VERSION) return [];
   try {
     const fields = decodeMessagePack(bytes.subarray(SEED_BYTES + 1), VALUE_FORM);
     return Array.isArray(fields) ? fields : [];
@@ -88,17 +100,26 @@ function isValue(value: unknown): value is Value {
   return value === null || typeof value === "number" || typeof value === "string" || value instanceof Uint8Array;
 }
 
-const digestOf = (data: string | Uint8Array): string =>
-  createHash("sha256").update(data).digest("base64").slice(0, DIGEST_LENGTH);
-
-/** Covers all that a transaction's callback can see of a result. */
-export function digestOfResult(result: Table | SqlRefusal): string {
-  const seen =
-    result instanceof SqlRefusal ? [result.reason, result.message] : [result.changes, result.columns, result.rows];
-  return digestOf(encodeMessagePack(seen, VALUE_FORM).bytes);
+/** Covers all that a transaction's callback can see of a result. @returns undefined if the result is too large for a digest */
+export function digestOfResult(result: Table | SqlRefusal, version: number): string | undefined {
+  const hash = createHash("sha256");
+  const add = (...part: unknown[]): unknown => hash.update(encodeMessagePack(part, VALUE_FORM).bytes);
+  try {
+    if (result instanceof SqlRefusal) add(result.reason, result.message);
+    else if (version === 1) add(result.changes, result.columns, result.rows);
+    else
+      for (let at = 0; at === 0 || at < result.rows.length; at += DIGEST_ROWS)
+        add(result.changes, at === 0 ? result.columns : [], result.rows.slice(at, at + DIGEST_ROWS));
+  } catch (cause) {
+    // The codec counts the size of a value in the same way on every host.
+    if (MosaikError.is(cause, "not-encodable")) return undefined;
+    throw cause;
+  }
+  return hash.digest("base64").slice(0, DIGEST_LENGTH);
 }
 
 /** Undoes what an editor or a checkout on Windows does to a script, so that it has the same digest and effect from any host. */
 export const normalizeScript = (script: string): string => script.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n");
 
-export const digestOfMigration = (script: string): string => digestOf(normalizeScript(script));
+export const digestOfMigration = (script: string): string =>
+  createHash("sha256").update(normalizeScript(script)).digest("base64").slice(0, DIGEST_LENGTH);

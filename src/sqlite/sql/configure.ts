@@ -1,6 +1,7 @@
 /** The limits, modules and functions of a connection. They decide which statements fail, so changing one needs a new version of the commands. */
 import { PAGE_BYTES } from "./pages.ts";
 import type { RandomBytes, Sandbox } from "./sandbox.ts";
+import { NS_PER_BYTE } from "./value-costs.ts";
 import { TRANSIENT } from "./values.ts";
 
 export const VALUE_BYTES_MAX = 16 * 1_024 * 1_024;
@@ -38,17 +39,16 @@ export function configure(box: Sandbox, db: number, random: RandomBytes): void {
   for (const [i, name] of MODULES.entries()) box.setWord(names + 4 * i, box.put(name));
   c.sqlite3_drop_modules(db, names);
 
-  const define = (name: string, count: number, run: (context: number, count: number, values: number) => void): void =>
-    c.sqlite3_create_function_v2(db, box.put(name), count, UTF8_INNOCUOUS, 0, box.pointerTo("viii", run), 0, 0, 0);
   // SQLite's own generator also serves the journal, whose restarts differ between members.
-  define("random", 0, (context) => {
+  defineFunction(box, db, "random", 0, (context) => {
     // As in SQLite, the result is never the one integer for which `abs` fails.
     const integer = Buffer.from(random(8)).readBigInt64LE();
     c.sqlite3_result_int64(context, integer === -(2n ** 63n) ? 0n : integer);
   });
-  define("randomblob", 1, (context, _count, values) => {
+  defineFunction(box, db, "randomblob", 1, (context, _count, values) => {
     const length = Math.max(1, Number(c.sqlite3_value_int64(box.word(values))));
     if (length > VALUE_BYTES_MAX) return c.sqlite3_result_error_toobig(context);
+    if (box.budget.chargesValues) box.budget.chargeValues(NS_PER_BYTE.convert * length);
     const bytes = random(length);
     const data = c.malloc(length);
     if (data === 0) return c.sqlite3_result_error_nomem(context);
@@ -56,4 +56,14 @@ export function configure(box: Sandbox, db: number, random: RandomBytes): void {
     c.sqlite3_result_blob(context, data, length, TRANSIENT);
     c.free(data);
   });
+}
+
+export function defineFunction(
+  box: Sandbox,
+  db: number,
+  name: string,
+  count: number,
+  run: (context: number, count: number, values: number) => void,
+): void {
+  box.c.sqlite3_create_function_v2(db, box.put(name), count, UTF8_INNOCUOUS, 0, box.pointerTo("viii", run), 0, 0, 0);
 }

@@ -1,13 +1,18 @@
 /** Runs statements, so that their effects depend only on the data and the command, and never on the host or on the connection's past. */
 
 import type { SyncFiles } from "../../storage/index.ts";
-import { STEPS_PER_TICK } from "./budget.ts";
+import { type Limits, STEPS_PER_TICK } from "./budget.ts";
 import { configure, PRAGMAS, VALUE_BYTES_MAX } from "./configure.ts";
 import { Guard, type Mode, REFERRING_TO_OWN, RESERVED, Traits } from "./guard.ts";
-import { errorOf, refusalOr, SqlRefusal, type Table, Trouble, type Value } from "./outcome.ts";
+import { Internals } from "./internals.ts";
+import { LastRowid } from "./last-rowid.ts";
+import { type Rowid, refusalOr, SqlRefusal, type Table, Trouble, type Value } from "./outcome.ts";
 import { PAGE_BYTES } from "./pages.ts";
-import { RowDigest } from "./row-digest.ts";
+import { errorOf, FOREIGN_KEY_FAILED, withExactReason } from "./result-codes.ts";
+import { DELETE, INSERT, RowDigest } from "./row-digest.ts";
 import { type RandomBytes, Sandbox } from "./sandbox.ts";
+import { NO_SPACE, SpaceLimit } from "./space-limit.ts";
+import { ValueCosts } from "./value-costs.ts";
 import { bindValue, readValue } from "./values.ts";
 
 const [OK, ROW, DONE] = [0, 100, 101];
@@ -15,10 +20,6 @@ const [OK, ROW, DONE] = [0, 100, 101];
 const OPEN_FLAGS = 0x2000006;
 const PREPARE_PERSISTENT = 1;
 const STATUS_VM_STEP = 4;
-/** Where this build's `struct sqlite3` has `nDeferredCons`. `sqlite3_db_status` misses a negative count, which also fails `COMMIT`. */
-const DEFERRED_VIOLATIONS_AT = 536;
-/** Where this build's `Fts5Global` has `iNextId`, the number of cursors so far. `SELECT words FROM words` returns it. */
-const FTS5_CURSORS_AT = 32;
 const EXPLAIN = { none: 0, program: 1 };
 const PAGES_MAX = 0xfffffffe;
 /** Roughly the memory of a value in a result, besides its bytes. */
@@ -27,18 +28,31 @@ const CACHE_MAX = { statements: 256, bytes: 16 * 1_024 * 1_024 };
 const STATUS_MEMORY_USED = 99;
 /** After these, SQLite may have undone a statement, the whole transaction, or nothing. */
 const ABORTING_REASONS = ["too-many-steps", "too-large", "full"];
-const OWN_OBJECTS = `SELECT count(*) FROM (SELECT name FROM sqlite_schema WHERE name LIKE '!_mosaik%' ESCAPE '!' UNION ALL ${REFERRING_TO_OWN})`;
+const FREE_PAGES = "PRAGMA freelist_count";
+const SCHEMAS = {
+  main: "sqlite_schema",
+  all: "(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema)",
+};
+const ownObjectsIn = (schema: string): string =>
+  `SELECT count(*) FROM (SELECT name FROM ${schema} WHERE name LIKE '!_mosaik%' ESCAPE '!' UNION ALL ${REFERRING_TO_OWN})`;
 
 /** What the statements of one command or read share. */
-export interface Context {
+export interface Context extends Limits {
   readonly mode: Mode;
+  readonly version: number;
   readonly timeMs: number;
-  readonly maxSteps: number;
-  readonly temporaryBytesMax: number;
+  readonly spaceBytes: number | undefined;
   /** The bytes of `random()`. */
   readonly random: RandomBytes;
   /** Seeds the generator that picks a rowid once the largest one is taken. It must be a pure function of the digest of the rows so far. */
   readonly seedAfter?: (written: number, length: number) => Uint8Array;
+}
+
+/** Sees what a migration changes. */
+export interface ScriptObserver {
+  onRows(table: string, change: "insert" | "update" | "delete"): void;
+  /** @param altered - the table of an `ALTER TABLE` */
+  aroundSchemaChange(altered: string | undefined, run: () => void): void;
 }
 
 interface Prepared {
@@ -58,15 +72,23 @@ export class SqlConnection {
   readonly #fts5: number;
   readonly #guard = new Guard();
   readonly #rows: RowDigest;
+  readonly #internals: Internals;
+  readonly #space: SpaceLimit;
+  readonly #costs: ValueCosts;
+  readonly #lastRowid: LastRowid;
   /** Own statements are cached separately, because the guard has not checked them. */
   readonly #cache = { own: new Map<string, Prepared>(), user: new Map<string, Prepared>(), bytes: 0 };
   #context: Context | undefined;
+  #observer: ScriptObserver | undefined;
   #resultBytes = 0;
   #fixedDraws = 0;
   #pagesMax: number | undefined;
+  #secureDelete: "ON" | "FAST" | undefined;
   #isSchemaStale = true;
   #isSchemaUncommitted = false;
-  #hasVirtualTables = false;
+  #virtualTables = 0;
+  /** The triggers that can `RAISE` the message of a violated foreign key. */
+  #imitatingTriggers: readonly string[] = [];
 
   constructor(module: object, files: SyncFiles, name: string, random: RandomBytes) {
     const box = new Sandbox(module, files);
@@ -82,8 +104,13 @@ export class SqlConnection {
         ? this.#fixedSeed(length)
         : (this.#context?.seedAfter?.(this.written, length) ?? random(length));
     this.#rows = new RowDigest(box, this.#db);
+    this.#internals = new Internals(box, this.#db);
+    this.#space = new SpaceLimit(box, this.#internals);
     try {
       this.#check(code);
+      box.budget.watch(this.#internals, this.#space);
+      this.#costs = new ValueCosts(box);
+      this.#lastRowid = new LastRowid(box, this.#db);
       configure(box, this.#db, (length) => (this.#context?.random ?? random)(length));
       this.#installHooks();
       for (const pragma of PRAGMAS) this.own(`PRAGMA ${pragma}`);
@@ -101,7 +128,21 @@ export class SqlConnection {
 
   /** SQLite checks deferred foreign keys only at `COMMIT`, which members reach after different commands. */
   get hasOpenForeignKeys(): boolean {
-    return this.box.bytes.readBigInt64LE(this.#db + DEFERRED_VIOLATIONS_AT) !== 0n;
+    return this.#internals.hasDeferredViolations;
+  }
+
+  /** SQLite flushes virtual tables in the order in which a transaction first wrote to them, so its earlier commands would affect a later one. */
+  get hasOrderedVirtualTables(): boolean {
+    return this.#virtualTables > 1 && this.#internals.virtualTablesInUse > 0;
+  }
+
+  /** Roughly the memory and the journal that the last command has used. */
+  get usedBytes(): number {
+    return this.#resultBytes + PAGE_BYTES * this.#space.writtenPages;
+  }
+
+  get lastRowid(): Rowid {
+    return this.#lastRowid.value;
   }
 
   /** Whether a statement of the open transaction has changed the schema, or tried to. */
@@ -111,7 +152,7 @@ export class SqlConnection {
 
   /** The size of the pages that are in the file, but unused. */
   get freeBytes(): number {
-    return PAGE_BYTES * Number(this.own("PRAGMA freelist_count")[0]?.[0]);
+    return PAGE_BYTES * Number(this.own(FREE_PAGES)[0]?.[0]);
   }
 
   /** The digest of the rows that were written since `begin`. */
@@ -119,40 +160,70 @@ export class SqlConnection {
     return this.#rows.value;
   }
 
-  /** Starts a command or a read, and forgets all that earlier ones left in the connection. */
+  /** Starts a read, or a command after its savepoint, and forgets all that earlier ones left in the connection. */
   begin(context: Context): void {
     const { box } = this;
     this.#context = context;
     box.timeMs = context.timeMs;
-    box.budget.reset(context.maxSteps, context.temporaryBytesMax);
-    box.c.sqlite3_set_last_insert_rowid(this.#db, 0n);
+    box.budget.reset(context);
+    this.#space.reset(context.spaceBytes);
+    this.#lastRowid.reset(context.version >= 2);
+    this.#guard.allowsTemporary = context.mode === "migration" && context.version >= 2;
+    if (context.mode !== "read") this.#chooseSecureDelete(context);
     this.#rows.value = 0;
     this.#resultBytes = 0;
     this.isAborted = false;
   }
 
   end(): void {
+    // The pages of a rejected command take space in the journal too.
+    if (this.isInTransaction) this.#space.count();
     this.#context = undefined;
+    this.#guard.allowsTemporary = false;
+  }
+
+  /** `ON` also overwrites the pages that a delete frees, which takes space in the journal. `Scrubber` removes those from a backup in any case. */
+  #chooseSecureDelete({ version, mode }: Context): void {
+    const wanted = version >= 2 && mode === "command" && this.#space.isAmple ? "ON" : "FAST";
+    if (wanted !== this.#secureDelete) this.own(`PRAGMA secure_delete=${wanted}`);
+    this.#secureDelete = wanted;
   }
 
   /** Makes writes fail with `full` if they would grow the file beyond this. */
   limitFile(bytes: number): void {
     const pages = Math.min(PAGES_MAX, Math.max(1, Math.floor(bytes / PAGE_BYTES)));
-    if (pages !== this.#pagesMax) this.own(`PRAGMA max_page_count=${pages}`);
-    this.#pagesMax = pages;
+    // SQLite raises the limit to the size of the file, and would keep that after a rollback has made the file smaller.
+    if (pages !== this.#pagesMax) this.#pagesMax = this.own(`PRAGMA max_page_count=${pages}`)[0]?.[0] as number;
+  }
+
+  /** Call it after each command. @throws SqlRefusal */
+  checkSpace(): void {
+    if (this.#space.count()) return;
+    this.isAborted = true;
+    throw NO_SPACE;
+  }
+
+  /** Drops all temporary objects, and their file. No transaction may be open. */
+  dropTemporary(): void {
+    for (const store of ["MEMORY", "FILE"]) this.own(`PRAGMA temp_store=${store}`);
+    this.#isSchemaStale = true;
   }
 
   /** FTS5 keeps new entries in memory until the next savepoint. Writing them can find the file full. @throws SqlRefusal */
   flushIndexes(): void {
-    if (!this.#hasVirtualTables) return;
+    if (this.#virtualTables === 0) return;
     this.own("SAVEPOINT mosaik_flush");
     this.own("RELEASE mosaik_flush");
   }
 
   /** Runs a statement of the engine, without the guard and the budget. @throws SqlRefusal, Trouble */
   own(sql: string, params: readonly Value[] = []): Value[][] {
-    if (sql.startsWith("PRAGMA max_page_count")) this.#pagesMax = undefined;
     return this.#runOne("own", sql, params).rows;
+  }
+
+  /** Only compiles a statement of the engine. @throws SqlRefusal, Trouble */
+  compile(sql: string): void {
+    this.box.c.sqlite3_finalize(this.#prepareOne("own", sql).at);
   }
 
   /** Runs a statement of the application, after `begin`. @throws SqlRefusal, Trouble */
@@ -162,15 +233,19 @@ export class SqlConnection {
   }
 
   /** Runs the statements of a migration, after `begin`. @throws SqlRefusal, Trouble */
-  runScript(script: string): void {
+  runScript(script: string, observer?: ScriptObserver): void {
     this.#withText(script, (text) => {
       for (let at = text; this.box.bytes[at] !== 0; ) {
         this.#loadSchemaIfStale();
         const { prepared, rest } = this.#prepare("migration", at);
         at = rest;
+        const run = (): void => void this.#execute("migration", prepared, []);
+        this.#observer = observer;
         try {
-          if (prepared.at !== 0) this.#execute("migration", prepared, []);
+          if (prepared.traits.changesSchema && observer) observer.aroundSchemaChange(prepared.traits.altered, run);
+          else if (prepared.at !== 0) run();
         } finally {
+          this.#observer = undefined;
           this.box.c.sqlite3_finalize(prepared.at);
         }
       }
@@ -186,7 +261,7 @@ export class SqlConnection {
       return this.#execute(mode, prepared, params);
     } finally {
       // A pragma takes effect while it is compiled.
-      if (prepared.traits.isPragma) this.box.c.sqlite3_finalize(prepared.at);
+      if (prepared.traits.isPragma && !(mode === "own" && sql === FREE_PAGES)) this.box.c.sqlite3_finalize(prepared.at);
       else if (mode === "own") cache.set(sql, prepared);
       else this.#remember(sql, prepared);
     }
@@ -212,8 +287,10 @@ export class SqlConnection {
     if (!this.#isSchemaStale) return;
     this.#forgetStatements();
     this.own("PRAGMA writable_schema=RESET");
-    const objects = this.own("SELECT name, type FROM sqlite_schema WHERE type IN ('view', 'table') AND rootpage = 0");
-    this.#hasVirtualTables = objects.some(([, type]) => type === "table");
+    const objects = this.own(`SELECT name, type FROM ${this.#schema} WHERE type IN ('view', 'table') AND rootpage = 0`);
+    this.#virtualTables = objects.filter(([, type]) => type === "table").length;
+    const imitating = `SELECT name FROM ${this.#schema} WHERE type = 'trigger' AND instr(sql, ?)`;
+    this.#imitatingTriggers = this.own(imitating, [FOREIGN_KEY_FAILED]).flat() as string[];
     // SQLite works out the columns of a view at its first use, and then needs less stack for it. So no use may be the first.
     const fails = ([name]: Value[]): boolean => {
       const sql = `SELECT * FROM "${String(name).replaceAll('"', '""')}"`;
@@ -225,6 +302,10 @@ export class SqlConnection {
     for (let left = objects, count = 0; left.length !== count; left = left.filter(fails)) count = left.length;
     this.isAborted = isAborted;
     this.#isSchemaStale = false;
+  }
+
+  get #schema(): string {
+    return this.#guard.allowsTemporary ? SCHEMAS.all : SCHEMAS.main;
   }
 
   #withText<T>(sql: string, use: (text: number) => T): T {
@@ -269,10 +350,11 @@ export class SqlConnection {
     if (mode === "own" || isRead || !traits.changesSchema) return this.#step(mode, prepared, params);
     // Loading the schema again would leave the entries that FTS5 has not written yet with its old instance.
     this.flushIndexes();
-    const before = this.own(OWN_OBJECTS)[0]?.[0];
+    const ownObjects = ownObjectsIn(this.#schema);
+    const before = this.own(ownObjects)[0]?.[0];
     const table = this.#step(mode, prepared, params);
     // The guard does not learn the new name of a table, or the parent of a foreign key.
-    if (this.own(OWN_OBJECTS)[0]?.[0] === before) return table;
+    if (this.own(ownObjects)[0]?.[0] === before) return table;
     this.isAborted = true;
     throw new SqlRefusal("not-allowed", `not authorized: ${RESERVED}`);
   }
@@ -284,7 +366,11 @@ export class SqlConnection {
       for (let i = 0; i < params.length; i++) this.#check(bindValue(this.box, at, i + 1, params[i] as Value));
       // Otherwise the first tick would depend on earlier runs of the statement.
       c.sqlite3_stmt_status(at, STATUS_VM_STEP, 1);
-      if (mode !== "own") this.box.bytes.writeBigInt64LE(0n, this.#fts5 + FTS5_CURSORS_AT);
+      if (mode !== "own") {
+        this.#internals.resetFts5Cursors(this.#fts5);
+        this.#costs.onStatement();
+        this.#lastRowid.isWriting = !prepared.isRead;
+      }
       this.#enter(mode, undefined, at);
       return this.#readTable(mode, prepared);
     } finally {
@@ -322,8 +408,9 @@ export class SqlConnection {
     const { c } = box;
     const rows: Value[][] = [];
     let code = c.sqlite3_step(at);
+    const isLatest = mode !== "own" && (this.#context as Context).version >= 2;
     const columns: string[] = [];
-    for (let i = 0, count = code === ROW ? c.sqlite3_column_count(at) : 0; i < count; i++)
+    for (let i = 0, count = code === ROW || isLatest ? c.sqlite3_column_count(at) : 0; i < count; i++)
       columns.push(box.text(c.sqlite3_column_name(at, i)));
     for (; code === ROW; code = c.sqlite3_step(at)) {
       const row: Value[] = [];
@@ -336,9 +423,15 @@ export class SqlConnection {
       if (mode === "migration") this.#resultBytes = 0;
       else rows.push(row);
     }
-    this.#check(code === DONE ? OK : code);
+    const refusal = refusalOr(() => this.#check(code === DONE ? OK : code));
+    if (refusal instanceof SqlRefusal) {
+      const mayBeRaised = this.#imitatingTriggers.some((name) => traits.triggers?.has(name));
+      throw isLatest && !mayBeRaised ? withExactReason(refusal) : refusal;
+    }
     const hasChanges = traits.changesRows && !traits.changesSchema && !isRead;
-    return { columns, rows, changes: hasChanges ? c.sqlite3_changes(this.#db) : 0, isRead };
+    const table = { columns, rows, changes: hasChanges ? c.sqlite3_changes(this.#db) : 0, isRead };
+    const lastRowid = mode === "command" ? this.lastRowid : 0;
+    return lastRowid === 0 ? table : { ...table, lastRowid };
   }
 
   /** Call it if the results so far are not kept, so that they do not count against the next one. */
@@ -382,7 +475,8 @@ export class SqlConnection {
     if (code === OK && refusal === undefined) return;
     this.#checkHost();
     const message = box.text(box.c.sqlite3_errmsg(this.#db));
-    const denied = denial === undefined ? undefined : new SqlRefusal("not-allowed", `${message}: ${denial}`);
+    const denied =
+      denial === undefined ? undefined : new SqlRefusal("not-allowed", `${message}: ${denial}`, "SQLITE_AUTH");
     const error = refusal ?? denied ?? errorOf(code, message);
     this.isAborted ||= error instanceof SqlRefusal && ABORTING_REASONS.includes(error.reason);
     throw error;
@@ -397,13 +491,19 @@ export class SqlConnection {
   #installHooks(): void {
     const { box } = this;
     const { c } = box;
-    const authorize = (_: number, action: number, a: number, b: number, database: number): number =>
-      this.#guard.authorize(action, box.text(a), b === 0 ? undefined : box.text(b), box.text(database));
+    const authorize = (_: number, action: number, a: number, b: number, database: number, trigger: number): number => {
+      const { traits } = this.#guard;
+      if (trigger !== 0 && traits !== undefined)
+        traits.triggers = (traits.triggers ?? new Set()).add(box.text(trigger));
+      return this.#guard.authorize(action, box.text(a), b === 0 ? undefined : box.text(b), box.text(database));
+    };
     c.sqlite3_set_authorizer(this.#db, box.pointerTo("iiiiiii", authorize), 0);
 
     const onRow = (_: 0, _db: number, action: number, _name: number, table: number, old: bigint, now: bigint): void => {
       if (this.#context === undefined) return;
       this.#rows.addRow(action, table, old, now);
+      box.budget.onRow(this.#rows.rowBytes);
+      this.#observer?.onRows(box.text(table), action === INSERT ? "insert" : action === DELETE ? "delete" : "update");
       // The next random rowid must not depend on what the journal has taken from the generator.
       c.sqlite3_randomness(0, 0);
     };

@@ -24,6 +24,8 @@ interface OpenFile {
 }
 
 export class SqliteFileSystem {
+  /** The size of the open files of sorts, intermediate results and temporary tables. */
+  temporaryBytes = 0;
   /** The open files, by the address of their `sqlite3_file`. */
   readonly #open = new Map<number, OpenFile>();
   readonly #box: Sandbox;
@@ -48,6 +50,7 @@ export class SqliteFileSystem {
   #close(handle: number): void {
     const open = this.#open.get(handle);
     this.#open.delete(handle);
+    this.temporaryBytes -= open?.chargedBytes ?? 0;
     open?.file.close();
     if (open?.name.startsWith(TEMPORARY) === true) this.#files.remove(open.name);
   }
@@ -56,6 +59,7 @@ export class SqliteFileSystem {
     const end = at + bytes.length;
     if (open.chargedBytes !== undefined && end > open.chargedBytes) {
       if (!this.#box.budget.mayGrowTemporary(end - open.chargedBytes)) return CODES.full;
+      this.temporaryBytes += end - open.chargedBytes;
       open.chargedBytes = end;
     }
     open.file.write(bytes, at);

@@ -10,6 +10,10 @@ export class Traits {
   changesRows = false;
   isPragma = false;
   rollsBack = false;
+  /** The table of an `ALTER TABLE`. */
+  altered: string | undefined;
+  /** The triggers that it can fire, and the views that it uses. */
+  triggers: Set<string> | undefined;
   /** Why the guard denied it. */
   denial: string | undefined;
   /** It is no read, although it changes nothing. */
@@ -28,6 +32,8 @@ const SCHEMA_ACTIONS = namesOf(/^(create|drop|alter|analyze)/);
 const ROW_ACTIONS = namesOf(/^(insert|update|delete)$/);
 /** Their second argument is the table. For other actions it is the first. */
 const TABLE_IS_SECOND = namesOf(/Index|Trigger|alter/);
+/** They create or drop a temporary index, table, trigger or view. */
+const TEMPORARY_ACTIONS: ReadonlySet<number> = new Set([3, 4, 5, 6, 12, 13, 14, 15]);
 const [ALLOW, DENY, IGNORE] = [0, 1, 2];
 
 const INSPECTING_PRAGMAS =
@@ -40,13 +46,14 @@ const OWN_TABLE = /^_mosaik/i;
 
 export class Guard {
   mode: Mode = "own";
+  allowsTemporary = false;
   /** Of the statement that is being compiled. Undefined while one runs, when SQLite may compile inner statements. */
   traits: Traits | undefined;
 
   /** @param a - with `b`, names or details that depend on the action. A pragma without a value has no `b`. */
   authorize(action: number, a: string, b: string | undefined, database: string): number {
     const { traits } = this;
-    if (traits !== undefined) note(traits, action, a);
+    if (traits !== undefined) note(traits, action, a, b);
     if (this.mode === "own") return ALLOW;
     if (this.#ignores(action, a.toLowerCase(), b)) return IGNORE;
     const denial = action === ACTION.pragma ? this.#denialOfPragma(a, b) : this.#denialOf(action, a, b ?? "", database);
@@ -83,7 +90,8 @@ export class Guard {
       case ACTION.read:
         return /^(_mosaik(?!_migrations$)|pragma_data_version$)/i.test(a) ? `${a} differs between members` : undefined;
       default:
-        if (action === ACTION.insert && database === "temp") return "temporary objects would not survive a restart";
+        if (!this.allowsTemporary && action === ACTION.insert && database === "temp") return NO_TEMPORARY;
+        if (this.allowsTemporary && TEMPORARY_ACTIONS.has(action) && OWN_TABLE.test(b)) return RESERVED;
         return OWN_TABLE.test(TABLE_IS_SECOND.has(action) ? b : a) ? RESERVED : undefined;
     }
   }
@@ -110,12 +118,15 @@ export class Guard {
 export const REFERRING_TO_OWN = `SELECT s.name FROM sqlite_schema s CROSS JOIN pragma_foreign_key_list(s.name) k
   WHERE s.type = 'table' AND s.sql LIKE '%mosaik%' AND k."table" LIKE '!_mosaik%' ESCAPE '!'`;
 export const RESERVED = "names that start with `_mosaik` are reserved";
+export const NO_TEMPORARY = "temporary objects would not survive a restart";
 
-function note(traits: Traits, action: number, a: string): void {
+function note(traits: Traits, action: number, a: string, b: string | undefined): void {
   const changesRows = ROW_ACTIONS.has(action);
   const controls = action === ACTION.transaction || action === ACTION.savepoint;
   traits.changesRows ||= changesRows;
   traits.changesSchema ||= SCHEMA_ACTIONS.has(action) || (changesRows && a.startsWith("sqlite_stat"));
+  traits.changesSchema ||= TEMPORARY_ACTIONS.has(action);
+  if (action === ACTION.alterTable) traits.altered = b;
   traits.isPragma ||= action === ACTION.pragma;
   traits.rollsBack ||= controls && a === "ROLLBACK";
   traits.needsCommand ||= controls;

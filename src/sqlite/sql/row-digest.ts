@@ -2,7 +2,7 @@
 import type { Sandbox } from "./sandbox.ts";
 import { TYPE } from "./values.ts";
 
-const DELETE = 9;
+export const [DELETE, INSERT] = [9, 18];
 const FNV_PRIME = 0x01000193;
 
 export function mix(hash: number, word: number): number {
@@ -15,6 +15,8 @@ const mixInteger = (hash: number, integer: bigint): number =>
 
 export class RowDigest {
   value = 0;
+  /** The size of the texts and blobs of the last row, as far as the digest has read them. */
+  rowBytes = 0;
   readonly #box: Sandbox;
   readonly #db: number;
   readonly #out: number;
@@ -30,6 +32,7 @@ export class RowDigest {
     const { c, bytes } = this.#box;
     const isDelete = action === DELETE;
     let hash = mix(this.value, action);
+    this.rowBytes = 0;
     for (let at = table; bytes[at] !== 0; at++) hash = mix(hash, bytes[at] as number);
     hash = mixInteger(hash, isDelete ? oldRowid : newRowid);
     // A rowid identifies a deleted row. In a table without rowids it is 0.
@@ -54,6 +57,7 @@ export class RowDigest {
   #mixBytes(before: number, from: number, length: number): number {
     const { bytes } = this.#box;
     let hash = before;
+    this.rowBytes += length;
     // The address is 0 if the statement has used up its memory.
     for (let at = from; from !== 0 && at < from + length; at++)
       hash = Math.imul(hash ^ (bytes[at] as number), FNV_PRIME);

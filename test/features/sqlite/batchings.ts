@@ -1,12 +1,40 @@
-/** The property that no outcome depends on where a batch ends, or on what the connection has done before. */
-import { deepEqual, ok } from "node:assert/strict";
+/** The property that no outcome depends on where a batch ends, or on what the engine has done before. And the backup of the result restores. */
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { SeededRandom } from "../../../src/env/index.ts";
-import type { SqlCommand } from "../../../src/sqlite/sql/command-format.ts";
+import { MemoryFiles } from "../../../src/sqlite/file/memory-files.ts";
+import type { Apply } from "../../../src/sqlite/file/messages.ts";
+import { encodeCommand, type SqlCommand } from "../../../src/sqlite/sql/command-format.ts";
 import type { SqlOutcome } from "../../../src/sqlite/sql/outcome.ts";
-import { commandOf, Replica, reasonOf } from "./replica.ts";
+import { TestEngine } from "./engine-kit.ts";
+import { commandOf, reasonOf } from "./replica.ts";
 import { SCHEMA, sqlGenerator } from "./sql-generator.ts";
 
+const PAGE = 4_096;
 const ROWS = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n)";
+const indexed = (table: string): string => `
+  CREATE VIRTUAL TABLE ${table}_words USING fts5 (text, content = ${table}, content_rowid = id);
+  CREATE TRIGGER ${table}_added AFTER INSERT ON ${table} BEGIN INSERT INTO ${table}_words (rowid, text) VALUES (new.id, new.text); END;
+  CREATE TRIGGER ${table}_deleted AFTER DELETE ON ${table} BEGIN
+    INSERT INTO ${table}_words (${table}_words, rowid, text) VALUES ('delete', old.id, old.text);
+  END;`;
+const FORUM = `
+  CREATE TABLE posts (id INTEGER PRIMARY KEY, text TEXT, day TEXT DEFAULT CURRENT_DATE CHECK (day <= CURRENT_DATE));
+  CREATE TABLE comments (id INTEGER PRIMARY KEY, post INT REFERENCES posts ON DELETE CASCADE, text TEXT);
+  CREATE TABLE files (body); ${indexed("posts")} ${indexed("comments")}`;
+const FORUM_WRITES = [
+  [
+    "INSERT INTO posts (text) VALUES ('tea ' || random())",
+    "INSERT INTO comments VALUES (NULL, last_insert_rowid(), 'first')",
+  ],
+  ["INSERT INTO comments SELECT NULL, max(id), 'thanks ' || random() FROM posts"],
+  ["DELETE FROM posts WHERE id = (SELECT min(id) FROM posts) AND id < (SELECT max(id) FROM posts)"],
+];
+const FILE_WRITES = [
+  ["INSERT INTO files VALUES (zeroblob(3000))"],
+  ["INSERT INTO files VALUES (zeroblob(3000)), (zeroblob(3000))"],
+  ["INSERT INTO files VALUES (zeroblob(3000)), (zeroblob(3000))", "INSERT OR ROLLBACK INTO users (name) VALUES (NULL)"],
+  ["DELETE FROM files WHERE rowid = (SELECT min(rowid) FROM files) AND random() % 3 = 0"],
+];
 const UNUSUAL = [
   ["INSERT INTO audit VALUES (random() || datetime('now', 'localtime') || last_insert_rowid()) RETURNING *"],
   ["REPLACE INTO audit (rowid) VALUES (9223372036854775807), (NULL), (NULL) RETURNING rowid, random()"],
@@ -28,41 +56,127 @@ const UNUSUAL = [
   ],
   ["DROP TABLE IF EXISTS other", "CREATE VIRTUAL TABLE other USING fts5 (a)", "INSERT INTO other VALUES ('a')"],
 ];
-const CHECKS = ["PRAGMA page_count", "PRAGMA freelist_count", "SELECT * FROM words_data", "SELECT * FROM boxes_node"];
+const MIGRATIONS = [
+  "CREATE TEMP TABLE parked AS SELECT * FROM audit; DELETE FROM audit; INSERT INTO audit SELECT * FROM parked",
+  "INSERT INTO notes VALUES (-1)",
+  "UPDATE users SET score = 0 WHERE id % 7 = 0",
+];
 
 export function compareBatchings(seed: number, count: number): void {
   const random = new SeededRandom(seed);
+  const { log, first } = generateLog(random, count);
+  const reasons = new Set(first.outcomes.map(reasonOf));
+  for (const reason of ["ok", "full", "foreign-key", "too-many-steps"]) ok(reasons.has(reason), reason);
   const next = sqlGenerator(random);
-  const nextCommand = (): SqlCommand => {
-    const first = random.below(4) === 0 ? (UNUSUAL[random.below(UNUSUAL.length)] as string[]) : [next()];
-    const limits = [{ maxSteps: 1_000 * random.below(3) }, { maxBytes: 4_096 }][random.below(8)];
-    return commandOf(random.below(4) === 0 ? [...first, next()] : first, limits);
+  const disturb = (member: Member): void => {
+    if (random.below(5) === 0) member.restart();
+    if (random.below(5) === 0) member.engine.call("flush");
+    member.engine.call("read", { timeMs: 0, maxSteps: 1e6, sql: next(), params: [] });
+    const statements = random.pick(random.pick([UNUSUAL, FILE_WRITES, FORUM_WRITES])).slice(0, 1);
+    member.engine.call("rehearse", commandOf(statements, { maxBytes: (log.at(-1) as SqlCommand).maxBytes }));
   };
-  const commands = Array.from({ length: count }, nextCommand);
-  const run = (batchMax: number, between?: (replica: Replica) => void): [SqlOutcome[], ...unknown[]] => {
-    const replica = new Replica(SCHEMA);
-    const outcomes: SqlOutcome[] = [];
-    while (outcomes.length < count) {
-      outcomes.push(...replica.apply(commands.slice(outcomes.length, outcomes.length + 1 + random.below(batchMax))));
-      between?.(replica);
+  const expected = first.tables(true);
+  for (const [batchMax, between] of [[40], [6, disturb]] as const) {
+    const member = new Member();
+    while (member.position < log.length) {
+      member.apply(log.slice(member.position, member.position + 1 + random.below(batchMax)));
+      between?.(member);
     }
-    deepEqual(
-      replica.read("SELECT * FROM pragma_integrity_check"),
-      new Replica().read("SELECT * FROM pragma_integrity_check"),
+    for (const [at, { statements }] of log.entries()) {
+      const where = `seed ${seed}, command ${at + 1}: ${JSON.stringify(statements)}`;
+      deepEqual(member.outcomes[at], first.outcomes[at], `the outcomes differ at ${where}`);
+      equal(member.digests[at], first.digests[at], `the digests differ at ${where}`);
+    }
+    deepEqual(member.tables(true), expected);
+  }
+  deepEqual(first.engine.rows("SELECT * FROM pragma_quick_check('users')"), [["ok"]]);
+  const restored = new Member();
+  restored.engine.call("receive", 1, 0, first.engine.backup(), false);
+  equal(restored.engine.call("import", 1, "restored"), undefined);
+  restored.engine.expect(0, "restored");
+  deepEqual(restored.tables(false), first.tables(false));
+}
+
+/** Applies each command alone while it generates them, so that their limits can follow the size of the file. */
+function generateLog(random: SeededRandom, count: number): { log: SqlCommand[]; first: Member } {
+  const next = sqlGenerator(random);
+  const first = new Member();
+  const log: SqlCommand[] = [];
+  const add = (command: SqlCommand): void => {
+    log.push(command);
+    first.apply([command]);
+  };
+  const numberOf = (sql: string): number => first.engine.rows(sql)?.[0]?.[0] as number;
+  const nextMigration = (): number => 1 + numberOf("SELECT count(*) FROM _mosaik_migrations");
+  add(commandOf(SCHEMA + FORUM, { migration: 1 }));
+  while (log.length < count) {
+    // A run of commands shares its limit, as those of one service do, and the file is close to it or already beyond.
+    const bytes = PAGE * (numberOf("PRAGMA page_count") + random.below(8) - 2);
+    const usual = random.pick([{}, {}, { maxBytes: bytes }, { maxBytes: bytes }, { spaceBytes: bytes }]);
+    const theme = random.pick([UNUSUAL, FORUM_WRITES, FILE_WRITES, FILE_WRITES]);
+    for (let left = 12; left > 0; left--) {
+      const odd = [{ maxSteps: 1_000 * random.below(3) }, { maxBytes: PAGE }, { maxBytes: 2 ** 30 }][random.below(16)];
+      const limits = { version: 1 + random.below(2), ...usual, ...odd };
+      const statements = random.below(5) < (theme === UNUSUAL ? 2 : 4) ? random.pick(theme) : [next()];
+      const command = commandOf(random.below(4) === 0 ? [...statements, next()] : statements, limits);
+      add(random.below(6) === 0 ? rehearsed(first, command) : command);
+    }
+    add(commandOf(random.pick(MIGRATIONS), { version: 1 + random.below(2), migration: nextMigration() }));
+  }
+  add(commandOf("INSERT INTO notes VALUES (-1)"));
+  add(commandOf(`${ROWS} INSERT INTO audit SELECT i FROM n`, { maxSteps: 1_000 }));
+  return { log, first };
+}
+
+/** Turns a batch into the commit of a transaction. */
+function rehearsed({ engine }: Member, command: SqlCommand): SqlCommand {
+  const statements: SqlCommand["statements"][number][] = [];
+  for (const statement of command.statements) {
+    const { seen } = engine.call("rehearse", { ...command, statements: [...statements, statement] });
+    if (seen === undefined) return command;
+    statements.push({ ...statement, seen });
+  }
+  return { ...command, statements };
+}
+
+class Member {
+  readonly outcomes: SqlOutcome[] = [];
+  readonly digests: number[] = [];
+  position = 0;
+  readonly #files = new MemoryFiles();
+  engine = new TestEngine(this.#files).expect();
+
+  restart(): void {
+    this.engine.engine.close();
+    this.engine = new TestEngine(this.#files).expect(this.position);
+  }
+
+  apply(commands: readonly SqlCommand[]): void {
+    const applies = commands.map(
+      (command): Apply => ({
+        type: "apply",
+        position: ++this.position,
+        isSampled: true,
+        bytes: encodeCommand(command),
+      }),
     );
-    return [outcomes, replica.digest, ...CHECKS.map((sql) => replica.read(sql))];
-  };
-  const singly = run(1);
-  ok(new Set(singly[0].map(reasonOf)).size >= 5);
-  const disturb = (replica: Replica): void => {
-    if (random.below(5) === 0) replica.restart();
-    if (random.below(5) === 0) replica.db.own("PRAGMA wal_checkpoint(RESTART)");
-    replica.read(next());
-    replica.rehearsal.run(commandOf((UNUSUAL[random.below(UNUSUAL.length)] as string[]).slice(0, 2)));
-  };
-  for (const other of [run(40), run(6, disturb)]) {
-    for (const [i, outcome] of other[0].entries())
-      deepEqual(outcome, singly[0][i], `command ${i}: ${JSON.stringify(commands[i]?.statements)}`);
-    deepEqual(other, singly);
+    const { replies } = this.engine;
+    const from = replies.length;
+    this.engine.push(...applies);
+    deepEqual(this.engine.health, { trouble: undefined, damage: undefined });
+    for (const reply of replies.slice(from)) {
+      if (reply.type === "outcome") this.outcomes.push(reply.outcome as SqlOutcome);
+      if (reply.type === "digest") this.digests.push(reply.digest);
+    }
+  }
+
+  /** The schema and all rows, also those of the indexes of FTS5 and R-tree. */
+  tables(withSize: boolean): unknown[] {
+    const rows = (sql: string): unknown[][] => this.engine.rows(sql) ?? [];
+    const schema = rows(
+      "SELECT name, type = 'table' AND rootpage > 0, sql FROM sqlite_schema WHERE name NOT GLOB '_mosaik*' ORDER BY 1",
+    );
+    const content = schema.map(([name, isTable]) => isTable && rows(`SELECT * FROM "${name}" NOT INDEXED`));
+    return [schema, content, withSize && [rows("PRAGMA page_count"), rows("PRAGMA freelist_count")]];
   }
 }

@@ -7,7 +7,7 @@ import { commandOf, Replica, reasonOf, rowsOf } from "./replica.ts";
 
 const ROWS = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n)";
 
-test("mixed commands end alike singly, in batches, and with restarts", () => compareBatchings(1, 100));
+test("mixed commands end alike singly, in batches, and with restarts", () => compareBatchings(1, 150));
 
 test("what would differ between members is not allowed", () => {
   const replica = new Replica("CREATE TABLE t (x); CREATE VIRTUAL TABLE w USING fts5 (a)");
@@ -37,7 +37,8 @@ test("reads and rehearsals leave no trace", () => {
     equal(reasonOf(replica.read(sql)), "not-allowed");
   equal(reasonOf(replica.read("DELETE FROM t")), "writes");
   equal(reasonOf(replica.run("ROLLBACK TO open")), "sql");
-  deepEqual(rowsOf(replica.run("INSERT INTO t VALUES (last_insert_rowid() + 1), (NULL) RETURNING id")), [[1], [2]]);
+  const insert = "INSERT INTO t VALUES (last_insert_rowid() + 1), (NULL) RETURNING id";
+  deepEqual(rowsOf(replica.run(insert, { version: 1 })), [[1], [2]]);
 });
 
 test("a command that ends the transaction or breaks a deferred key fails alone", () => {

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../../src/env/index.ts";
 import { Engine } from "../../../src/sqlite/file/engine.ts";
 import type { Apply, Calls, EngineReply, EngineRequest, FileHealth } from "../../../src/sqlite/file/messages.ts";
 import { sqliteModule } from "../../../src/sqlite/member/load-sqlite.ts";
-import { CALLER_BYTES, encodeCommand, SEED_BYTES } from "../../../src/sqlite/sql/command-format.ts";
+import { CALLER_BYTES, encodeCommand, LATEST_VERSION, SEED_BYTES } from "../../../src/sqlite/sql/command-format.ts";
 import type { SyncFile, SyncFiles } from "../../../src/storage/index.ts";
 
 export const DATA = "data.sqlite";
@@ -105,7 +105,15 @@ export class FragileFiles implements SyncFiles {
 export function commandAt(position: number, sql: string, maxBytes = 2 ** 30): Apply {
   const seed = Buffer.alloc(SEED_BYTES);
   seed.writeUInt32LE(position, CALLER_BYTES);
-  const command = { seed, timeMs: 0, maxSteps: 1e8, maxBytes, migration: 0, statements: [{ sql, params: [] }] };
+  const command = {
+    version: LATEST_VERSION,
+    seed,
+    timeMs: 0,
+    maxSteps: 1e8,
+    maxBytes,
+    migration: 0,
+    statements: [{ sql, params: [] }],
+  };
   return { type: "apply", position, isSampled: false, bytes: encodeCommand(command) };
 }
 

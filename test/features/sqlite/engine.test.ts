@@ -64,7 +64,7 @@ test("the file knows its recent rejections, even if it is full, and does not gue
   assert.equal(engine.call("verdict", 3), "applied");
   assert.deepEqual(
     { ...(engine.call("verdict", 103) as object) },
-    { reason: "full", message: "database or disk is full" },
+    { reason: "full", message: "database or disk is full", code: "SQLITE_FULL" },
   );
   assert.throws(() => engine.call("verdict", 105), /has not reached/);
   engine.push(...Array.from({ length: 4_000 }, (_, i) => commandAt(105 + i, "nonsense")));

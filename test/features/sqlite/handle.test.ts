@@ -158,7 +158,9 @@ describe("a database's handle", () => {
         code: "result-unavailable",
         outcome: "applied",
       });
-      const rejected = rejects(db.query("INSERT INTO t VALUES (0)", [], options), { details: { reason: "unique" } });
+      const rejected = rejects(db.query("INSERT INTO t VALUES (0)", [], options), {
+        details: { reason: "unique", sqliteCode: "SQLITE_CONSTRAINT_PRIMARYKEY" },
+      });
       // After this time, the connections have ended, along with the entries that they held.
       await sim.sleep(20_000);
       for (let id = 10; id < 50; id++) await leader.query("INSERT INTO t VALUES (?)", [id]);
@@ -186,7 +188,7 @@ describe("a database's handle", () => {
         await rejects(other.outcomeOf(rejected), {
           code: "command-rejected",
           message: /UNIQUE/,
-          details: { reason: "unique" },
+          details: { reason: "unique", sqliteCode: "SQLITE_CONSTRAINT_PRIMARYKEY" },
         });
       }
     }));

@@ -1,19 +1,34 @@
 /** One member's connection without a group, so that a test decides where batches end and when the member restarts. */
 
+import { runBatch } from "../../../src/sqlite/file/batch.ts";
 import { MemoryFiles } from "../../../src/sqlite/file/memory-files.ts";
+import type { Apply } from "../../../src/sqlite/file/messages.ts";
+import { NO_MARK, startOf } from "../../../src/sqlite/file/own-tables.ts";
 import { sqliteModule } from "../../../src/sqlite/member/load-sqlite.ts";
-import { decodeCommand, encodeCommand, SEED_BYTES, type SqlCommand } from "../../../src/sqlite/sql/command-format.ts";
-import { digestAfter, Rehearsal, runCommand, runRead } from "../../../src/sqlite/sql/commands.ts";
+import {
+  CALLER_BYTES,
+  encodeCommand,
+  LATEST_VERSION,
+  SEED_BYTES,
+  type SqlCommand,
+} from "../../../src/sqlite/sql/command-format.ts";
+import { Rehearsal, runRead } from "../../../src/sqlite/sql/commands.ts";
 import { SqlConnection } from "../../../src/sqlite/sql/connection.ts";
 import { type SqlOutcome, SqlRefusal, type Value } from "../../../src/sqlite/sql/outcome.ts";
 
-const DEFAULTS = { timeMs: Date.UTC(2030, 0, 2, 3, 4, 5), maxSteps: 50_000_000, maxBytes: 2 ** 30, migration: 0 };
+const DEFAULTS = {
+  version: LATEST_VERSION,
+  timeMs: Date.UTC(2030, 0, 2, 3, 4, 5),
+  maxSteps: 50_000_000,
+  maxBytes: 2 ** 30,
+  migration: 0,
+};
 let calls = 0;
 let noise = 0;
 
 export function commandOf(sql: string | readonly string[], more: Partial<SqlCommand> = {}): SqlCommand {
   const seed = Buffer.alloc(SEED_BYTES);
-  seed.writeUInt32LE(++calls);
+  seed.writeUInt32LE(++calls, CALLER_BYTES);
   return { ...DEFAULTS, seed, statements: [sql].flat().map((one) => ({ sql: one, params: [] })), ...more };
 }
 
@@ -25,15 +40,18 @@ export function rowsOf(outcome: SqlOutcome): Value[][] {
 }
 
 export class Replica {
-  digest = 0;
+  #mark = NO_MARK;
   readonly #files = new MemoryFiles();
   db = this.#open();
   rehearsal = new Rehearsal(this.db);
 
   constructor(script?: string) {
-    this.db.own("CREATE TABLE _mosaik (position)");
-    this.db.own("CREATE TABLE _mosaik_migrations (number INTEGER PRIMARY KEY, digest TEXT)");
+    for (const sql of startOf("h")) this.db.own(sql);
     if (script !== undefined) rowsOf(this.run(script, { migration: 1 }));
+  }
+
+  get digest(): number {
+    return this.#mark.digest;
   }
 
   restart(): void {
@@ -51,29 +69,24 @@ export class Replica {
     return runRead(this.db, { ...DEFAULTS, maxSteps, sql, params });
   }
 
-  /** Runs the commands in one transaction, as the engine does. */
+  /** Runs the commands in as few batches as the engine would. */
   apply(commands: readonly SqlCommand[]): SqlOutcome[] {
-    const { db } = this;
     this.rehearsal.end();
-    const isMigration = commands[0]?.migration !== 0;
-    if (isMigration) db.own("PRAGMA foreign_keys=OFF");
-    db.own("BEGIN");
-    let { digest } = this;
+    const { position } = this.#mark;
+    const applies = commands.map(
+      (command, at): Apply => ({
+        type: "apply",
+        position: position + at + 1,
+        isSampled: false,
+        bytes: encodeCommand(command),
+      }),
+    );
     const outcomes: SqlOutcome[] = [];
-    for (const [i, command] of commands.entries()) {
-      const outcome = runCommand(db, decodeCommand(encodeCommand(command)));
-      if (!db.isInTransaction) {
-        const before = i === 0 ? [] : this.apply(commands.slice(0, i));
-        this.digest = digestAfter(this.digest, db, outcome);
-        db.own("PRAGMA foreign_keys=ON");
-        return [...before, outcome, ...(i + 1 < commands.length ? this.apply(commands.slice(i + 1)) : [])];
+    while (outcomes.length < applies.length)
+      for (const { outcome, mark } of runBatch(this.db, this.#mark, applies.slice(outcomes.length), () => true)) {
+        outcomes.push(outcome as SqlOutcome);
+        this.#mark = mark;
       }
-      digest = digestAfter(digest, db, outcome);
-      outcomes.push(outcome);
-    }
-    db.own("COMMIT");
-    if (isMigration) db.own("PRAGMA foreign_keys=ON");
-    this.digest = digest;
     return outcomes;
   }
 

@@ -2,6 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import initSqlite from "@sqlite.org/sqlite-wasm";
 import { SeededRandom } from "../../../src/env/index.ts";
+import { SEEDS } from "../../support/seeds.ts";
 import { compareBatchings } from "./batchings.ts";
 import { withDatabase } from "./kit.ts";
 import { Replica, reasonOf } from "./replica.ts";
@@ -49,7 +50,7 @@ test("ordinary SQL gives the same rows and errors on all members as in SQLite it
 });
 
 test("mixed commands end alike singly, in batches, and with restarts", () => {
-  for (const seed of [2, 3]) compareBatchings(seed, 600);
+  for (const seed of SEEDS) for (const run of [1, 2]) compareBatchings(2 * seed + run, 600);
 });
 
 test("aggregating endless JSON and indexing an endless view are rejected", () => {

@@ -144,7 +144,9 @@ describe("a transaction", () => {
   it("commits what a failed statement has kept", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const seen = await db.transaction(async () => {
-        await rejects(db.query("INSERT OR FAIL INTO t VALUES (3, 0), (1, 0)"), { details: { reason: "unique" } });
+        await rejects(db.query("INSERT OR FAIL INTO t VALUES (3, 0), (1, 0)"), {
+          details: { reason: "unique", sqliteCode: "SQLITE_CONSTRAINT_PRIMARYKEY" },
+        });
         return column(db, "SELECT id FROM t");
       });
       deepEqual(await column(db, "SELECT id FROM t"), seen);

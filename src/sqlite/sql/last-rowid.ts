@@ -1,0 +1,38 @@
+/** `last_insert_rowid()`. Each command starts without one, so a write that relies on an earlier call's insert would store 0. */
+import { defineFunction } from "./configure.ts";
+import type { Rowid } from "./outcome.ts";
+import type { Sandbox } from "./sandbox.ts";
+
+/** Stands for "no insert yet", because 0 is also a valid rowid. */
+const NONE = -(2n ** 63n) + 0x6d6f7361n;
+export const NO_LAST_ROWID =
+  "last_insert_rowid() has no value, because this call has inserted no row: use `RETURNING`, or put both statements in a `batch` or `transaction`";
+
+export class LastRowid {
+  /** Whether the running statement can store the value. */
+  isWriting = false;
+  readonly #box: Sandbox;
+  readonly #db: number;
+
+  constructor(box: Sandbox, db: number) {
+    this.#box = box;
+    this.#db = db;
+    const message = box.put(NO_LAST_ROWID);
+    defineFunction(box, db, "last_insert_rowid", 0, (context) => {
+      const rowid = box.c.sqlite3_last_insert_rowid(db);
+      if (rowid === NONE && this.isWriting) box.c.sqlite3_result_error(context, message, -1);
+      else box.c.sqlite3_result_int64(context, rowid === NONE ? 0n : rowid);
+    });
+  }
+
+  get value(): Rowid {
+    const rowid: bigint = this.#box.c.sqlite3_last_insert_rowid(this.#db);
+    if (rowid === NONE) return 0;
+    return Number.isSafeInteger(Number(rowid)) ? Number(rowid) : rowid;
+  }
+
+  /** @param isStrict - reject a write that uses the value before there is one */
+  reset(isStrict: boolean): void {
+    this.#box.c.sqlite3_set_last_insert_rowid(this.#db, isStrict ? NONE : 0n);
+  }
+}
