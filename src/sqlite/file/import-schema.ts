@@ -9,6 +9,7 @@ import { type FailedStatement, type PlainConnection, quoted, succeeds, UnusableF
 import type { Sqlite } from "./stored-database.ts";
 
 const SCRATCH = "_mosaik_scratch";
+const CREATE_PROBE = 'CREATE TABLE "mosaik probe"';
 const NAMED_MAX = 10;
 const FIX = "change or drop them with `sqlite3`, and import the file again";
 const MISSING_NAME = /(?:no such function:|no such collation sequence:|unknown function:|to function) ([^(]+)/;
@@ -77,8 +78,8 @@ function rowsOf(db: SqlConnection, sql: string, fault: string): Value[][] {
 function checkStatements(db: SqlConnection): void {
   const faults = db.own(TABLES_AND_VIEWS).flatMap(([name, type]) => {
     const table = quoted(name);
-    const unreadable = faultOf(db, `CREATE TABLE "mosaik probe" AS SELECT * FROM ${table}`);
-    if (unreadable !== undefined) return `${type} ${name} (${unreadable})`;
+    const unusable = faultOf(db, `${CREATE_PROBE} AS SELECT * FROM ${table}`)?.message ?? denialIn(db, name as string);
+    if (unusable !== undefined) return `${type} ${name} (${unusable})`;
     const columns = db.own("SELECT name FROM pragma_table_info(?)", [name as string]).flat();
     const writes = [
       `INSERT INTO ${table} DEFAULT VALUES`,
@@ -89,7 +90,7 @@ function checkStatements(db: SqlConnection): void {
     const triggers = db.own(sql, [name as string]).join(", ");
     const subject = triggers === "" ? `${type} ${name}` : `${type} ${name} or its trigger ${triggers}`;
     return writes.flatMap((write) => {
-      const fault = faultOf(db, write);
+      const fault = faultOf(db, write)?.message;
       // A view needs no trigger for each kind of write.
       if (fault === undefined || fault === `cannot modify ${name} because it is a view`) return [];
       return `${subject}, on ${write.split(" ", 1)} (${fault})`;
@@ -98,10 +99,18 @@ function checkStatements(db: SqlConnection): void {
   if (faults.length > 0) throw cannotCompile(faults);
 }
 
+/** The guard sees the functions of a `CHECK` only when its table is created. */
+function denialIn(db: SqlConnection, table: string): string | undefined {
+  const sql = "SELECT substr(sql, instr(sql, '(')) FROM sqlite_schema WHERE type = 'table' AND name = ?";
+  const [definition] = db.own(sql, [table]);
+  const fault = definition && faultOf(db, `${CREATE_PROBE} ${definition[0]}`);
+  return fault?.reason === "not-allowed" ? fault.message : undefined;
+}
+
 /** A read compiles a write, and then rejects it without running it. `EXPLAIN` would accept unknown functions. */
-function faultOf(db: SqlConnection, write: string): string | undefined {
+function faultOf(db: SqlConnection, write: string): SqlRefusal | undefined {
   const outcome = runRead(db, { timeMs: 0, maxSteps: 1, sql: write, params: [] });
-  return outcome instanceof SqlRefusal && outcome.reason !== "writes" ? outcome.message : undefined;
+  return outcome instanceof SqlRefusal && outcome.reason !== "writes" ? outcome : undefined;
 }
 
 function cannotCompile(faults: readonly string[]): UnusableFile {

@@ -165,6 +165,8 @@ test("an import names what this build cannot compile", () => {
     ["CREATE VIEW bad AS SELECT * FROM dbstat", /view bad \(no such table/],
     ["CREATE TABLE bad (a DEFAULT (slug(1)))", /table bad, on INSERT .*slug/],
     ["CREATE TABLE bad (a CHECK (slug(a)))", /table bad.*slug/],
+    ["CREATE TABLE bad (a CHECK (changes() >= 0))", /table bad .*differ between members/],
+    ["CREATE TABLE bad (a DEFAULT (changes()))", /table bad.*differ between members/],
     ["CREATE TABLE bad (a, b AS (slug(a)))", /table bad.*slug/],
     ["CREATE TABLE bad (a COLLATE german)", /table bad.*german/],
     ["CREATE TABLE bad (a REFERENCES gone)", /table bad, on INSERT \(no such table/],

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { MemoryFiles } from "../../../src/sqlite/file/memory-files.ts";
 import { HEADER, TRAILER_BYTES } from "../../../src/sqlite/sql/pages.ts";
-import { commandAt, FILLED, TestEngine } from "./engine-kit.ts";
+import { commandAt, DATA, FILLED, FragileFiles, nextRound, ROUNDS, TestEngine } from "./engine-kit.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mosaik-shell-"));
 const path = join(folder, "file.sqlite");
@@ -43,6 +43,20 @@ test("a backup opens alone and read-only, and can be imported after an edit", ()
   const { engine, defect } = imported(readFileSync(path));
   assert.equal(defect, undefined);
   assert.deepEqual(engine.expect(0).rows("SELECT text FROM t WHERE id = 20"), [["edited"]]);
+});
+
+test("a member's file has all rows after a clean stop, and `VACUUM INTO` makes a running member's file importable", () => {
+  const files = new FragileFiles();
+  const engine = new TestEngine(files).expect().push(...FILLED);
+  engine.call("flush");
+  engine.push(nextRound(3));
+  writeFileSync(path, files.bytesOf(DATA));
+  const copy = join(folder, "copy.sqlite");
+  shell(`VACUUM INTO '${copy}'`);
+  assert.deepEqual(imported(readFileSync(copy)).engine.expect(0).rows(ROUNDS), [[0, 20]]);
+  engine.call("finish");
+  writeFileSync(path, files.bytesOf(DATA));
+  assert.equal(shell(`PRAGMA integrity_check; ${ROUNDS}`), "ok\n1|20");
 });
 
 for (const setting of [
