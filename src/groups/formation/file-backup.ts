@@ -6,7 +6,7 @@ import type { Currency, ExportSummary } from "./state-export.ts";
 
 const READ_BYTES = 1_024 * 1_024;
 
-/** The backup of a state in a file is that file, with every command that this member has applied. @throws `storage-full`; the reason of `signal` */
+/** The backup of a state in a file is that file, with every command that this member has applied, or up to one that blocks it. @throws `storage-full`; the reason of `signal` */
 export async function* backUpFile(
   file: StateFile,
   { driver: { raft }, replica }: RaftNode,
@@ -17,7 +17,7 @@ export async function* backUpFile(
   const tail = raft.entriesFrom(Math.max(index, raft.base.index) + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
   const later = tail.filter(holdsCommands).length;
   const mayLackWrites = currency === "unconfirmed" || (currency === "unasked" && later > 0);
-  const freezing = file.backup();
+  const freezing = file.backup(true);
   // The freeze may begin after the caller has given up, and a caller that aborts may never resume this generator.
   const thaw = (): Promise<void> => freezing.then((frozen) => frozen.close()).catch(() => undefined);
   signal?.addEventListener("abort", thaw);
@@ -27,6 +27,8 @@ export async function* backUpFile(
       signal?.throwIfAborted();
       yield await frozen.read(at, Math.min(READ_BYTES, frozen.bytes - at));
     }
+    const { blockedAt = Number.POSITIVE_INFINITY } = frozen;
+    if (blockedAt <= position) return { position: blockedAt - 1, entriesLeftOut: position - blockedAt + 1 + later };
   } finally {
     signal?.removeEventListener("abort", thaw);
     void thaw();

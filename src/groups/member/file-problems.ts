@@ -36,7 +36,8 @@ export class FileProblems {
   /** Why the file keeps this member offline, if it does. */
   get offline(): OfflineReason | undefined {
     const { group } = this.#options;
-    const { copy, damage, trouble } = this.#file ?? {};
+    const { copy, damage, trouble, blocker } = this.#file ?? {};
+    if (blocker !== undefined) return { code: "database-behind", text: this.#blockedText(blocker) };
     if (trouble !== undefined)
       return { code: "storage-full", text: `this node cannot write database \`${group}\`: ${trouble}` };
     if (copy !== undefined) return { code: "waiting", text: this.#copyText(copy) };
@@ -80,14 +81,22 @@ export class FileProblems {
   #reportBacklog(): void {
     const { group, problems } = this.#options;
     const file = this.#file;
-    this.#isOverloaded = file?.isOverloaded === true && file.trouble === undefined;
-    if (!this.#isOverloaded) return problems.end("database-behind", "");
+    const blocker = file?.blocker;
+    this.#isOverloaded = blocker !== undefined || (file?.isOverloaded === true && file.trouble === undefined);
+    if (blocker === undefined) problems.end("database-behind", "blocked");
+    else problems.begin("database-behind", "blocked", this.#blockedText(blocker));
+    if (blocker !== undefined || !this.#isOverloaded) return problems.end("database-behind", "");
     const fix = "unless a migration is running, look for statements that lack an index, write less, or check the disk";
     problems.begin(
       "database-behind",
       "",
       `database \`${group}\` is seconds behind with its writes on this node, so calls wait or fail: ${fix}`,
     );
+  }
+
+  #blockedText(blocker: string): string {
+    const fix = "if it never ends, run `mosaik backup`, which leaves it out, and restore that backup";
+    return `database \`${this.#options.group}\` is blocked on this node, because ${blocker}: ${fix}`;
   }
 
   #damageText(damage: string): string {

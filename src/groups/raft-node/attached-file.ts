@@ -71,6 +71,10 @@ export class AttachedFile {
     return this.#file.trouble;
   }
 
+  get blocker(): string | undefined {
+    return this.#file.blocker;
+  }
+
   get isOverfull(): boolean {
     return this.#file.isOverfull;
   }
@@ -127,7 +131,7 @@ export class AttachedFile {
   #onChange(): void {
     const { context, driver } = this.#options;
     if (this.#isStopped) return;
-    const { trouble } = this;
+    const trouble = this.blocker === undefined ? this.trouble : undefined;
     const refusal =
       trouble === undefined ? undefined : mosaikError("storage-full", trouble, { cause: new Error(trouble) });
     context.diskSpace.record(this, refusal);

@@ -1,6 +1,17 @@
 /** Serves the host's requests in order, and waits for a failing disk. It runs in a thread, or on the event loop if the files are in memory. */
+import { Trouble } from "../sql/outcome.ts";
+import { CommandWatch } from "./command-watch.ts";
 import { FileKeeper, type KeeperOptions } from "./file-keeper.ts";
-import type { Apply, CallRequest, Calls, EngineReply, EngineRequest, FileHealth, FileStep } from "./messages.ts";
+import {
+  type Apply,
+  type CallRequest,
+  type Calls,
+  type EngineReply,
+  type EngineRequest,
+  type FileHealth,
+  type FileStep,
+  markSuspect,
+} from "./messages.ts";
 import { damageIn } from "./stored-database.ts";
 
 const BATCH_MAX = 256;
@@ -10,7 +21,9 @@ const IDLE_SECONDS_MAX = 60;
 /** These do not read the database's latest state. */
 const INDEPENDENT_CALLS: ReadonlySet<keyof Calls> = new Set(["readFrozen", "thaw", "discard"]);
 
-export interface EngineOptions extends Omit<KeeperOptions, "reply"> {
+export interface EngineOptions extends Omit<KeeperOptions, "reply" | "watch"> {
+  /** Of the host's `CommandWatch`. */
+  readonly memory?: SharedArrayBuffer;
   readonly send: (replies: EngineReply[]) => void;
   readonly after: (ms: number, run: () => void) => void;
   /** Called between requests. Returns those that have arrived meanwhile, or undefined if it is too early to look. */
@@ -20,6 +33,7 @@ export interface EngineOptions extends Omit<KeeperOptions, "reply"> {
 export class Engine {
   readonly #options: EngineOptions;
   readonly #keeper: FileKeeper;
+  readonly #watch: CommandWatch;
   #queue: (FileStep | CallRequest)[] = [];
   /** The calls that wait until the file is no longer frozen. */
   #afterFreeze: CallRequest[] = [];
@@ -29,13 +43,15 @@ export class Engine {
   /** Undefined at first, so that a new thread replaces the report of its predecessor. */
   #health: FileHealth | undefined;
   #trouble: string | undefined;
+  #culprit: number | undefined;
   #isBlocked = false;
   /** Since the frozen file was last read. Undefined unless a call waits for the freeze to end. */
   #idleSeconds: number | undefined;
 
   constructor(options: EngineOptions) {
     this.#options = options;
-    this.#keeper = new FileKeeper({ ...options, reply: (reply) => this.#replies.push(reply) });
+    this.#watch = new CommandWatch(options.memory);
+    this.#keeper = new FileKeeper({ ...options, watch: this.#watch, reply: (reply) => this.#replies.push(reply) });
   }
 
   push(requests: readonly EngineRequest[]): void {
@@ -92,10 +108,12 @@ export class Engine {
       this.#trouble = undefined;
       return true;
     } catch (cause) {
+      const { running } = this.#watch;
+      this.#watch.running = 0;
       keeper.onFailure(cause);
       // Commands are skipped in a damaged file, so that is no reason to wait.
       if (keeper.damage !== undefined && keeper.damage !== damage) return true;
-      this.#block(cause);
+      this.#block(cause, running > 0 && !isOfDisk(cause) ? running : undefined);
       return false;
     }
   }
@@ -105,7 +123,11 @@ export class Engine {
     if (first.type === "expect") this.#keeper.expect(first);
     else if (first.type === "set-aside") this.#keeper.setAside();
     else {
-      while (steps < BATCH_MAX && this.#queue[steps]?.type === "apply") steps++;
+      if (this.#keeper.wantsOfferBefore(first)) {
+        this.#keeper.offerBefore(first);
+        this.#send();
+      }
+      while (steps < BATCH_MAX && mayShareBatch(first) && mayShareBatch(this.#queue[steps])) steps++;
       steps = this.#keeper.apply(this.#queue.slice(0, steps) as Apply[]);
     }
     this.#queue.splice(0, steps);
@@ -114,8 +136,10 @@ export class Engine {
     this.#replies.push({ type: "progress", steps, ...this.#keeper.gauges });
   }
 
-  #block(cause: unknown): void {
+  #block(cause: unknown, culprit: number | undefined): void {
     this.#trouble = messageOf(cause);
+    this.#culprit = culprit;
+    if (culprit !== undefined) markSuspect(this.#queue, culprit);
     this.#isBlocked = true;
     this.#options.after(RETRY_MS, () => {
       this.#isBlocked = false;
@@ -152,6 +176,8 @@ export class Engine {
     // The caller of a failed call may look at the health next.
     this.#reportHealth();
     this.#replies.push(reply);
+    // A member that has just started serves nothing until it has this answer, and the next command may block.
+    if (name === "position") this.#send();
   }
 
   #watchReaders(): void {
@@ -168,8 +194,10 @@ export class Engine {
 
   #reportHealth(): void {
     const { damage } = this.#keeper;
-    if (this.#health !== undefined && this.#trouble === this.#health.trouble && damage === this.#health.damage) return;
-    this.#health = { trouble: this.#trouble, damage };
+    const [trouble, last] = [this.#trouble, this.#health];
+    const culprit = trouble === undefined ? undefined : this.#culprit;
+    if (last !== undefined && trouble === last.trouble && culprit === last.culprit && damage === last.damage) return;
+    this.#health = { trouble, culprit, damage };
     this.#replies.push({ type: "health", ...this.#health });
   }
 
@@ -178,5 +206,11 @@ export class Engine {
     if (this.#replies.length > 0) this.#options.send(this.#replies.splice(0));
   }
 }
+
+const mayShareBatch = (request: FileStep | CallRequest | undefined): boolean =>
+  request?.type === "apply" && request.isSuspect !== true;
+
+/** An error of a file reaches the engine through SQLite. So does a lack of memory or stack, which is a `RangeError`. */
+const isOfDisk = (cause: unknown): boolean => cause instanceof Trouble && !(cause.cause instanceof RangeError);
 
 const messageOf = (cause: unknown): string => String((cause as Error | undefined)?.message ?? cause);

@@ -1,11 +1,12 @@
 /** Keeps the file in step with the log. Each method either finishes or throws, and the engine decides what runs when. */
 
-import { CALLER_BYTES, SEED_BYTES, type SqlCommand } from "../sql/command-format.ts";
+import { CALLER_BYTES, decodeCommand, SEED_BYTES, type SqlCommand } from "../sql/command-format.ts";
 import { Rehearsal, type Rehearsed, runRead, type SqlRead } from "../sql/commands.ts";
 import type { SqlConnection } from "../sql/connection.ts";
 import type { SqlOutcome } from "../sql/outcome.ts";
 import { bufferOf, Damage } from "../sql/pages.ts";
 import { runBatch } from "./batch.ts";
+import { borrowerOf, type CommandWatch } from "./command-watch.ts";
 import { Freeze } from "./freeze.ts";
 import { UnusableFile } from "./import-file.ts";
 import { IncomingFiles } from "./incoming-files.ts";
@@ -28,6 +29,7 @@ export interface KeeperOptions extends Sqlite {
   readonly caller: Uint8Array;
   /** A freeze ends after this many bytes of commands. */
   readonly frozenBytesMax: number;
+  readonly watch: CommandWatch;
   readonly reply: (reply: EngineReply) => void;
 }
 
@@ -47,6 +49,8 @@ export class FileKeeper implements Calls {
   #isBehind = false;
   #wantsCheckpoint = false;
   #freeBytes = 0;
+  /** Each member sends each migration, and only the first command runs it. */
+  #offeredMigration = 0;
   #freeze: Freeze | undefined;
   #rehearsal: { readonly db: SqlConnection; readonly current: Rehearsal } | undefined;
 
@@ -83,8 +87,20 @@ export class FileKeeper implements Calls {
 
   /** True if the call needs a checkpoint, which a freeze forbids. */
   waitsForThaw({ name, args }: CallRequest): boolean {
-    if (this.#freeze === undefined || this.#freeze.position === this.#stored.mark.position) return false;
-    return name === "flush" || (name === "freeze" && args[1] === true);
+    return this.#isFreezeOutdated && (name === "flush" || (name === "freeze" && args[1] === true));
+  }
+
+  /** True if this command may block, and `offerBefore` is possible. */
+  wantsOfferBefore({ position, isSuspect, bytes }: Apply): boolean {
+    if (this.#due === undefined || this.damage !== undefined || this.#isFreezeOutdated) return false;
+    if (position <= this.#stored.mark.position || this.#options.watch.offered !== 0) return false;
+    return isSuspect === true || ![0, this.#offeredMigration].includes(decodeCommand(bytes).migration);
+  }
+
+  offerBefore({ position, bytes }: Apply): void {
+    this.flush();
+    if (position > this.#stored.mark.position) this.#options.watch.offer(position, this.#stored.fileBytes);
+    this.#offeredMigration = decodeCommand(bytes).migration;
   }
 
   /** Must follow every error of another method. */
@@ -157,6 +173,7 @@ export class FileKeeper implements Calls {
     for (const apply of skipped) this.#report(apply, undefined);
     const count = db === undefined || skipped.length > 0 ? skipped.length : this.#run(db, applies);
     if (this.#due !== undefined) this.#due.position = (applies[count - 1] as Apply).position;
+    this.#withdrawOffer();
     return count;
   }
 
@@ -164,6 +181,9 @@ export class FileKeeper implements Calls {
     // If this fails, the engine retries it, and reports the disk's error meanwhile.
     this.#wantsCheckpoint = true;
     this.#connection();
+    // The previous thread may have died right after its commit.
+    this.#withdrawOffer();
+    if (this.isFrozen) return;
     this.#stored.checkpoint();
     this.#wantsCheckpoint = false;
     this.#reportGauges();
@@ -265,7 +285,13 @@ export class FileKeeper implements Calls {
 
   #run(db: SqlConnection, applies: readonly Apply[]): number {
     let weight = 0;
-    const done = runBatch(db, this.#stored.mark, applies, (apply) => this.#isOwn(apply));
+    const { watch } = this.#options;
+    const onStart = ({ position }: Apply): void => {
+      watch.running = position;
+    };
+    onStart(applies[0] as Apply);
+    const done = runBatch(db, this.#stored.mark, applies, (apply) => this.#isOwn(apply), onStart);
+    watch.running = 0;
     for (const { apply, outcome, mark } of done) {
       this.#stored.mark = mark;
       this.#report(apply, outcome);
@@ -276,6 +302,20 @@ export class FileKeeper implements Calls {
     this.#freeBytes = db.freeBytes;
     this.#space.onCommands(weight);
     return done.length;
+  }
+
+  get #isFreezeOutdated(): boolean {
+    return this.#freeze !== undefined && this.#freeze.position !== this.#stored.mark.position;
+  }
+
+  /** Once the command is done, a loan of the file continues as a freeze. */
+  #withdrawOffer(): void {
+    const { watch, files, frozenBytesMax } = this.#options;
+    const { offered, bytes } = watch;
+    if (offered === 0 || offered > Math.max(this.#stored.mark.position, this.#due?.position ?? 0)) return;
+    if (!watch.withdraw() || this.damage !== undefined) return;
+    this.#freeze ??= new Freeze(files, { bytes, position: offered - 1 }, frozenBytesMax);
+    this.#freeze.readers.add(borrowerOf(offered));
   }
 
   #isOwn({ bytes }: Apply): boolean {

@@ -11,6 +11,8 @@ export interface Apply {
   readonly isSampled: boolean;
   /** `recover` took it from a log whose end may never have been committed, so the file may have another command in its place. */
   readonly isRecovered?: boolean;
+  /** It has blocked the engine before, so it runs alone, and the file is offered first. See `CommandWatch`. */
+  readonly isSuspect?: boolean;
   readonly bytes: Uint8Array;
 }
 
@@ -88,6 +90,8 @@ export interface FreezeUse {
 export interface FileHealth {
   /** The error of the disk, or of the host, for which the engine waits. */
   readonly trouble: string | undefined;
+  /** The position of the command that has caused the trouble, unless that was the disk. */
+  readonly culprit?: number | undefined;
   /** Continues "the database file ...". */
   readonly damage: string | undefined;
 }
@@ -112,3 +116,12 @@ const COMMAND_OVERHEAD_BYTES = 256;
 
 export const weightOf = (step: FileStep): number =>
   step.type === "apply" ? step.bytes.length + COMMAND_OVERHEAD_BYTES : 0;
+
+/** @returns false if the command is not among the requests, or already has the mark */
+export function markSuspect(requests: EngineRequest[], position: number): boolean {
+  const at = requests.findIndex((request) => request.type === "apply" && request.position === position);
+  const apply = requests[at] as Apply | undefined;
+  if (apply === undefined || apply.isSuspect === true) return false;
+  requests[at] = { ...apply, isSuspect: true };
+  return true;
+}

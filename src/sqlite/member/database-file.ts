@@ -1,5 +1,5 @@
 /** A database as its group sees it: a `StateFile`, and the state machine that feeds it. */
-import { type Env, type MosaikError, mosaikError } from "../../env/index.ts";
+import { type Env, endsWithin, type MosaikError, mosaikError } from "../../env/index.ts";
 import {
   type AnyMachine,
   attachRuntime,
@@ -13,11 +13,13 @@ import {
   type StateFile,
   type StateFileEvents,
 } from "../../groups/index.ts";
-import { removeFolder } from "../file/folder-files.ts";
+import type { SyncFiles } from "../../storage/index.ts";
+import { folderFiles, removeFolder } from "../file/folder-files.ts";
 import { MemoryFiles } from "../file/memory-files.ts";
 import type { Calls, FileGauges, FileStep } from "../file/messages.ts";
 import { DATABASE } from "../file/stored-database.ts";
 import { CALLER_BYTES, LATEST_VERSION } from "../sql/command-format.ts";
+import { BlockingCommand } from "./blocking-command.ts";
 import { CommandFeed, type Head } from "./command-feed.ts";
 import { type ClientEvents, type EngineCall, EngineClient } from "./engine-client.ts";
 import { linkOnEventLoop, linkToThread } from "./engine-link.ts";
@@ -30,6 +32,8 @@ const BACKLOG_BYTES_MAX = 32 * 1_024 * 1_024;
 const HOLD_SHARE = 0.75;
 /** They do not wait for a frozen file that was not read for this long, whether its reader or its disk has stalled. */
 const STALLED_MS = 30_000;
+/** How often a backup that waits for the thread looks for a blocking command. */
+const BLOCKER_CHECK_MS = 250;
 const HISTORY_BYTES = 32;
 const CODEC = { name: "sql/1", encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
 
@@ -51,6 +55,8 @@ export class DatabaseFile implements StateFile {
   onGauges: () => void = () => {};
   readonly #env: Env;
   readonly #engine: EngineClient;
+  readonly #blocking: BlockingCommand;
+  #files: SyncFiles = new MemoryFiles();
   /** Defined while the member has a state. */
   #events: StateFileEvents | undefined;
   #folder: string | undefined;
@@ -75,6 +81,7 @@ export class DatabaseFile implements StateFile {
         this.onGauges();
       },
     });
+    this.#blocking = new BlockingCommand(env.clock, this.#engine);
     const copies = this.#defineMachine();
     this.machine = attachRuntime({ ...copies }, { ...runtimeOf(copies), file: this, neverThrows: true });
   }
@@ -101,9 +108,14 @@ export class DatabaseFile implements StateFile {
     return this.#reported.holdsWrites === true && this.#isFreezeNearLimit;
   }
 
+  get blocker(): string | undefined {
+    return this.#blocking.text;
+  }
+
   get trouble(): string | undefined {
-    const { trouble } = this.#engine.health;
-    return trouble === undefined ? undefined : `cannot use ${this.#name}: ${trouble}`;
+    const { trouble, culprit } = this.#engine.health;
+    if (trouble === undefined) return undefined;
+    return `cannot use ${this.#name}: ${(culprit && this.blocker) ?? trouble}`;
   }
 
   /** True until the log has reached the file's last command. That is normal after a crash or a copy. */
@@ -125,9 +137,10 @@ export class DatabaseFile implements StateFile {
 
   open({ directory, groupId, simulatedFiles }: Parameters<StateFile["open"]>[0]): void {
     const env = this.#env;
-    const settings = { caller: this.caller, frozenBytesMax: FROZEN_LOG_BYTES_MAX };
+    const settings = { caller: this.caller, frozenBytesMax: FROZEN_LOG_BYTES_MAX, memory: this.#engine.watch.memory };
     if (simulatedFiles !== undefined || directory === undefined || env.world !== undefined) {
-      this.#engine.start((events) => linkOnEventLoop(env, simulatedFiles ?? new MemoryFiles(), settings, events));
+      this.#files = simulatedFiles ?? this.#files;
+      this.#engine.start((events) => linkOnEventLoop(env, this.#files, settings, events));
       this.#remove = async () => {
         for (const name of simulatedFiles?.list() ?? []) simulatedFiles?.remove(name);
       };
@@ -135,6 +148,7 @@ export class DatabaseFile implements StateFile {
     }
     const folder = `${directory}/databases/${groupId}`;
     this.#folder = folder;
+    this.#files = folderFiles(folder);
     this.#remove = () => removeFolder(folder);
     this.#engine.start((events) => linkToThread(folder, settings, events));
   }
@@ -201,9 +215,28 @@ export class DatabaseFile implements StateFile {
   }
 
   /** An ordinary SQLite file with all commands so far. It waits until older freezes have ended. @throws `storage-full` */
-  backup(): Promise<FrozenFile & { readonly position: number }> {
-    const { trouble } = this;
-    return trouble === undefined ? this.#freeze(true) : Promise.reject(storageFull(trouble));
+  async backup(mayPrecede = false): ReturnType<StateFile["backup"]> {
+    let freezing: Promise<FrozenFile> | undefined;
+    for (;;) {
+      const borrowed = mayPrecede ? this.#blocking.borrowFile(this.#files) : undefined;
+      if (borrowed !== undefined) {
+        freezing?.then((frozen) => frozen.close()).catch(() => undefined);
+        return borrowed;
+      }
+      const isBlocked = mayPrecede && this.blocker !== undefined;
+      const { trouble } = this;
+      if (trouble !== undefined && !isBlocked && freezing === undefined) throw storageFull(trouble);
+      freezing ??= this.#freeze(true);
+      if (!mayPrecede) return await freezing;
+      try {
+        if (await endsWithin(this.#env, BLOCKER_CHECK_MS, freezing)) return await freezing;
+      } catch (cause) {
+        // The thread has died in that command, or was restarted for this backup.
+        if (!isBlocked && this.blocker === undefined) throw cause;
+        freezing = undefined;
+        await new Promise<void>((resolve) => this.#env.after(BLOCKER_CHECK_MS, resolve));
+      }
+    }
   }
 
   receive(isRepair: boolean): IncomingFile {

@@ -1,6 +1,8 @@
 /** The host's side of the engine. It sends the requests of one event-loop tick together, and starts a new thread if the previous one dies. */
 import { atEndOfTurn, type Env, type MosaikError, mosaikError, type Timer } from "../../env/index.ts";
+import { CommandWatch } from "../file/command-watch.ts";
 import {
+  type Apply,
   type Calls,
   type EngineReply,
   type EngineRequest,
@@ -8,6 +10,7 @@ import {
   type FileGauges,
   type FileHealth,
   type FileStep,
+  markSuspect,
   weightOf,
 } from "../file/messages.ts";
 import type { SqlOutcome } from "../sql/outcome.ts";
@@ -34,7 +37,10 @@ export class EngineClient {
   backlogBytes = 0;
   /** The number of `expect` steps that are not done. */
   expecting = 0;
+  /** The waiting command that threw, or in which a thread died. */
+  failure: { readonly position: number; readonly reason: string } | undefined;
   readonly backlog: BacklogTimer;
+  readonly watch: CommandWatch = new CommandWatch();
   readonly #env: Env;
   readonly #events: ClientEvents;
   readonly #calls = new Map<number, { resolve(value: never): void; reject(cause: unknown): void }>();
@@ -45,6 +51,9 @@ export class EngineClient {
   #reachedPosition = 0;
   #outbox: EngineRequest[] = [];
   #link: EngineLink | undefined;
+  #connect: ((events: LinkEvents) => EngineLink) | undefined;
+  /** Resolves when the thread that `isolate` has stopped is gone. */
+  #stopping: Promise<void> | undefined;
   #restart: Timer | undefined;
   #restartMs: number = RESTART_MS.first;
   #nextId = 1;
@@ -58,6 +67,8 @@ export class EngineClient {
 
   start(connect: (events: LinkEvents) => EngineLink): void {
     if (this.#isClosed) return;
+    this.#connect = connect;
+    this.watch.running = 0;
     const onEnd = (cause: unknown): void => {
       if (this.#isClosed) return this.#rejectCalls(closed());
       this.#onEnd(cause);
@@ -71,6 +82,19 @@ export class EngineClient {
       return;
     }
     this.#post();
+  }
+
+  /** The command at this position, unless it is done. */
+  waitingAt(position: number): Apply | undefined {
+    return this.#steps.find((step): step is Apply => step.type === "apply" && step.position === position);
+  }
+
+  /** Makes the engine commit the earlier commands and offer the file. That starts this command again, so it happens only once. */
+  isolate(position: number): void {
+    const [link, connect] = [this.#link, this.#connect];
+    if (link === undefined || connect === undefined || this.#isClosed || !markSuspect(this.#steps, position)) return;
+    this.#stopping = link.close().then(() => this.start(connect));
+    this.#dropLink("its thread was restarted for a backup");
   }
 
   /** Names a freeze or an incoming file. */
@@ -113,6 +137,7 @@ export class EngineClient {
     this.#restart?.cancel();
     if (finishing !== undefined) await wait?.(finishing);
     this.#steps.length = 0;
+    await this.#stopping;
     await this.#link?.close();
     this.#link = undefined;
   }
@@ -131,7 +156,7 @@ export class EngineClient {
       if (this.#isClosed && !("id" in reply)) continue;
       if (reply.type === "outcome") this.#events.onOutcome(reply.call, reply.position, reply.outcome);
       else if (reply.type === "digest") this.#events.onDigest(reply.position, reply.digest);
-      else if (reply.type === "health") this.health = reply;
+      else if (reply.type === "health") this.#setHealth(reply);
       else if (reply.type === "progress") commands += this.#onProgress(reply.steps, reply);
       else {
         const call = this.#calls.get(reply.id);
@@ -151,6 +176,7 @@ export class EngineClient {
     for (const step of done) {
       this.backlogBytes -= weightOf(step);
       if (step.type === "expect") this.expecting--;
+      if (step.type === "apply" && step.position === this.failure?.position) this.failure = undefined;
       if (step.type === "apply") this.#restartMs = RESTART_MS.first;
       else this.#reached = step.type === "expect" ? step : undefined;
       if (step.type !== "set-aside") this.#reachedPosition = step.position;
@@ -160,10 +186,22 @@ export class EngineClient {
 
   #onEnd(cause: unknown): void {
     const trouble = `its thread has ended (${cause})`;
+    const { running } = this.watch;
+    markSuspect(this.#steps, running);
+    this.#setHealth({ ...this.health, trouble, culprit: running > 0 ? running : undefined });
+    this.#dropLink(trouble);
+  }
+
+  #setHealth(health: FileHealth): void {
+    this.health = health;
+    if (health.culprit !== undefined) this.failure = { position: health.culprit, reason: health.trouble ?? "" };
+  }
+
+  /** Prepares the steps for the next thread. */
+  #dropLink(reason: string): void {
     this.#link = undefined;
-    this.health = { ...this.health, trouble };
     this.gauges = { ...this.gauges, freeze: undefined };
-    this.#rejectCalls(unusable(trouble));
+    this.#rejectCalls(unusable(reason));
     if (this.#reached !== undefined) {
       this.#steps.unshift({ ...this.#reached, position: this.#reachedPosition, isStart: false });
       this.#reached = undefined;
@@ -181,5 +219,5 @@ export class EngineClient {
 
 const closed = (): MosaikError => mosaikError("closed", "the database is closed");
 
-const unusable = (reason: string): MosaikError =>
+export const unusable = (reason: string): MosaikError =>
   mosaikError("storage-full", `cannot use the database file: ${reason}`, { outcome: "not-applied" });

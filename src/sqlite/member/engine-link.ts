@@ -5,7 +5,7 @@ import { Engine, type EngineOptions } from "../file/engine.ts";
 import type { EngineReply, EngineRequest } from "../file/messages.ts";
 import { sqliteModule, startThread } from "./load-sqlite.ts";
 
-export type EngineSettings = Pick<EngineOptions, "caller" | "frozenBytesMax">;
+export type EngineSettings = Pick<EngineOptions, "caller" | "frozenBytesMax" | "memory">;
 
 export interface EngineLink {
   post(requests: EngineRequest[]): void;
