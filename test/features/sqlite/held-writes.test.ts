@@ -152,11 +152,10 @@ it("writes wait while the leader keeps too much log for a member that installs i
     const { 0: leader, 1: late } = byRole(cluster);
     late.node.crash();
     await insert(leader.db, 60);
-    let installs = 0;
     const slow = (receive: DatabaseFile["receive"]): DatabaseFile["receive"] =>
       function (this: DatabaseFile, isRepair) {
         const incoming = receive.call(this, isRepair);
-        return { ...incoming, install: () => sim.sleep(25_000 / ++installs).then(incoming.install) };
+        return { ...incoming, install: () => sim.sleep(25_000).then(incoming.install) };
       };
     const original = Object.getOwnPropertyDescriptor(SnapshotSchedule.prototype, "pinnedBytesMax") as object;
     Object.defineProperty(SnapshotSchedule.prototype, "pinnedBytesMax", { get: () => 30_000 });
@@ -167,13 +166,13 @@ it("writes wait while the leader keeps too much log for a member that installs i
         // The source's freeze is over by then.
         await sim.sleep(13_000);
         for (let count = 0; await tryWrite(leader.db); await sim.sleep(50)) ok(++count < 150, "writes are held back");
-        await db.when.online();
+        // A second copy would take longer.
+        await doesNotReject(sim.until(() => db.group.state === "online", { withinMs: 15_000 }));
         await insert(leader.db, 1);
       });
     } finally {
       Object.defineProperty(SnapshotSchedule.prototype, "pinnedBytesMax", original);
     }
-    equal(installs, 1);
   }));
 
 it("on a small volume, a freeze nears its limit and ends before the disk is full", () => {
