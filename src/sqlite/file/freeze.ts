@@ -1,8 +1,8 @@
 /** Lends the file to members and backups. While it is frozen there are no checkpoints, so commands change only the journal. */
 
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
-import { readVerified } from "../sql/pages.ts";
 import type { FileGauges, FreezeUse } from "./messages.ts";
+import { Scrubber } from "./scrubber.ts";
 import { attempt, DATABASE } from "./stored-database.ts";
 
 const JOURNAL_BYTES_MAX = 2 ** 31;
@@ -18,6 +18,7 @@ export class Freeze {
   readonly #files: SyncFiles;
   readonly #file: SyncFile;
   readonly #commandBytesMax: number;
+  #scrubber: Scrubber | undefined;
 
   /** The journal must be empty. */
   constructor(files: SyncFiles, { bytes, position }: { bytes: number; position: number }, commandBytesMax: number) {
@@ -43,7 +44,8 @@ export class Freeze {
   /** @throws Damage */
   read(from: number, length: number): Uint8Array {
     const to = Math.min(this.bytes, from + length);
-    return from < to ? readVerified(this.#file, from, to) : new Uint8Array(0);
+    this.#scrubber ??= new Scrubber(this.#file, this.bytes);
+    return from < to ? this.#scrubber.read(from, to) : new Uint8Array(0);
   }
 
   close(): void {
