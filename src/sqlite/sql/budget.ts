@@ -36,8 +36,8 @@ const INNER_STEPS = { min: 100_000_000, perStep: 4 };
  * that the steps of a statement are the same in all versions.
  */
 const VALUE_NS = { min: 2_500_000_000, perStep: 50 };
-/** A smaller value is read from its page, without a copy. */
-const LOADED_BYTES_MIN = 4_000;
+/** Smaller blocks may be pages, or the scratch space that a connection allocates once. */
+const LOADED_BYTES_MIN = 4_400;
 const [CONFIG_MALLOC, CONFIG_GETMALLOC] = [4, 5];
 /** The fields of `sqlite3_mem_methods`. */
 const ALLOCATOR = { malloc: 0, free: 4, realloc: 8, bytes: 32 };
@@ -177,7 +177,8 @@ export class Budget {
       const fits = this.#memoryBytes <= COMPILE_BYTES_MAX && this.#box.stackBytes <= COMPILE_STACK_BYTES_MAX;
       return fits || this.#stop("too-large", "the statement is too complex: nest fewer subqueries, views or triggers");
     }
-    if (bytes >= LOADED_BYTES_MIN && this.chargesValues) this.chargeValues(NS_PER_BYTE.load * bytes);
+    if (bytes >= LOADED_BYTES_MIN && !isPowerOfTwo(bytes) && this.chargesValues)
+      this.chargeValues(NS_PER_BYTE.load * bytes);
     if (this.#phase === "idle" || bytes < CHARGED.bytesMin) return true;
     if (!isPowerOfTwo(bytes) && !this.isCompiling) this.#steps += Math.floor(bytes / CHARGED.bytesPerStep);
     if (!this.#hasStepsLeft()) return false;

@@ -1,4 +1,4 @@
-/** What SQLite has no public function for. The addresses and offsets are those of the pinned build, and `internals.test.ts` checks them. */
+/** What SQLite has no public function for. The addresses and offsets are those of the pinned build, so a new build needs new ones. */
 import type { Native, Sandbox } from "./sandbox.ts";
 
 /** `struct sqlite3`: `aDb`, `isInterrupted`, `nVTrans` and `nDeferredCons`. */
