@@ -20,17 +20,23 @@ const indexed = (table: string): string => `
 const FORUM = `
   CREATE TABLE posts (id INTEGER PRIMARY KEY, text TEXT, day TEXT DEFAULT CURRENT_DATE CHECK (day <= CURRENT_DATE));
   CREATE TABLE comments (id INTEGER PRIMARY KEY, post INT REFERENCES posts ON DELETE CASCADE, text TEXT);
-  CREATE TABLE files (body); ${indexed("posts")} ${indexed("comments")}`;
+  CREATE TABLE files (body NOT NULL); CREATE TABLE ballast (body); ${indexed("posts")} ${indexed("comments")}`;
 const FORUM_WRITES = [
   [
     "INSERT INTO posts (text) VALUES ('tea ' || random())",
     "INSERT INTO comments VALUES (NULL, last_insert_rowid(), 'first')",
   ],
+  ["INSERT INTO comments VALUES (NULL, NULL, 'draft')", "INSERT INTO posts (text) VALUES ('coffee')"],
+  ["INSERT INTO posts (text) VALUES ('milk')"],
   ["INSERT INTO comments SELECT NULL, max(id), 'thanks ' || random() FROM posts"],
   ["DELETE FROM posts WHERE id = (SELECT min(id) FROM posts) AND id < (SELECT max(id) FROM posts)"],
 ];
+/** If the file is full, SQLite undoes only the statement with two rows, but the whole transaction for one row. */
 const FILE_WRITES = [
   ["INSERT INTO files VALUES (zeroblob(3000))"],
+  ["INSERT INTO files VALUES (zeroblob(3000))"],
+  ["INSERT INTO files VALUES (zeroblob(3000)), (zeroblob(3000))"],
+  ["INSERT INTO files VALUES (zeroblob(3000)), (zeroblob(3000))"],
   ["INSERT INTO files VALUES (zeroblob(3000)), (zeroblob(3000))"],
   ["INSERT INTO files VALUES (zeroblob(3000)), (zeroblob(3000))", "INSERT OR ROLLBACK INTO users (name) VALUES (NULL)"],
   ["DELETE FROM files WHERE rowid = (SELECT min(rowid) FROM files) AND random() % 3 = 0"],
@@ -56,6 +62,8 @@ const UNUSUAL = [
   ],
   ["DROP TABLE IF EXISTS other", "CREATE VIRTUAL TABLE other USING fts5 (a)", "INSERT INTO other VALUES ('a')"],
 ];
+const THEMES = [UNUSUAL, FILE_WRITES, FORUM_WRITES, FILE_WRITES];
+const ROOMY = { maxBytes: 2 ** 30 };
 const MIGRATIONS = [
   "CREATE TEMP TABLE parked AS SELECT * FROM audit; DELETE FROM audit; INSERT INTO audit SELECT * FROM parked",
   "INSERT INTO notes VALUES (-1)",
@@ -72,7 +80,7 @@ export function compareBatchings(seed: number, count: number): void {
     if (random.below(5) === 0) member.restart();
     if (random.below(5) === 0) member.engine.call("flush");
     member.engine.call("read", { timeMs: 0, maxSteps: 1e6, sql: next(), params: [] });
-    const statements = random.pick(random.pick([UNUSUAL, FILE_WRITES, FORUM_WRITES])).slice(0, 1);
+    const statements = random.pick(random.pick(THEMES)).slice(0, 1);
     member.engine.call("rehearse", commandOf(statements, { maxBytes: (log.at(-1) as SqlCommand).maxBytes }));
   };
   const expected = first.tables(true);
@@ -109,16 +117,19 @@ function generateLog(random: SeededRandom, count: number): { log: SqlCommand[]; 
   const numberOf = (sql: string): number => first.engine.rows(sql)?.[0]?.[0] as number;
   const nextMigration = (): number => 1 + numberOf("SELECT count(*) FROM _mosaik_migrations");
   add(commandOf(SCHEMA + FORUM, { migration: 1 }));
-  while (log.length < count) {
-    // A run of commands shares its limit, as those of one service do, and the file is close to it or already beyond.
-    const bytes = PAGE * (numberOf("PRAGMA page_count") + random.below(8) - 2);
-    const usual = random.pick([{}, {}, { maxBytes: bytes }, { maxBytes: bytes }, { spaceBytes: bytes }]);
-    const theme = random.pick([UNUSUAL, FORUM_WRITES, FILE_WRITES, FILE_WRITES]);
-    for (let left = 12; left > 0; left--) {
-      const odd = [{ maxSteps: 1_000 * random.below(3) }, { maxBytes: PAGE }, { maxBytes: 2 ** 30 }][random.below(16)];
-      const limits = { version: 1 + random.below(2), ...usual, ...odd };
-      const statements = random.below(5) < (theme === UNUSUAL ? 2 : 4) ? random.pick(theme) : [next()];
-      const command = commandOf(random.below(4) === 0 ? [...statements, next()] : statements, limits);
+  for (let round = 0; log.length < count; round++) {
+    const theme = THEMES[round % THEMES.length] as string[][];
+    if (theme === FILE_WRITES)
+      add(commandOf(`INSERT INTO ballast VALUES (zeroblob(${PAGE * numberOf("PRAGMA freelist_count")}))`));
+    // Most commands of a round share their limit, as those of one service do, and the file is close to it or already beyond.
+    const bytes = PAGE * (numberOf("PRAGMA page_count") + random.below(4) - 2);
+    const isTight = theme === FILE_WRITES || random.below(4) === 0;
+    const usual = isTight ? { [random.below(5) === 0 ? "spaceBytes" : "maxBytes"]: bytes } : {};
+    const odd = [{ maxSteps: 1_000 * random.below(3) }, { maxBytes: PAGE }, ...Array(7).fill(ROOMY)];
+    for (let left = 16; left > 0; left--) {
+      const limits = { version: 1 + random.below(2), ...usual, ...odd[random.below(20)] };
+      const statements = random.below(10) < (theme === UNUSUAL ? 3 : 9) ? random.pick(theme) : [next()];
+      const command = commandOf(random.below(6) === 0 ? [...statements, next()] : statements, limits);
       add(random.below(6) === 0 ? rehearsed(first, command) : command);
     }
     add(commandOf(random.pick(MIGRATIONS), { version: 1 + random.below(2), migration: nextMigration() }));

@@ -7,7 +7,7 @@ import { commandOf, Replica, reasonOf, rowsOf } from "./replica.ts";
 
 const ROWS = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n)";
 
-test("mixed commands end alike singly, in batches, and with restarts", () => compareBatchings(1, 150));
+test("mixed commands end alike singly, in batches, and with restarts", () => compareBatchings(1, 200));
 
 test("what would differ between members is not allowed", () => {
   const replica = new Replica("CREATE TABLE t (x); CREATE VIRTUAL TABLE w USING fts5 (a)");
