@@ -64,6 +64,55 @@ describe("Drizzle", () => {
       throws(() => drizzleOf((_executors, _config) => ({}), db), { code: "bad-option", message: /not supported/ });
     }));
 
+  it("reports the id of an insert, over which a transaction conflicts only if it has read it", () =>
+    withDatabase({ migrations }, async ({ dbs: [db, other] }) => {
+      const orm = drizzleOf(drizzle, db, config);
+      const [batched] = await orm.batch([orm.insert(users).values({})]);
+      const ids = [
+        batched,
+        await orm.insert(users).values({}).run(),
+        await orm.run(sql`INSERT INTO users (id) VALUES (NULL)`),
+      ];
+      deepEqual(
+        ids.map(({ lastInsertRowid }) => lastInsertRowid satisfies number | bigint),
+        [1, 2, 3],
+      );
+      for (const reads of ["never", "before the other insert", "after it", "after it, and a replay"]) {
+        let runs = 0;
+        let asked = (): void => {};
+        const meddling = new Promise<void>((resolve) => {
+          asked = resolve;
+        }).then(async () =>
+          db.group.when.reaches((await other.query("INSERT INTO users (id) VALUES (NULL)")).position),
+        );
+        const [user, post] = await orm.transaction(async (tx) => {
+          runs++;
+          const user = await tx.insert(users).values({ fullName: reads });
+          let userId = reads.startsWith("before") ? user.lastInsertRowid : null;
+          asked();
+          await meddling;
+          if (reads.endsWith("replay")) await tx.run(sql`SELECT 1`);
+          if (reads.startsWith("after")) userId = user.lastInsertRowid;
+          return [user, await tx.insert(posts).values({ userId: userId as number })] as const;
+        });
+        const [id] = await column(db, `SELECT id FROM users WHERE full_name = '${reads}'`);
+        const stored = await column(db, `SELECT user_id FROM posts WHERE id = ${post.lastInsertRowid}`);
+        const expectedRuns = reads === "never" || reads.endsWith("replay") ? 1 : 2;
+        deepEqual([runs, user.lastInsertRowid, stored], [expectedRuns, id, [reads === "never" ? null : id]], reads);
+      }
+    }));
+
+  it("validates an id that was read after the last statement", () =>
+    withDatabase({ migrations }, async ({ sim, dbs: [db, other] }) => {
+      const meddling = sim.sleep(500).then(() => other.query("INSERT INTO users (id) VALUES (NULL)"));
+      const id = await drizzleOf(drizzle, db, config).transaction(async (tx) => {
+        const user = await tx.insert(users).values({ fullName: "mine" });
+        await meddling;
+        return user.lastInsertRowid;
+      });
+      deepEqual([id, await column(db, "SELECT id FROM users WHERE full_name = 'mine'")], [2, [2]]);
+    }));
+
   it("nests transactions concurrently, and rolls them back", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const orm = drizzleOf(drizzle, db, config);

@@ -31,6 +31,29 @@ describe("a transaction", () => {
       ok(runs > 9);
     }));
 
+  it("rolls back the level in which a call fails after the callback has returned", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const failures = [
+        () => db.query("INSERT INTO t VALUES (1, 0)"),
+        () => db.batch([["INSERT INTO t VALUES (1, 0)"]]),
+        () => db.query("INSERT INTO t VALUES (?, 0)", [undefined as never]),
+        () => db.transaction(() => db.query("INSERT INTO t VALUES (1, 0)")),
+      ];
+      for (const [at, fail] of failures.entries()) {
+        const forgetful = async (): Promise<void> => {
+          void log(db, "lost");
+          void fail();
+        };
+        await rejects(db.transaction(forgetful), /UNIQUE|params\[0\]/);
+        await db.transaction(async () => {
+          await rejects(db.transaction(forgetful), /UNIQUE|params\[0\]/);
+          await rejects(fail());
+          void log(db, `kept ${at}`);
+        });
+      }
+      deepEqual(await tags(db), ["kept 0", "kept 1", "kept 2", "kept 3"]);
+    }));
+
   it("that only reads sees one state, even if it wraps the conflict or leaves a statement unawaited", () =>
     withDatabase({ migrations }, async ({ dbs: [db, other] }) => {
       let runs = 0;
