@@ -49,9 +49,12 @@ export type DatabaseOptions = RoleOptions &
      * number: with `migrations.length`, later scripts would be skipped too.
      */
     baseline: number;
-    /** This member's writes fail with `group-full` if they would grow the file beyond this. Default 8 GiB, at most 15 GiB. */
+    /** This member's writes fail with `group-full` if they would grow the file beyond this, or do not fit on its volume. Default 8 GiB, at most 15 GiB. */
     maxBytes: number;
-    /** A call fails after this many instructions of SQLite, which all members count alike. Default 50,000,000: about a second. */
+    /**
+     * A call fails after this many instructions of SQLite, which all members count alike. Default 50,000,000: about a second. It also fails after
+     * about five seconds of work on large values, or proportionally more if this is higher.
+     */
     maxSteps: number;
     /** Creates the database from a backup, or from any SQLite file. Requires `expect: 1`, as for a group. */
     from: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -105,7 +108,7 @@ export interface Database extends Handle {
    *
    * Every call of this database inside `work` belongs to the transaction, also through an ORM. A nested transaction is a savepoint, and the other
    * calls of its parent wait for it. A call that starts after `work` has returned, as from a timer that `work` set, fails with `bad-option`.
-   * Calls of a different database are independent, and are not rolled back.
+   * If a call is still pending when `work` returns, and then fails, that level rolls back. Calls of a different database are independent.
    *
    * @throws `command-rejected` with the reason `conflict`, if conflicts continue until the deadline
    * @throws `group-offline`: nothing was written before the deadline, which also ends a `work` that never returns
@@ -114,7 +117,7 @@ export interface Database extends Handle {
   transaction<T>(work: () => Promise<T>, options?: CallOptions): Promise<T>;
 
   /**
-   * The bytes of an ordinary SQLite file. Writes continue meanwhile. With `weak`, it needs no quorum.
+   * The bytes of an ordinary SQLite file. Writes continue meanwhile, but wait once a slow reader is far behind them. With `weak`, it needs no quorum.
    *
    * @param options - `timeoutMs` limits only the wait for the group, and `signal` also ends the copy
    */
