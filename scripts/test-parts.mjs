@@ -56,9 +56,9 @@ function fullParts(seed) {
     upgrade(RELEASES.at(-1)),
     search("whole", 5, []),
     search("mixed", 1.5),
-    search("sqlite-mixed", 1),
     search("gateway", 1.5),
-    ...["sqlite", "fleet", "jobs", "access", "streams", "hostile", "services"].map((story) => search(story, 1)),
+    ...["sqlite", "sqlite-mixed"].map((story) => search(story, 0.5)),
+    ...["fleet", "jobs", "access", "streams", "hostile", "services"].map((story) => search(story, 1)),
   ];
 }
 

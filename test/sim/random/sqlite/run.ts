@@ -5,7 +5,6 @@ import { simulate } from "../../../../src/sim/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { openDatabase } from "../../../../src/sqlite/index.ts";
-import { LATEST_VERSION } from "../../../../src/sqlite/sql/command-format.ts";
 import { type Build, CURRENT } from "../../../compat/builds/builds.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
 import { RunViolation } from "../../invariants/index.ts";
@@ -23,6 +22,8 @@ const RECOVER_MS = 3_500;
 const HALF_OPEN_MS = LIMITS.keepAliveTimeoutMs + LIMITS.keepAliveIntervalMs;
 /** Tellers continue for so long after the faults, and none of their calls may fail. */
 const CALM_MS = 2_000;
+/** Of today's state machine of a database. */
+const LATEST_VERSION = 2;
 /** A group agrees on a version ten minutes after its last member got it. Tellers rest until shortly before. */
 const BEFORE_AGREEMENT_MS = 595_000;
 
