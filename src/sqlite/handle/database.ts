@@ -206,7 +206,7 @@ export class DatabaseHandle implements Database {
       await this.#runner.catchUp(call, options.consistency);
     });
     const untimed = { signal: options.signal, timeoutMs: NO_TIMEOUT };
-    yield* this.#joined.file.backup((work) => this.#calls.run(untimed, (call) => call.wait(work)), options.signal);
+    yield* this.#joined.file.backup((work) => this.#calls.run(untimed, (call) => call.wait(work)), options);
   }
 
   async #whenOnline(wait: Wait | undefined): Promise<void> {

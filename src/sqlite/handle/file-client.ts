@@ -5,6 +5,7 @@ import { DatabaseFile, storageFull } from "../member/database-file.ts";
 import { CALLER_BYTES, encodeCommand, SEED_BYTES, type SqlCommand } from "../sql/command-format.ts";
 import type { Rehearsed } from "../sql/commands.ts";
 import type { SqlOutcome } from "../sql/outcome.ts";
+import type { QueryOptions } from "../types.ts";
 import { type BoundStatement, onlyDeletes } from "./arguments.ts";
 import type { OpenCall } from "./open-calls.ts";
 import { limitsOf } from "./write-limits.ts";
@@ -141,9 +142,9 @@ export class FileClient {
   /** The file as of now. @param wait - ends a wait for the thread early */
   async *backup(
     wait: <T>(work: Promise<T>) => Promise<T>,
-    signal: AbortSignal | undefined,
+    { signal, consistency }: QueryOptions,
   ): AsyncGenerator<Uint8Array, void, void> {
-    const freezing = this.#file.backup();
+    const freezing = this.#file.backup(consistency === "weak");
     // The freeze may begin after the caller has given up, and a caller that aborts may never resume this generator.
     const thaw = (): void => void freezing.then((frozen) => frozen.close()).catch(() => undefined);
     signal?.addEventListener("abort", thaw);

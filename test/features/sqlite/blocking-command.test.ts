@@ -94,3 +94,11 @@ it("a backup keeps its state if the command succeeds meanwhile", () =>
     deepEqual(await restored(cluster, chunks, "SELECT count(*) || ' ' || length(max(padding)) FROM t"), ["3 2500000"]);
     equal((await backUp(node)).summary.entriesLeftOut, undefined);
   }));
+
+it("a weak backup has the state before the command", () =>
+  whileBlocked(async (cluster) => {
+    await told(cluster, cluster.nodes[1], "database-behind", /poison/);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of cluster.dbs[1].backup({ consistency: "weak" })) chunks.push(chunk);
+    deepEqual(await restored(cluster, chunks, ROWS), [-1, 1, 2]);
+  }));
