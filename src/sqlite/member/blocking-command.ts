@@ -47,13 +47,18 @@ export class BlockingCommand {
     const { bytes } = watch;
     const id = borrowerOf(position);
     let isClosed = false;
+    let direct: Freeze | undefined;
+    const readDirectly = (from: number, length: number): Uint8Array => {
+      direct ??= new Freeze(files, { bytes, position: 0 }, 0);
+      return direct.read(from, length);
+    };
     this.#borrowers.set(position, (this.#borrowers.get(position) ?? 0) + 1);
     return {
       bytes,
       blockedAt: position,
       read: async (from, length) => {
         try {
-          const part = watch.isLent(position) ? readDirectly(files, bytes, from, length) : undefined;
+          const part = watch.isLent(position) ? readDirectly(from, length) : undefined;
           // The command may have ended during the read.
           if (part !== undefined && watch.isLent(position)) return part;
         } catch (cause) {
@@ -64,6 +69,7 @@ export class BlockingCommand {
       close: async () => {
         if (isClosed) return;
         isClosed = true;
+        direct?.close();
         const others = (this.#borrowers.get(position) as number) - 1;
         if (others > 0) return void this.#borrowers.set(position, others);
         this.#borrowers.delete(position);
@@ -82,15 +88,6 @@ export class BlockingCommand {
     const nowMs = this.#clock.monotonicMs();
     if (running !== this.#seen.position) this.#seen = { position: running, sinceMs: nowMs };
     return running > 0 && nowMs - this.#seen.sinceMs >= BLOCKING_MS ? engine.waitingAt(running) : undefined;
-  }
-}
-
-function readDirectly(files: SyncFiles, bytes: number, from: number, length: number): Uint8Array {
-  const frozen = new Freeze(files, { bytes, position: 0 }, 0);
-  try {
-    return frozen.read(from, length);
-  } finally {
-    frozen.close();
   }
 }
 
