@@ -47,6 +47,7 @@ The backup of a database is an ordinary SQLite file.`,
       const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
       output.note(`mosaik: the backup leaves out ${entries}, which may hold acknowledged writes.`);
       output.note("To include them, back up again. If the quorum is lost, first restore it or run `mosaik recover`.");
+      output.note("If a command blocks the database, see the problem `database-behind`.");
     }
     return EXIT.done;
   },

@@ -1,0 +1,22 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { it } from "node:test";
+import { HELLO } from "../../../test/released/0.1.0/samples.ts";
+import { ByteReader, ByteWriter } from "../../wire/index.ts";
+import { type MemberStatus, readStatus, writeStatus } from "./member-status-codec.ts";
+
+function bytesOf(status: MemberStatus): Uint8Array {
+  const writer = new ByteWriter();
+  writeStatus(writer, status);
+  return writer.finish();
+}
+
+it("`holdsWrites` takes only a bit that 0.5.0 leaves at zero", () => {
+  const plain = bytesOf(HELLO.status);
+  const holding = bytesOf({ ...HELLO.status, holdsWrites: true });
+  deepEqual([...holding].map((byte, at) => byte ^ (plain[at] ?? 0)).filter(Boolean), [128]);
+  equal(holding.length, plain.length);
+  deepEqual(
+    [plain, holding].map((bytes) => readStatus(new ByteReader(bytes)).holdsWrites),
+    [undefined, true],
+  );
+});
