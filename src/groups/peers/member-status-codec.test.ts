@@ -11,8 +11,9 @@ function bytesOf(status: MemberStatus): Uint8Array {
 }
 
 it("`holdsWrites` takes only a bit that 0.5.0 leaves at zero", () => {
-  const plain = bytesOf(HELLO.status);
-  const holding = bytesOf({ ...HELLO.status, holdsWrites: true });
+  const status = { ...HELLO.status, isClosing: false };
+  const plain = bytesOf(status);
+  const holding = bytesOf({ ...status, holdsWrites: true });
   deepEqual([...holding].map((byte, at) => byte ^ (plain[at] ?? 0)).filter(Boolean), [128]);
   equal(holding.length, plain.length);
   deepEqual(
