@@ -89,7 +89,9 @@ export class SnapshotSchedule {
     if (this.#options.isDiskFull()) return "full";
     const { spareBytes } = this.#options.storage;
     if (spareBytes === undefined) return "ample";
-    if (this.#options.file !== undefined) return spareBytes < FILE_SPARE_BYTES_MIN ? "short" : "ample";
+    // The log may grow to twice the size of a file, and must not take the space of the file's writes.
+    if (this.#options.file !== undefined)
+      return spareBytes < FILE_SPARE_BYTES_MIN + 2 * this.#scaleBytes ? "short" : "ample";
     // A state that does not report its size may have grown by all entries since the last snapshot.
     const growthBytes = this.#options.replica.stateBytes > 0 ? 0 : this.#unsavedBytes + this.#savingBytes;
     return spareBytes < 2 * (this.#stateBytes + STEP_BYTES) + growthBytes ? "short" : "ample";
