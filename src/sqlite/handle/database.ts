@@ -79,9 +79,9 @@ export class DatabaseHandle implements Database {
     showAs(this, () => ({ name, state: group.state, position: group.position, isMigrated: this.#migrator.isDone }));
   }
 
-  /** True inside the callback of one of the database's transactions. */
-  static isInTransaction(database: Database): boolean {
-    return #joined in database && database.#joined.transactions.current !== undefined;
+  /** The transaction of the database in whose callback the caller runs. */
+  static levelOf(database: Database): Level | undefined {
+    return #joined in database ? database.#joined.transactions.current : undefined;
   }
 
   query<Row = Record<string, Value>>(

@@ -79,7 +79,9 @@ export function kyselyOf<Orm>(kysely: object, database: Database, config?: objec
 function adapt(orm: object, database: Database): object {
   const adaptBuilder = (builder: object): object => {
     for (const name of CONFIGURING) wrap(builder, name, (method, args) => adaptBuilder(method(...args)));
-    return wrap(builder, "execute", (method, args) => database.transaction(async () => method(...args)));
+    return wrap(builder, "execute", (method, [work, ...rest]) =>
+      database.transaction(async () => method(reportingReturn(work as Callback, database), ...rest)),
+    );
   };
   for (const name of DERIVING) wrap(orm, name, (method, args) => adapt(method(...args), database));
   wrap(orm, "transaction", (method) => adaptBuilder(method()));
@@ -89,6 +91,18 @@ function adapt(orm: object, database: Database): object {
       execute((inner: object) => (work as Callback)(adapt(inner, database)), ...rest),
     ),
   );
+}
+
+/** Kysely waits for a statement that the callback has not awaited, and then commits even if it has failed. */
+function reportingReturn(work: Callback, database: Database): Callback {
+  const level = DatabaseHandle.levelOf(database);
+  return async (transaction) => {
+    try {
+      return await work(transaction);
+    } finally {
+      level?.onReturned();
+    }
+  };
 }
 
 /** Replaces a method of one object, if this version of Kysely has it. */
@@ -112,7 +126,7 @@ function driverOf(database: Database): object {
       },
     }),
     // `database.transaction` commits and rolls back. Without it, the statements would run one by one.
-    beginTransaction: async () => DatabaseHandle.isInTransaction(database) || rejectControlledTransaction(),
+    beginTransaction: async () => DatabaseHandle.levelOf(database) !== undefined || rejectControlledTransaction(),
     commitTransaction: nothing,
     rollbackTransaction: nothing,
   };

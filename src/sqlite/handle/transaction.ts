@@ -133,6 +133,9 @@ export class Level {
   readonly #context: LevelContext;
   #lastCall: Promise<unknown> = Promise.resolve();
   #isOpen = true;
+  #hasReturned = false;
+  /** It waits for the calls that the callback has left, so it can still roll back. */
+  #isFinishing = false;
   /** The application's calls whose result has not reached it. */
   readonly #pending = new Set<Promise<unknown>>();
   /** The first one that failed after the callback had returned, so that the callback cannot have handled it. */
@@ -153,11 +156,23 @@ export class Level {
       throw keepStack(cause);
     } finally {
       this.#isOpen = false;
-      if (this.#pending.size > 0) await Promise.allSettled(this.#pending);
+      this.#hasReturned = true;
+      if (this.#pending.size > 0) {
+        this.#isFinishing = true;
+        await Promise.allSettled(this.#pending);
+        // An async function that was not awaited, as in `forEach`, may make its next call now.
+        await new Promise<void>(atEndOfTurn);
+        this.#isFinishing = false;
+      }
       await this.#lastCall;
     }
     if (this.#lateFailure !== undefined) throw this.#lateFailure.cause;
     return value;
+  }
+
+  /** The application's callback has returned, but its ORM may still pass on calls that it has queued. */
+  onReturned(): void {
+    this.#hasReturned = true;
   }
 
   /** Every call of the application goes through this, including its validation. */
@@ -166,7 +181,7 @@ export class Level {
     const call = work().catch(async (cause: unknown) => {
       // Invalid arguments fail immediately, although a callback that does not await the call is just about to return.
       await new Promise<void>(atEndOfTurn);
-      if (!this.#isOpen) this.#lateFailure ??= { cause };
+      if (this.#hasReturned) this.#lateFailure ??= { cause };
       throw cause;
     });
     this.#pending.add(call);
@@ -238,7 +253,9 @@ export class Level {
     if (this.#isOpen) return;
     const fix =
       "await every call inside the callback, and start timers and background work after `await db.transaction(...)`";
-    throw wrongCall("transaction", `this call comes from the callback of a transaction that has ended: ${fix}`);
+    const cause = wrongCall("transaction", `this call comes from the callback of a transaction that has ended: ${fix}`);
+    if (this.#isFinishing) this.#lateFailure ??= { cause };
+    throw cause;
   }
 }
 

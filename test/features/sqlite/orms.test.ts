@@ -141,6 +141,22 @@ describe("Kysely", () => {
     users: { id: kysely.Generated<number | bigint>; full_name: string | null; photo: Uint8Array | null };
   }>;
 
+  it("rolls back if a statement that was not awaited fails", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const forgetful = kyselyOf<Orm>(kysely, db)
+        .transaction()
+        .execute(async (tx) => {
+          await tx.insertInto("users").values({ id: 1 }).execute();
+          for (const id of [2, 1])
+            tx.insertInto("users")
+              .values({ id })
+              .execute()
+              .catch(() => {});
+        });
+      await rejects(forgetful, /UNIQUE/);
+      deepEqual(await column(db, "SELECT id FROM users"), []);
+    }));
+
   it("reports ids and counts, and streams", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const orm = kyselyOf<Orm>(kysely, db);

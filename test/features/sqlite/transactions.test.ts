@@ -54,6 +54,19 @@ describe("a transaction", () => {
       deepEqual(await tags(db), ["kept 0", "kept 1", "kept 2", "kept 3"]);
     }));
 
+  it("rolls back if a function that it has not awaited makes a second call", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const twoCalls = async (): Promise<void> => {
+        await log(db, "first half");
+        await rejects(log(db, "second half"), /has ended/);
+      };
+      await rejects(
+        db.transaction(async () => void twoCalls()),
+        /has ended/,
+      );
+      deepEqual(await tags(db), []);
+    }));
+
   it("that only reads sees one state, even if it wraps the conflict or leaves a statement unawaited", () =>
     withDatabase({ migrations }, async ({ dbs: [db, other] }) => {
       let runs = 0;
