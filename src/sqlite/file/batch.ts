@@ -62,7 +62,7 @@ export function runBatch(
       // A new schema could make the statements below fail. All members must find that out, even if the next command would repair it.
       if (db.hasChangedSchema) break;
       bytes += db.usedBytes;
-      if (db.hasOrderedVirtualTables || bytes >= BATCH_BYTES_MAX) break;
+      if (db.affectsLaterCommands || bytes >= BATCH_BYTES_MAX) break;
     }
     writeMark(db, (done.at(-1) as BatchEntry).mark);
     db.own("COMMIT");

@@ -5,7 +5,7 @@ import { type Limits, STEPS_PER_TICK } from "./budget.ts";
 import { configure, PRAGMAS, VALUE_BYTES_MAX } from "./configure.ts";
 import { Guard, type Mode, REFERRING_TO_OWN, RESERVED, Traits } from "./guard.ts";
 import { Internals } from "./internals.ts";
-import { LastRowid } from "./last-rowid.ts";
+import { isOnlyReturned, LastRowid } from "./last-rowid.ts";
 import { type Rowid, refusalOr, SqlRefusal, type Table, Trouble, type Value } from "./outcome.ts";
 import { PAGE_BYTES } from "./pages.ts";
 import { errorOf, FOREIGN_KEY_FAILED, withExactReason } from "./result-codes.ts";
@@ -59,6 +59,7 @@ interface Prepared {
   readonly at: number;
   readonly traits: Traits;
   readonly isRead: boolean;
+  readonly mayStoreRowid: boolean;
 }
 
 export class SqlConnection {
@@ -131,9 +132,13 @@ export class SqlConnection {
     return this.#internals.hasDeferredViolations;
   }
 
-  /** SQLite flushes virtual tables in the order in which a transaction first wrote to them, so its earlier commands would affect a later one. */
-  get hasOrderedVirtualTables(): boolean {
-    return this.#virtualTables > 1 && this.#internals.virtualTablesInUse > 0;
+  /**
+   * Whether the open transaction would affect a later command in it. SQLite flushes virtual tables in the order in which a transaction first wrote
+   * to them. And it copies a reused page to the undo file, which counts against the command, only if the same transaction has freed that page.
+   */
+  get affectsLaterCommands(): boolean {
+    const { virtualTablesInUse, hasFreedPages } = this.#internals;
+    return hasFreedPages || (this.#virtualTables > 1 && virtualTablesInUse > 0);
   }
 
   /** Roughly the memory and the journal that the last command has used. */
@@ -338,7 +343,8 @@ export class SqlConnection {
       if (code === OK && box.budget.refusal !== undefined) box.c.sqlite3_finalize(at);
       this.#check(code, traits.denial);
       const isRead = box.c.sqlite3_stmt_readonly(at) !== 0 || box.c.sqlite3_stmt_isexplain(at) !== EXPLAIN.none;
-      return { prepared: { at, traits, isRead }, rest: box.word(this.#out + 4) };
+      const mayStoreRowid = !isRead && !(traits.needsCommand && isOnlyReturned(box.text(box.c.sqlite3_sql(at))));
+      return { prepared: { at, traits, isRead, mayStoreRowid }, rest: box.word(this.#out + 4) };
     } finally {
       this.#enter("own");
     }
@@ -369,7 +375,7 @@ export class SqlConnection {
       if (mode !== "own") {
         this.#internals.resetFts5Cursors(this.#fts5);
         this.#costs.onStatement();
-        this.#lastRowid.isWriting = !prepared.isRead;
+        this.#lastRowid.mayBeStored = prepared.mayStoreRowid;
       }
       this.#enter(mode, undefined, at);
       return this.#readTable(mode, prepared);
@@ -378,6 +384,7 @@ export class SqlConnection {
       c.sqlite3_reset(at);
       c.sqlite3_clear_bindings(at);
       this.#trackSchema(prepared);
+      if (this.box.fileSystem.hasLargeUndoFile && !this.isInTransaction) this.box.fileSystem.emptyUndoFiles();
       this.#checkHost();
     }
   }

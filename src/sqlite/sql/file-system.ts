@@ -6,6 +6,8 @@ import type { Native, Sandbox } from "./sandbox.ts";
 const CODES = { ok: 0, ioError: 10, notFound: 12, full: 13, shortRead: 522 } as const;
 const POWERSAFE_OVERWRITE = 0x1000;
 const OPEN_SUBJOURNAL = 0x2000;
+/** SQLite keeps this much of an undo file in memory until it first needs more, so only the rest is the same on all members. */
+const UNDO_BYTES_IN_MEMORY = 64 * 1_024;
 const UNIX_EPOCH_JULIAN_MS = 210_866_760_000_000n;
 const NAME_BYTES_MAX = 256;
 /** A `sqlite3_file` holds only the pointer to its methods, and is aligned to eight bytes. */
@@ -21,11 +23,15 @@ interface OpenFile {
   readonly name: string;
   /** The size so far, if this is a file of a sort or an intermediate result, which counts against its statement. */
   chargedBytes: number | undefined;
+  /** How far the running command has written it, if this is a sub-journal: the old pages that undo a statement or a savepoint. */
+  undoBytes: number | undefined;
 }
 
 export class SqliteFileSystem {
-  /** The size of the open files of sorts, intermediate results and temporary tables. */
+  /** The size of the open files of sorts, intermediate results and temporary tables, and what the running command has written to undo files. */
   temporaryBytes = 0;
+  /** An undo file takes space until `emptyUndoFiles`, because SQLite keeps it open and never truncates it. */
+  hasLargeUndoFile = false;
   /** The open files, by the address of their `sqlite3_file`. */
   readonly #open = new Map<number, OpenFile>();
   readonly #box: Sandbox;
@@ -47,10 +53,29 @@ export class SqliteFileSystem {
     }
   }
 
+  /** Call it before each command, which writes them from their start again. */
+  resetUndoBytes(): void {
+    for (const open of this.#open.values()) {
+      if (open.undoBytes === undefined) continue;
+      this.temporaryBytes -= open.undoBytes;
+      open.undoBytes = 0;
+    }
+  }
+
+  /** No transaction may be open. */
+  emptyUndoFiles(): void {
+    this.hasLargeUndoFile = false;
+    try {
+      for (const { file, undoBytes } of this.#open.values()) if (undoBytes !== undefined) file.truncate(0);
+    } catch (cause) {
+      this.#box.failure ??= cause;
+    }
+  }
+
   #close(handle: number): void {
     const open = this.#open.get(handle);
     this.#open.delete(handle);
-    this.temporaryBytes -= open?.chargedBytes ?? 0;
+    this.temporaryBytes -= open?.chargedBytes ?? open?.undoBytes ?? 0;
     open?.file.close();
     if (open?.name.startsWith(TEMPORARY) === true) this.#files.remove(open.name);
   }
@@ -61,6 +86,11 @@ export class SqliteFileSystem {
       if (!this.#box.budget.mayGrowTemporary(end - open.chargedBytes)) return CODES.full;
       this.temporaryBytes += end - open.chargedBytes;
       open.chargedBytes = end;
+    }
+    if (open.undoBytes !== undefined && end - UNDO_BYTES_IN_MEMORY > open.undoBytes) {
+      this.temporaryBytes += end - UNDO_BYTES_IN_MEMORY - open.undoBytes;
+      open.undoBytes = end - UNDO_BYTES_IN_MEMORY;
+      this.hasLargeUndoFile = true;
     }
     open.file.write(bytes, at);
     // A new journal has drawn its salts from the generator that also picks rowids, and members start their journals at different commands.
@@ -146,8 +176,9 @@ export class SqliteFileSystem {
         // SQLite closes a handle that has methods, even if opening it failed.
         box.setWord(handle, 0);
         const name = path === 0 ? this.#temporaryName() : this.#nameAt(path);
-        const chargedBytes = path === 0 && (flags & OPEN_SUBJOURNAL) === 0 ? 0 : undefined;
-        this.#open.set(handle, { file: files.open(name), name, chargedBytes });
+        const undoBytes = (flags & OPEN_SUBJOURNAL) === 0 ? undefined : 0;
+        const chargedBytes = path === 0 && undoBytes === undefined ? 0 : undefined;
+        this.#open.set(handle, { file: files.open(name), name, chargedBytes, undoBytes });
         if (outFlags !== 0) box.setWord(outFlags, flags);
         box.setWord(handle, methods);
       }),

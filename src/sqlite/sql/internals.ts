@@ -3,8 +3,10 @@ import type { Native, Sandbox } from "./sandbox.ts";
 
 /** `struct sqlite3`: `aDb`, `isInterrupted`, `nVTrans` and `nDeferredCons`. */
 const CONNECTION = { databases: 16, isInterrupted: 320, virtualTablesInUse: 408, deferredViolations: 536 };
-/** From `Db` through `Btree` and `BtShared` to the `Pager`. */
-const PATH_TO_PAGER = [4, 4, 0];
+/** From `Db` through `Btree` to `BtShared`. */
+const PATH_TO_TREE = [4, 4];
+/** `BtShared`: `pPager` and `pHasContent`. */
+const TREE = { pager: 0, freedPages: 64 };
 /** `dbSize`, `aSavepoint` and `nSavepoint`. */
 const PAGER = { pages: 28, savepoints: 100, savepointCount: 104 };
 /** `PagerSavepoint.pInSavepoint`. */
@@ -43,6 +45,11 @@ export class Internals {
     return this.#box.word(this.#db + CONNECTION.virtualTablesInUse);
   }
 
+  /** Whether the open transaction has put a page on the free list. */
+  get hasFreedPages(): boolean {
+    return this.#box.word(this.#tree + TREE.freedPages) !== 0;
+  }
+
   /** The size of the database, including what the open transaction has added. */
   get pages(): number {
     return this.#box.word(this.#pager + PAGER.pages);
@@ -67,8 +74,12 @@ export class Internals {
   }
 
   get #pager(): number {
+    return this.#box.word(this.#tree + TREE.pager);
+  }
+
+  get #tree(): number {
     const box = this.#box;
-    return PATH_TO_PAGER.reduce((at, offset) => box.word(at + offset), box.word(this.#db + CONNECTION.databases));
+    return PATH_TO_TREE.reduce((at, offset) => box.word(at + offset), box.word(this.#db + CONNECTION.databases));
   }
 
   #sizeOf(set: number): number {

@@ -5,12 +5,19 @@ import type { Sandbox } from "./sandbox.ts";
 
 /** Stands for "no insert yet", because 0 is also a valid rowid. */
 const NONE = -(2n ** 63n) + 0x6d6f7361n;
+const RETURNING_CHARACTERS_MAX = 4_096;
 export const NO_LAST_ROWID =
   "last_insert_rowid() has no value, because this call has inserted no row: use `RETURNING`, or put both statements in a `batch` or `transaction`";
 
+/** As in `RETURNING id = last_insert_rowid()`, which shows whether an upsert has inserted. */
+export function isOnlyReturned(sql: string): boolean {
+  const use = sql.search(/last_insert_rowid/i);
+  return use > 0 && /\breturning\b[^']*$/i.test(sql.slice(Math.max(0, use - RETURNING_CHARACTERS_MAX), use));
+}
+
 export class LastRowid {
   /** Whether the running statement can store the value. */
-  isWriting = false;
+  mayBeStored = false;
   readonly #box: Sandbox;
   readonly #db: number;
 
@@ -20,7 +27,7 @@ export class LastRowid {
     const message = box.put(NO_LAST_ROWID);
     defineFunction(box, db, "last_insert_rowid", 0, (context) => {
       const rowid = box.c.sqlite3_last_insert_rowid(db);
-      if (rowid === NONE && this.isWriting) box.c.sqlite3_result_error(context, message, -1);
+      if (rowid === NONE && this.mayBeStored) box.c.sqlite3_result_error(context, message, -1);
       else box.c.sqlite3_result_int64(context, rowid === NONE ? 0n : rowid);
     });
   }

@@ -1,6 +1,6 @@
 /**
- * Stops a command that needs more disk space than its sender had. A changed page takes space in the journal, and once more in the file or in the
- * record that can undo it. Only the command and the data count, and they are checked at the same points on every member.
+ * Stops a command that needs more disk space than its sender had. A new page takes space in the journal and in the file. A changed page takes
+ * it in the journal, and in an undo file for each statement that changes it. Only the command and the data count, and they are checked at the same points on every member.
  */
 import type { Internals } from "./internals.ts";
 import { SqlRefusal } from "./outcome.ts";
@@ -20,6 +20,7 @@ const ROWS_PER_TICK = 32;
 export class SpaceLimit {
   /** The pages that the command had changed or added when they were last counted. */
   writtenPages = 0;
+  #addedPages = 0;
   readonly #box: Sandbox;
   readonly #internals: Internals;
   #spaceBytes = Number.POSITIVE_INFINITY;
@@ -42,7 +43,8 @@ export class SpaceLimit {
     this.#pagesBefore = this.#internals.pages;
     this.#spaceBytes = spaceBytes;
     this.#roomBytes = Math.max(ROOM_BYTES_MIN, spaceBytes - this.#pagesBefore * PAGE_BYTES);
-    this.writtenPages = 0;
+    this.writtenPages = this.#addedPages = 0;
+    this.#box.fileSystem.resetUndoBytes();
     this.#scheduleCount();
   }
 
@@ -62,13 +64,14 @@ export class SpaceLimit {
   count(): boolean {
     const { pages, rewrittenPages } = this.#internals;
     const added = Math.max(0, pages - this.#pagesBefore);
+    this.#addedPages = added;
     this.writtenPages = rewrittenPages + added;
     this.#scheduleCount();
     return this.#bytesLeft >= 0 && (added === 0 || pages * PAGE_BYTES <= this.#spaceBytes);
   }
 
   get #bytesLeft(): number {
-    return this.#roomBytes - COPIES_OF_PAGE * PAGE_BYTES * this.writtenPages - this.#box.fileSystem.temporaryBytes;
+    return this.#roomBytes - PAGE_BYTES * (this.writtenPages + this.#addedPages) - this.#box.fileSystem.temporaryBytes;
   }
 
   #countDown(rows: number): boolean {

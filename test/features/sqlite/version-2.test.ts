@@ -95,6 +95,8 @@ it("last_insert_rowid() is rejected where it would store 0", () => {
     equal(refusal.reason, "not-allowed", before);
     match(refusal.message, /use `RETURNING`/);
   }
+  deepEqual(rowsOf(replica.run(`${upsert} RETURNING id = last_insert_rowid()`)), [[0]]);
+  equal(reasonOf(replica.run("INSERT INTO c VALUES ('returning ' || last_insert_rowid())")), "not-allowed");
   deepEqual(rowsOf(replica.run([upsert, "SELECT last_insert_rowid()"])), [[0]]);
   deepEqual(rowsOf(replica.run(["INSERT INTO p (name) VALUES ('new')", child])), [[6]]);
   deepEqual(rowsOf(replica.run(["INSERT INTO p (id) VALUES (0)", child])), [[0]]);

@@ -110,33 +110,37 @@ it("a full database can be emptied in parts, even if that grows its full-text in
     equal(run("DELETE FROM words WHERE rowid IN (SELECT rowid FROM words ORDER BY random() LIMIT 500)"), "ok");
 });
 
-it("the pages of a command count the same alone, in a batch, and after a restart, however large the file is", () => {
-  for (const mebibytes of [12, 20]) {
-    const replica = new Replica(`CREATE TABLE t (id, body); CREATE TABLE u (id, body); ${fill("t", mebibytes)}`);
-    const limits = { spaceBytes: 0 };
+it("a page counts for each statement that changes it, and its copies are gone afterwards", () => {
+  const { run } = memberWith(64, 2);
+  equal(run(fill("t", 12)), "ok");
+  const rising = (count: number): string[] =>
+    Array.from({ length: count }, (_, i) => `UPDATE t SET id = abs(id) + 1 WHERE rowid <= ${3_000 + i}`);
+  equal(run("", { statements: rising(20).map((sql) => ({ sql, params: [] })) }), "full");
+  equal(run(rising(20).join(";"), { migration: 2 }), "full");
+  for (const migration of [2, 3]) equal(run("UPDATE t SET id = abs(id) + 1", { migration }), "ok");
+  equal(run(fill("u", 13)), "ok");
+});
+
+it("the space of a command counts the same alone, in a batch, and after a restart, however large the file is", () => {
+  for (const mebibytes of [13, 20]) {
+    const replica = new Replica(`CREATE TABLE t (id, body); ${fill("t", mebibytes)}`);
     const update = (pages: number): SqlCommand =>
-      commandOf(`UPDATE t SET id = -id WHERE rowid % 3 = 0 AND rowid <= ${3 * pages}`, limits);
-    // The least room is 8 MiB, and each page counts twice.
-    const edge = mebibytes === 12 ? [update(1_024)] : [update(1_024), update(1_025)];
-    const expected = ["ok", "full"].slice(0, edge.length);
-    deepEqual(replica.apply(edge).map(reasonOf), expected);
+      commandOf(`UPDATE t SET id = -id WHERE rowid % 3 = 0 AND rowid BETWEEN 200 AND ${200 + 3 * pages}`, {
+        spaceBytes: 0,
+      });
+    // The least room is 8 MiB. Each page counts twice, except for the first 16.
+    const edge = [update(1_031), update(1_032)];
+    deepEqual(replica.apply(edge).map(reasonOf), ["ok", "full"]);
     replica.restart();
-    deepEqual(
-      replica
-        .apply([update(100), ...edge])
-        .slice(1)
-        .map(reasonOf),
-      expected,
-    );
-    // Pages that the same transaction has freed are read before they are reused, and others are not.
-    const [free, reuse] = ["DELETE FROM t WHERE rowid BETWEEN 10 AND 109", "INSERT INTO u SELECT * FROM t LIMIT 90"];
-    const used = [[free, reuse], [reuse]].map((batch) => {
-      const other = new Replica(`CREATE TABLE t (id, body); CREATE TABLE u (id, body); ${fill("t", 1)}`);
-      if (batch.length === 1) rowsOf(other.run(free));
-      other.apply(batch.map((sql) => commandOf(sql)));
-      return other.db.usedBytes;
-    });
-    equal(used[0], used[1]);
-    ok((used[0] as number) >= 90 * 4_096);
+    deepEqual(replica.apply([update(5), ...edge]).map(reasonOf), ["ok", "ok", "full"]);
   }
+  // SQLite copies a free page before it reuses it only if the same transaction has freed it.
+  const [free, reuse] = ["DELETE FROM t WHERE rowid BETWEEN 10 AND 109", "INSERT INTO u SELECT * FROM t LIMIT 90"];
+  const used = [[[free, reuse]], [[free], [reuse]]].map((batches) => {
+    const replica = new Replica(`CREATE TABLE t (id, body); CREATE TABLE u (id, body); ${fill("t", 1)}`);
+    for (const batch of batches) replica.apply(batch.map((sql) => commandOf(sql))).map(rowsOf);
+    return { pages: replica.db.usedBytes, copies: replica.db.box.fileSystem.temporaryBytes };
+  });
+  deepEqual(used[0], used[1]);
+  ok((used[0]?.pages as number) >= 90 * 4_096);
 });
