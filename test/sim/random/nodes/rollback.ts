@@ -27,7 +27,7 @@ export async function rollBack(acts: LastActs<Pick<NodePlan, "isDurable" | "styl
   await simulation.sleep(random.between(10, 1_000));
 
   cast.release(node);
-  if (!isSeenByAll(acts, node) || cast.loser(node) === undefined) return;
+  if (!isSeenByAll(acts, node) || !areVotersConnected(acts) || cast.loser(node) === undefined) return;
   const member = cast.presentOf(node)?.member;
   if (member === undefined) return cast.release(node);
   node.crash();
@@ -41,6 +41,18 @@ export async function rollBack(acts: LastActs<Pick<NodePlan, "isDurable" | "styl
   await expect("who was rolled back starts over", () => cast.isOnline(node) && cast.presentOf(node) !== undefined);
   cast.release(node);
   simulation.faults.count("rolled-back");
+}
+
+/** Voters that have not reconnected since a fault are no quorum, so they would let the copy catch up. */
+function areVotersConnected({ simulation, cast }: LastActs<unknown>): boolean {
+  const ids = simulation.nodes.map(({ peerId }) => peerId);
+  return simulation.nodes.every((node) =>
+    cast
+      .groupOf(node)
+      .members.every(
+        ({ id, role, isConnected }) => isConnected || role !== "voter" || id === node.peerId || !ids.includes(id),
+      ),
+  );
 }
 
 function isSeenByAll({ simulation, cast }: LastActs<unknown>, node: SimulatedNode): boolean {
