@@ -13,8 +13,8 @@ import {
   TRAILER_BYTES,
   verifiedSize,
 } from "../sql/pages.ts";
-import { checkIntegrity, rebuildComputedIndexes } from "./import-indexes.ts";
-import { checkUsable, fixQuotes, withUsers } from "./import-schema.ts";
+import { checkIntegrity, rebuildComputedIndexes, recomputeIndexedColumns } from "./import-indexes.ts";
+import { checkTokenizers, checkUsable, fixQuotes, withUsers } from "./import-schema.ts";
 import { hasFlag } from "./journal-flag.ts";
 import { IS_FOREIGN, MARK_FOREIGN, startOf } from "./own-tables.ts";
 import {
@@ -64,6 +64,7 @@ function copyBackup(sqlite: Sqlite, source: string, target: string): void {
 
 function copyForeign(sqlite: Sqlite, source: string, target: string): void {
   withPlainConnection(sqlite, source, (db) => {
+    checkTokenizers(db);
     try {
       checkIntegrity(db, false);
       compactInto(db, target);
@@ -73,6 +74,7 @@ function copyForeign(sqlite: Sqlite, source: string, target: string): void {
   });
   withPlainConnection(sqlite, target, (db) => {
     rebuildComputedIndexes(db);
+    recomputeIndexedColumns(db);
     fixQuotes(db);
   });
 }

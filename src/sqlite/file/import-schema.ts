@@ -24,6 +24,17 @@ export function fixQuotes(db: PlainConnection): void {
   db.run(`DROP TABLE ${SCRATCH}`);
 }
 
+/** FTS5 loads a tokenizer only for a search or a write. @throws UnusableFile */
+export function checkTokenizers(db: PlainConnection): void {
+  for (const name of db.run(
+    "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0 AND sql LIKE '%fts5%tokenize%'",
+  ))
+    db.run(
+      `SELECT rowid FROM ${quoted(name)}('a') LIMIT 1`,
+      `has the full-text index ${name}, which must be dropped or rebuilt with a built-in tokenizer`,
+    );
+}
+
 /** SQLite names a function or collation that it lacks, but not what uses it. */
 export function withUsers(db: PlainConnection, failure: FailedStatement): UnusableFile {
   const name = MISSING_NAME.exec(failure.reason)?.[1]?.replaceAll("'", "''");

@@ -105,12 +105,32 @@ for (const [title, statements] of Object.entries(BACKUPS)) {
   });
 }
 
+test("a stored column keeps its value in a backup, and in another file unless it is indexed", () => {
+  const script = (indexed: string): string[] => [
+    "CREATE TABLE t (mail, doc, wrapped AS (json_array(doc)) STORED)",
+    `CREATE INDEX i ON t (${indexed})`,
+    `INSERT INTO t VALUES ('a', json('{"x":1}'))`,
+  ];
+  const backup = write(new TestEngine(new MemoryFiles()).expect(), ...script("wrapped")).backup();
+  for (const file of [backup, foreignFile(script("lower(mail)").join(";"))])
+    deepEqual(imported(file).rows("SELECT wrapped FROM t"), [['[{"x":1}]']]);
+});
+
+test("a full-text index with an unknown tokenizer is named", () => {
+  for (const more of ["", "INSERT INTO w VALUES ('a')"]) {
+    const file = foreignFile(`CREATE VIRTUAL TABLE w USING fts5 (a, tokenize = ascii); ${more}`);
+    imported(Buffer.from(file));
+    file.write("jieba", file.indexOf("ascii"));
+    match(tryImport(file).defect ?? "", /^has the full-text index w, .*no such tokenizer: jieba/);
+  }
+});
+
 test("a backup that mixes intact pages of different times is corrupt", () => {
   const source = write(new TestEngine(new MemoryFiles()).expect(), ...TABLE, "CREATE INDEX by_a ON t (a)");
   const before = source.backup();
   const mixed = write(source, "UPDATE t SET a = 'rye'").backup();
   before.copy(mixed, mixed.length - PAGE_BYTES, mixed.length - PAGE_BYTES);
-  match(tryImport(mixed).defect ?? "", /^is corrupt: .*index by_a$/);
+  match(tryImport(mixed).defect ?? "", /^is corrupt: .*index by_a: /);
   stamp(mixed.subarray(-PAGE_BYTES).fill(0xaa), mixed.length / PAGE_BYTES);
   match(tryImport(mixed).defect ?? "", /^is corrupt/);
 });
@@ -133,7 +153,7 @@ test("a file is rejected if a plain index is wrong, or if a unique index cannot 
     file.write("pea", file.indexOf("tea"));
     return tryImport(file).defect ?? "";
   };
-  match(edited("CREATE INDEX i ON t (upper(a)); CREATE INDEX plain ON t (a)"), /^is corrupt: .*index plain$/);
+  match(edited("CREATE INDEX i ON t (upper(a)); CREATE INDEX plain ON t (a)"), /^is corrupt: .*index plain: /);
   match(edited("CREATE UNIQUE INDEX i ON t (upper(a))"), /^has the index i, .*UNIQUE constraint failed/);
 });
 
