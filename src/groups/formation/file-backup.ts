@@ -29,9 +29,10 @@ export async function* backUpFile(
     }
     const { blockedAt = Number.POSITIVE_INFINITY } = frozen;
     if (blockedAt <= position) return { position: blockedAt - 1, entriesLeftOut: position - blockedAt + 1 + later };
+    // After a restart, the file is ahead of a replica that has no leader yet.
+    return { position: Math.max(position, frozen.position ?? 0), entriesLeftOut: mayLackWrites ? later : undefined };
   } finally {
     signal?.removeEventListener("abort", thaw);
     void thaw();
   }
-  return { position, entriesLeftOut: mayLackWrites ? later : undefined };
 }

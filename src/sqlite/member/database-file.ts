@@ -221,7 +221,7 @@ export class DatabaseFile implements StateFile {
       const borrowed = mayPrecede ? this.#blocking.borrowFile(this.#files) : undefined;
       if (borrowed !== undefined) {
         freezing?.then((frozen) => frozen.close()).catch(() => undefined);
-        return borrowed;
+        return this.#watched(borrowed);
       }
       const isBlocked = mayPrecede && this.blocker !== undefined;
       const { trouble } = this;
@@ -296,16 +296,21 @@ export class DatabaseFile implements StateFile {
   async #freeze(isFresh: boolean): Promise<FrozenFile & { readonly position: number }> {
     const engine = this.#engine;
     const id = engine.newId();
+    return this.#watched({
+      ...(await engine.call("freeze", [id, isFresh])),
+      read: (from, length) => engine.call("readFrozen", [id, from, length]),
+      close: () => engine.call("thaw", [id]).catch(() => undefined),
+    });
+  }
+
+  /** Writes wait only for a reader that makes progress. */
+  #watched<File extends FrozenFile>(file: File): File {
     const onRead = <T>(answer: T): T => {
       this.#frozenReadMs = this.#env.clock.monotonicMs();
       this.#reportChange();
       return answer;
     };
-    return {
-      ...onRead(await engine.call("freeze", [id, isFresh])),
-      read: (from, length) => engine.call("readFrozen", [id, from, length]).then(onRead),
-      close: () => engine.call("thaw", [id]).catch(() => undefined),
-    };
+    return onRead({ ...file, read: (from, length) => file.read(from, length).then(onRead) });
   }
 
   #startIncoming(isCopy: boolean): Omit<IncomingFile, "install"> & { readonly id: number } {

@@ -3,6 +3,7 @@ import { atEndOfTurn, type Env, type MosaikError, mosaikError, type Timer } from
 import { CommandWatch } from "../file/command-watch.ts";
 import {
   type Apply,
+  type CallRequest,
   type Calls,
   type EngineReply,
   type EngineRequest,
@@ -18,6 +19,8 @@ import { BacklogTimer } from "./backlog-timer.ts";
 import type { EngineLink, LinkEvents } from "./engine-link.ts";
 
 const RESTART_MS = { first: 100, max: 30_000 } as const;
+/** These calls need nothing that an earlier thread had in memory. */
+const REPEATABLE: ReadonlySet<keyof Calls> = new Set(["read", "rehearse", "verdict", "position", "flush"]);
 
 /** The answer to a call, with the id that `abandon` needs. */
 export type EngineCall<Name extends keyof Calls> = Promise<ReturnType<Calls[Name]>> & { readonly id: number };
@@ -43,7 +46,10 @@ export class EngineClient {
   readonly watch: CommandWatch = new CommandWatch();
   readonly #env: Env;
   readonly #events: ClientEvents;
-  readonly #calls = new Map<number, { resolve(value: never): void; reject(cause: unknown): void }>();
+  readonly #calls = new Map<
+    number,
+    { request: CallRequest; resolve(value: never): void; reject(cause: unknown): void }
+  >();
   /** The steps that are not done, which a new thread must repeat. */
   readonly #steps: FileStep[] = [];
   /** What the steps that are done require of the file. */
@@ -94,7 +100,13 @@ export class EngineClient {
     const [link, connect] = [this.#link, this.#connect];
     if (link === undefined || connect === undefined || this.#isClosed || !markSuspect(this.#steps, position)) return;
     this.#stopping = link.close().then(() => this.start(connect));
+    const repeated = [...this.#calls].filter(([, { request }]) => REPEATABLE.has(request.name));
+    for (const [id] of repeated) this.#calls.delete(id);
     this.#dropLink("its thread was restarted for a backup");
+    for (const [id, call] of repeated) {
+      this.#calls.set(id, call);
+      this.#enqueue(call.request);
+    }
   }
 
   /** Names a freeze or an incoming file. */
@@ -116,8 +128,9 @@ export class EngineClient {
     const answer = new Promise<never>((resolve, reject) => {
       if (this.#isClosed) return reject(closed());
       if (this.#link === undefined && this.health.trouble !== undefined) return reject(unusable(this.health.trouble));
-      this.#calls.set(id, { resolve, reject });
-      this.#enqueue({ type: "call", id, name, args, mayOvertake });
+      const request: CallRequest = { type: "call", id, name, args, mayOvertake };
+      this.#calls.set(id, { request, resolve, reject });
+      this.#enqueue(request);
     });
     return Object.assign(answer, { id });
   }

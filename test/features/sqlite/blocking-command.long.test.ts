@@ -104,6 +104,17 @@ test("backups leave a long migration running", async (context) => {
   equal(threads.length, 1);
 });
 
+test("a read that waits behind a long write still waits after a backup has restarted the thread", async (context) => {
+  const { db, problem, rowsOfBackup } = await alone(context, () => {});
+  db.query(ENDLESS, [], { maxSteps: 2 ** 52 }).catch(() => undefined);
+  await problem(/is still running/);
+  const giveUp = new AbortController();
+  const read = db.query("SELECT 1", [], { timeoutMs: 600_000, signal: giveUp.signal }).catch((cause) => cause);
+  deepEqual(await rowsOfBackup(), [1]);
+  giveUp.abort("still waiting");
+  equal(await read, "still waiting");
+});
+
 test("a write in which each thread dies is named, and left out of a backup", async (context) => {
   const threads: Worker[] = [];
   const { db, problem, rowsOfBackup } = await alone(context, (thread) => threads.push(thread));

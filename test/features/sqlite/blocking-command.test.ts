@@ -1,8 +1,9 @@
 // A command that throws on every member is named, and a backup has the state before it.
-import { deepEqual, doesNotMatch, doesNotReject, equal, match, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, doesNotReject, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import type { GroupRegistry } from "../../../src/groups/index.ts";
 import type { SimNode } from "../../../src/sim/index.ts";
+import { Freeze } from "../../../src/sqlite/file/freeze.ts";
 import { openDatabase } from "../../../src/sqlite/index.ts";
 import { SqlConnection } from "../../../src/sqlite/sql/connection.ts";
 import { type Cluster, column, withDatabase } from "./kit.ts";
@@ -94,6 +95,26 @@ it("a backup keeps its state if the command succeeds meanwhile", () =>
     deepEqual(await restored(cluster, chunks, "SELECT count(*) || ' ' || length(max(padding)) FROM t"), ["3 2500000"]);
     equal((await backUp(node)).summary.entriesLeftOut, undefined);
   }));
+
+it("writes wait for a backup that began before the command succeeded", () => {
+  const withSmallLimit = (allows: Freeze["allows"]): Freeze["allows"] =>
+    function (this: Freeze, weight, gauges) {
+      return allows.call(this, 20_000 * weight, gauges);
+    };
+  return replacing(Freeze.prototype, "allows", withSmallLimit, () =>
+    whileBlocked(async (cluster, _position, cure) => {
+      const [node] = cluster.nodes;
+      // A reader counts as stalled after 30 seconds.
+      await cluster.sim.sleep(31_000);
+      await backUp(node, async () => {
+        cure();
+        for (const one of cluster.nodes) await over(cluster, one, "database-behind");
+        await cluster.dbs[0].when.online();
+        await rejects(insert(cluster.dbs[0], 60), { code: "overloaded" });
+      });
+    }),
+  );
+});
 
 it("a weak backup has the state before the command", () =>
   whileBlocked(async (cluster) => {
