@@ -204,8 +204,14 @@ tests:
     interval: 1m
     input_series:
       - { series: 'mosaik_database_bytes{network="shop",group="stock",instance="a"}', values: "700x9 850x30" }
-      - { series: 'mosaik_database_used_bytes{network="shop",group="stock",instance="a"}', values: "700x9 850x9 300x20" }
-      - { series: 'mosaik_database_used_bytes{network="shop",group="stock",instance="b"}', values: "700x9 850x9 300x20" }
+      - {
+          series: 'mosaik_database_used_bytes{network="shop",group="stock",instance="a"}',
+          values: "700x9 850x9 300x20",
+        }
+      - {
+          series: 'mosaik_database_used_bytes{network="shop",group="stock",instance="b"}',
+          values: "700x9 850x9 300x20",
+        }
       - { series: 'mosaik_database_max_bytes{network="shop",group="stock",instance="a"}', values: "1000x40" }
       - { series: 'mosaik_database_max_bytes{network="shop",group="stock",instance="b"}', values: "1000x40" }
       - { series: 'mosaik_database_space_bytes{network="shop",group="stock",instance="a"}', values: "5000x40" }
@@ -214,7 +220,10 @@ tests:
       - { series: 'mosaik_database_used_bytes{network="shop",group="ledger",instance="b"}', values: "900x40" }
       - { series: 'mosaik_database_max_bytes{network="shop",group="ledger",instance="b"}', values: "8000x40" }
       - { series: 'mosaik_database_space_bytes{network="shop",group="ledger",instance="a"}', values: "5000x40" }
-      - { series: 'mosaik_database_space_bytes{network="shop",group="ledger",instance="b"}', values: "5000x9 1000x9 5000x20" }
+      - {
+          series: 'mosaik_database_space_bytes{network="shop",group="ledger",instance="b"}',
+          values: "5000x9 1000x9 5000x20",
+        }
     alert_rule_test:
       - { eval_time: 14m, alertname: MosaikDatabaseFull, exp_alerts: [] }
       - eval_time: 16m

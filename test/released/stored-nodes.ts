@@ -32,8 +32,7 @@ export async function exportOf(group: Pick<Group, "export">): Promise<Uint8Array
 export function restart(nodes: Nodes, { identitySeed, files }: StoredNode): Promise<Network> {
   const disk = new FileDisk(nodes.world.random.fork("disk"));
   const folders = Object.keys(files).map(posix.dirname);
-  for (const folder of new Set(["/data/groups", ...folders.map(posix.dirname), ...folders]))
-    disk.files.furnish(folder);
+  for (const folder of new Set(["/data/groups", ...folders.map(posix.dirname), ...folders])) disk.files.furnish(folder);
   for (const [path, content] of Object.entries(files)) disk.files.place(path, content);
   return nodes.start("ada", { disk, identitySeed: fromHex(identitySeed), hasUnseenHistory: true });
 }
