@@ -5,8 +5,8 @@
 import { type CallObserver, dataOf, lengthOf, observeFunctions } from "./internals.ts";
 import type { Sandbox } from "./sandbox.ts";
 
-export const NS_PER_BYTE = { compare: 0.1, load: 0.25, scan: 0.5, convert: 1, search: 2 } as const;
-const NS_PER_JSON_TOKEN = 18;
+export const NS_PER_BYTE = { compare: 0.1, load: 0.2, scan: 0.5, convert: 1, search: 2 } as const;
+const NS_PER_JSON_TOKEN = 23;
 /** The tokens of a document are estimated from this many of its bytes. */
 const SAMPLES = 48;
 /** SQLite parses a document once if a statement uses it repeatedly. Shorter ones cost too little to matter. */
