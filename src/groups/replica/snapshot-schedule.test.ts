@@ -96,6 +96,8 @@ test("the log of a state with a file follows that file's size, and is kept for a
   deepEqual(apply(100, 40_000), [], "the number of entries does not count");
   equal(schedule.keptBytes, 64 * MiB);
   equal(schedule.pinnedBytesMax, (64 + 256) * MiB);
-  storage.spareBytes = 100 * MiB;
+  storage.spareBytes = 152 * MiB;
   equal(schedule.diskSpace, "ample", "a snapshot is no copy of the file");
+  storage.spareBytes = 151 * MiB;
+  equal(schedule.diskSpace, "short", "the longest log would take the reserve of the file");
 });

@@ -50,6 +50,7 @@ const MANIFESTS: Record<string, number | undefined> = {
   "kubernetes/checkout.yaml": TOTAL_MS.withWork,
   "kubernetes/orders.yaml": TOTAL_MS.withoutWork,
   "kubernetes/restore.yaml": undefined,
+  "kubernetes/stock.yaml": TOTAL_MS.withWork,
   "kubernetes/visits.yaml": TOTAL_MS.withoutWork,
   "serve/compose.yaml": TOTAL_MS.withWork,
   "serve/kubernetes.yaml": TOTAL_MS.withoutWork,
