@@ -21,8 +21,8 @@ including this one. The group becomes available once they all have the state.
 It changes nothing if the group exists there, or if FILE is a backup of a group
 with a different name. FILE may be a pipe, or \`-\` for standard input.
 For a database, FILE is any SQLite file. The command tries the whole import, which
-needs room for two more copies. It rejects a file that was copied from a running
-or crashed member, because that lacks the latest writes.
+needs disk space for two more copies. It rejects a file that was copied from a
+running or crashed member, because that lacks the latest writes.
 
 Exit codes: 0 done, 1 rejected.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",

@@ -1,6 +1,6 @@
 /** Blanks the unused bytes of a file as it is read, because they hold rows that were deleted. The layout is that of sqlite.org/fileformat.html. */
 import type { SyncFile } from "../../storage/index.ts";
-import { Damage, HEADER, PAGE_BYTES, readPages, stamp, TRAILER_BYTES } from "../sql/pages.ts";
+import { Damage, HEADER, PAGE_BYTES, readPages, readVerified, stamp, TRAILER_BYTES } from "../sql/pages.ts";
 
 const USABLE_BYTES = PAGE_BYTES - TRAILER_BYTES;
 const FIRST_TRUNK_AT = 32;
@@ -32,7 +32,7 @@ export class Scrubber {
   /** Reads any range within the file, and verifies the pages that it touches. @throws Damage */
   read(from: number, to: number): Buffer {
     const skipped = Math.floor(from / PAGE_BYTES);
-    const pages = readPages(this.#file, skipped + 1, Buffer.alloc((Math.ceil(to / PAGE_BYTES) - skipped) * PAGE_BYTES));
+    const pages = readVerified(this.#file, skipped * PAGE_BYTES, Math.ceil(to / PAGE_BYTES) * PAGE_BYTES);
     for (let at = 0, number = skipped + 1; at < pages.length; at += PAGE_BYTES, number++) {
       const page = pages.subarray(at, at + PAGE_BYTES);
       if (this.#scrub(page, number)) stamp(page, number);

@@ -90,9 +90,9 @@ export class Budget {
     return this.#limitsValues && this.#phase === "running" && this.#box.stackBytes === this.#outerStackBytes;
   }
 
-  /** What the command or read has used so far. */
-  get used(): { readonly steps: number; readonly valueNs: number } {
-    return { steps: this.#steps, valueNs: this.#valueNs };
+  /** The estimated time that the command or read has spent on large values. */
+  get valueNs(): number {
+    return this.#valueNs;
   }
 
   watch(internals: Internals, space: SpaceLimit): void {

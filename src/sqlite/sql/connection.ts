@@ -415,9 +415,9 @@ export class SqlConnection {
     const { c } = box;
     const rows: Value[][] = [];
     let code = c.sqlite3_step(at);
-    const isLatest = mode !== "own" && (this.#context as Context).version >= 2;
+    const hasVersion2 = mode !== "own" && (this.#context as Context).version >= 2;
     const columns: string[] = [];
-    for (let i = 0, count = code === ROW || isLatest ? c.sqlite3_column_count(at) : 0; i < count; i++)
+    for (let i = 0, count = code === ROW || hasVersion2 ? c.sqlite3_column_count(at) : 0; i < count; i++)
       columns.push(box.text(c.sqlite3_column_name(at, i)));
     for (; code === ROW; code = c.sqlite3_step(at)) {
       const row: Value[] = [];
@@ -433,7 +433,7 @@ export class SqlConnection {
     const refusal = refusalOr(() => this.#check(code === DONE ? OK : code));
     if (refusal instanceof SqlRefusal) {
       const mayBeRaised = this.#imitatingTriggers.some((name) => traits.triggers?.has(name));
-      throw isLatest && !mayBeRaised ? withExactReason(refusal) : refusal;
+      throw hasVersion2 && !mayBeRaised ? withExactReason(refusal) : refusal;
     }
     const hasChanges = traits.changesRows && !traits.changesSchema && !isRead;
     const table = { columns, rows, changes: hasChanges ? c.sqlite3_changes(this.#db) : 0, isRead };

@@ -191,7 +191,7 @@ describe("large values", () => {
   ];
   const costOf = (replica: Replica, sql: string | string[], more: Partial<SqlCommand> = {}): number => {
     replica.run([sql, "wrong"].flat(), more);
-    return replica.db.box.budget.used.valueNs;
+    return replica.db.box.budget.valueNs;
   };
 
   it("count by their size, for each kind of use", () => {
