@@ -20,8 +20,8 @@ services:
       timeout: 5s
       retries: 3
       start_period: 60s
-    # Allows 10 s for in-flight requests and 10 s for `network.close()`.
-    stop_grace_period: 30s
+    # Allows 10 s for in-flight requests and 17 s for `network.close()`.
+    stop_grace_period: 35s
     restart: unless-stopped
 secrets:
   mosaik:

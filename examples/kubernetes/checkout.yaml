@@ -80,7 +80,7 @@ spec:
       labels:
         app: checkout
     spec:
-      # Allows 5 s for preStop, 10 s for in-flight requests and 20 s for `network.close()` with running jobs.
+      # Allows 5 s for preStop, 10 s for in-flight requests and 17 s for `network.close()`.
       terminationGracePeriodSeconds: 35
       # A zone or a host that fails should take only one member with it.
       topologySpreadConstraints:

@@ -57,7 +57,7 @@ spec:
       labels:
         app: stock
     spec:
-      # Allows 5 s for preStop, 10 s for in-flight requests and 17 s for `network.close()`, which lets transactions finish.
+      # Allows 5 s for preStop, 10 s for in-flight requests and 17 s for `network.close()`.
       terminationGracePeriodSeconds: 35
       # A zone or a host that fails should take only one member with it.
       topologySpreadConstraints:

@@ -58,8 +58,8 @@ spec:
       labels:
         app: visits
     spec:
-      # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for `network.close()`.
-      terminationGracePeriodSeconds: 30
+      # Allows 5 s for preStop, 10 s for in-flight requests and 17 s for `network.close()`.
+      terminationGracePeriodSeconds: 35
       # A zone or a host that fails should take only one member with it.
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone

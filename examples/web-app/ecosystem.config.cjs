@@ -16,7 +16,7 @@ module.exports = {
       // worker needs the old one's directory; the time must then be longer than a worker takes to start.
       listen_timeout: dataDir ? 7_000 : 60_000,
       // Leaves time for in-flight requests (4 s), running jobs (7 s) and the rest of `network.close()` (10 s).
-      kill_timeout: 25_000,
+      kill_timeout: 35_000,
       // On Windows, a signal would kill the worker immediately.
       shutdown_with_message: process.platform === "win32",
       env: {

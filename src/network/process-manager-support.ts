@@ -54,7 +54,7 @@ export function warnOfPm2Settings({ workers, dataDir, logger }: CheckedOptions):
   ];
   if (unsafe.length === 0) return;
   const fix =
-    'Set `dataDir`, or start pm2 with `--wait-ready --listen-timeout 60000 --kill-timeout 20000` and call `process.send("ready")` after `network.when.ready()`';
+    'Set `dataDir`, or start pm2 with `--wait-ready --listen-timeout 60000 --kill-timeout 35000` and call `process.send("ready")` after `network.when.ready()`';
   logger.warn({}, `\`pm2 reload\` can lose all data of in-memory groups, because ${unsafe.join(", ")}. ${fix}`);
 }
 

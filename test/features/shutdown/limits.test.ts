@@ -44,31 +44,23 @@ const PRE_STOP = /preStop:.*?\[sleep, "(\d+)"\]/;
 const GRACE_PERIOD = /(?:terminationGracePeriodSeconds: |stop_grace_period: |TimeoutStopSec=)(\d+)/;
 /** The time that the examples and `mosaik serve` give their HTTP requests first. */
 const REQUESTS_MS = 10_000;
-/** The longest `close` of each program. `restore.yaml` runs no node. */
-const MANIFESTS: Record<string, number | undefined> = {
-  "compose/compose.yaml": TOTAL_MS.withWork,
-  "kubernetes/checkout.yaml": TOTAL_MS.withWork,
-  "kubernetes/orders.yaml": TOTAL_MS.withoutWork,
-  "kubernetes/restore.yaml": undefined,
-  "kubernetes/stock.yaml": TOTAL_MS.withWork,
-  "kubernetes/visits.yaml": TOTAL_MS.withoutWork,
-  "serve/compose.yaml": TOTAL_MS.withWork,
-  "serve/kubernetes.yaml": TOTAL_MS.withoutWork,
-  "systemd/orders.service": TOTAL_MS.withWork,
-};
+/** One figure for every way to deploy, so that it still fits after a service gains jobs or a database. */
+const SHUTDOWN_MS = 35_000;
+/** Runs no node. */
+const RESTORE_POD = "kubernetes/restore.yaml";
 
-test("the grace period of every shipped manifest outlasts the shutdown", () => {
+test("the grace period of every shipped manifest is the same, and outlasts the shutdown", () => {
   const folders = readdirSync(`${ROOT}examples`, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   const manifests = folders
     .flatMap(({ name }) => readdirSync(`${ROOT}examples/${name}`).map((file) => `${name}/${file}`))
-    .filter((path) => /\.(yaml|service)$/.test(path) && GRACE_PERIOD.test(read(`examples/${path}`)));
-  deepEqual(manifests.sort(), Object.keys(MANIFESTS));
-  for (const [path, closeMs] of Object.entries(MANIFESTS)) {
-    if (closeMs === undefined) continue;
+    .filter((path) => /\.(yaml|service)$/.test(path) && path !== RESTORE_POD);
+  ok(manifests.length >= 8);
+  for (const path of manifests) {
     const text = read(`examples/${path}`);
     const [grace = 0] = numbersIn(text, GRACE_PERIOD);
     const [preStop = 0] = text.includes("preStop:") ? numbersIn(text, PRE_STOP) : [];
-    ok(preStop * 1_000 + REQUESTS_MS + closeMs < grace * 1_000, path);
+    equal(grace * 1_000, SHUTDOWN_MS, path);
+    ok(preStop * 1_000 + REQUESTS_MS + TOTAL_MS.withWork < SHUTDOWN_MS, path);
   }
 });
 
@@ -80,6 +72,6 @@ test("pm2's `kill_timeout` outlasts the shutdown in the example, the manual and 
   const [exampleMs = 0] = numbersIn(read("examples/web-app/ecosystem.config.cjs"), /kill_timeout: ([\d_]+)/);
   ok(requestsMs + TOTAL_MS.withWork < exampleMs);
   const [advisedMs = 0] = numbersIn(read("docs/operating/pm2.md"), /--kill-timeout (\d+)/);
-  ok(TOTAL_MS.withWork < advisedMs);
+  deepEqual([exampleMs, advisedMs], [SHUTDOWN_MS, SHUTDOWN_MS]);
   equal(numbersIn(read("src/network/process-manager-support.ts"), /--kill-timeout (\d+)/)[0], advisedMs);
 });
