@@ -2,6 +2,7 @@ import type { PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, type Timer } from "../../env/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { Inquiry } from "./inquiry.ts";
+import { READ_EVERY_MS, RunningClock } from "./running-clock.ts";
 
 /** A member's calls wait for the answers that other members are waiting for, but not for an endless series of new members. */
 const OTHERS_MS_MAX = 2 * LIMITS.formingSilenceMsMax;
@@ -15,8 +16,8 @@ export class FormingWait {
   readonly #directory: PeerDirectory;
   readonly #onChange: () => void;
   #inquiry: Inquiry | undefined;
-  /** When the store became free. Undefined while it is not. */
-  #sinceUs: number | undefined;
+  /** The time since the store became free. Undefined while it is not. */
+  #clock: RunningClock | undefined;
   /** When the wait for each address or member ends. */
   readonly #endsUs = new Map<string, number>();
   #silent: readonly string[] = [];
@@ -43,12 +44,12 @@ export class FormingWait {
 
   /** Starts or continues the wait. Called whenever something has changed while the store is free. */
   refresh(): void {
-    const { bonds, isObserver, scope } = this.#context;
-    const nowUs = this.#nowUs;
-    if (this.#sinceUs === undefined && !isObserver)
+    const { bonds, env, isObserver, scope } = this.#context;
+    if (this.#clock === undefined && !isObserver)
       this.#inquiry = new Inquiry(this.#context, this.#directory, this.#onChange);
-    this.#sinceUs ??= nowUs;
-    const lastUs = this.#sinceUs + LIMITS.formingSilenceMsMax * 1_000;
+    this.#clock ??= new RunningClock(env.clock);
+    const nowUs = this.#clock.readElapsedUs();
+    const lastUs = LIMITS.formingSilenceMsMax * 1_000;
     if (nowUs >= lastUs) this.#endInquiry();
     const endOf = (who: string): number => {
       const endUs = this.#endsUs.get(who) ?? Math.min(lastUs, nowUs + LIMITS.formingSilenceMs * 1_000);
@@ -57,17 +58,17 @@ export class FormingWait {
     };
     this.#silent = this.#inquiry?.silent.filter((who) => nowUs < endOf(who)) ?? [];
     this.#timer?.cancel();
-    if (this.#silent.length > 0)
-      this.#timer = scope.after(Math.ceil((Math.max(...this.#silent.map(endOf)) - nowUs) / 1_000), this.#onChange);
+    const leftMs = Math.ceil((Math.max(...this.#silent.map(endOf)) - nowUs) / 1_000);
+    if (this.#silent.length > 0) this.#timer = scope.after(Math.min(leftMs, READ_EVERY_MS), this.#onChange);
     const isAnotherAsking = bonds.all.some(({ status }) => status.isAsking === true);
-    this.#setWaiting(this.#silent.length > 0 || (isAnotherAsking && nowUs - this.#sinceUs < OTHERS_MS_MAX * 1_000));
+    this.#setWaiting(this.#silent.length > 0 || (isAnotherAsking && nowUs < OTHERS_MS_MAX * 1_000));
   }
 
   /** The store is no longer free, or the member has closed. */
   end(): void {
     this.#endInquiry();
     this.#timer?.cancel();
-    this.#sinceUs = undefined;
+    this.#clock = undefined;
     this.#silent = [];
     this.#setWaiting(false);
   }

@@ -32,6 +32,7 @@ import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
 import { logRecovered, type NewIncarnation, Recovery, reportProbe } from "./recovery.ts";
 import { Restore } from "./restore.ts";
+import { READ_EVERY_MS, RunningClock } from "./running-clock.ts";
 import { Seniority } from "./seniority.ts";
 import { isImported, readImport, snapshotRefused, writeImport } from "./state-export.ts";
 
@@ -88,7 +89,7 @@ export class GroupFormation {
   #isFormingAlone = false;
   #formedHere = false;
   #hasCampaigned = false;
-  #formationSinceUs: number | undefined;
+  #formationClock: RunningClock | undefined;
   #followingSinceUs: number | undefined;
   #timer: Timer | undefined;
   #left: readonly IncarnationId[] = [];
@@ -424,16 +425,17 @@ export class GroupFormation {
 
   #runStep(step: FormationStep): void {
     this.#timer?.cancel();
-    if (step.type !== "found") this.#formationSinceUs = undefined;
+    if (step.type !== "found") this.#formationClock = undefined;
     this.#isUndecided = step.type === "undecided";
     if (step.type === "undecided") this.#warnOfTwoGroups(step.incarnations);
     if (step.type === "wait" || step.type === "undecided" || this.#storage === undefined) return;
     if (step.type === "follow" && this.#imported !== undefined)
       return this.#options.context.onStop(snapshotRefused("group-exists"));
     if (step.type === "follow") return this.#joinIncarnation(this.#storage, step.incarnation);
-    this.#formationSinceUs ??= this.#nowUs();
-    const leftMs = step.afterDelays * BOOTSTRAP_DELAY_MS - (this.#nowUs() - this.#formationSinceUs) / 1_000;
-    if (leftMs > 0) this.#timer = this.#options.context.scope.after(leftMs, () => this.evaluate());
+    const { env, scope } = this.#options.context;
+    this.#formationClock ??= new RunningClock(env.clock);
+    const leftMs = step.afterDelays * BOOTSTRAP_DELAY_MS - this.#formationClock.readElapsedUs() / 1_000;
+    if (leftMs > 0) this.#timer = scope.after(Math.min(leftMs, READ_EVERY_MS), () => this.evaluate());
     else this.#formGroup(this.#storage, step.voters);
   }
 
@@ -552,7 +554,7 @@ export class GroupFormation {
     this.#abandonRule.begin();
     this.wait.end();
     this.#hasty = undefined;
-    this.#formationSinceUs = undefined;
+    this.#formationClock = undefined;
     this.#followingSinceUs = undefined;
     this.#othersSinceUs = undefined;
     this.#hasCampaigned = false;
