@@ -1,5 +1,5 @@
 import type { GroupStatus } from "../groups/index.ts";
-import type { Network } from "../network/index.ts";
+import { internalsOf, type Network } from "../network/index.ts";
 
 const WORDS: Readonly<Record<GroupStatus["state"], string>> = {
   joining: "is waiting for other members",
@@ -15,6 +15,8 @@ export class NetworkHealth {
   #isClosed = false;
   /** How many groups the node had when it became ready, or undefined if it has never been ready. */
   #readyGroups: number | undefined;
+  /** The unformed groups without which a probe that names groups has passed. It keeps passing while they form. */
+  #passedWithout: readonly string[] | undefined;
   #isWaiting = false;
 
   constructor(network: Network) {
@@ -48,11 +50,32 @@ export class NetworkHealth {
     const outranked = problems.filter(({ code }) => code === "outranked");
     if (outranked.length > 0) return outranked.map(({ group }) => `group ${group} has its data on other nodes`);
     this.#trackReadiness();
-    const wasReady = this.#wasReady;
+    if (this.#hasPassed(wanted))
+      return groups.filter(({ name, state }) => wanted.includes(name) && state !== "online").map(inWords);
+    const unformed = this.#unformedBesides(wanted);
+    const isReady = unformed.length > 0 && internalsOf(this.#network).isReadyWithout(unformed);
     const isObstacle = ({ name, state }: GroupStatus): boolean =>
-      !wasReady || (wanted.includes(name) && state !== "online");
+      isReady ? wanted.includes(name) && state !== "online" : !unformed.includes(name);
     const obstacles = groups.filter(isObstacle).map(inWords);
-    return !wasReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
+    return !isReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
+  }
+
+  /** A probe has found no obstacle, on any network. */
+  recordPass(wanted: readonly string[]): void {
+    if (!this.#hasPassed(wanted)) this.#passedWithout = this.#unformedBesides(wanted);
+  }
+
+  #hasPassed(wanted: readonly string[]): boolean {
+    if (this.#wasReady) return true;
+    return wanted.length > 0 && this.#passedWithout?.some((group) => wanted.includes(group)) === false;
+  }
+
+  /** A group that a deploy adds forms only once enough nodes run that deploy, so it must not stall a probe that names other groups. */
+  #unformedBesides(wanted: readonly string[]): readonly string[] {
+    if (wanted.length === 0) return [];
+    return internalsOf(this.#network)
+      .unformedGroups()
+      .filter((group) => !wanted.includes(group));
   }
 
   /** A node that was ready before it opened its first group still has to wait for that one. */

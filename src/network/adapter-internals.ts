@@ -3,6 +3,8 @@ import type { PeerId } from "../identity/index.ts";
 
 /** A handle that the node does not create, such as a database, but that counts for its readiness and closes with it. */
 export interface NodePart {
+  /** The name of the group that it uses. */
+  readonly group: string;
   isReady(): boolean;
   whenReady(wait: Wait): Promise<void>;
   /** Lets the calls in flight finish before the groups close. It must end, and never reject. @param signal - ends the wait early */
@@ -20,6 +22,10 @@ export interface NodeInternals {
   delayReady(work: Promise<void>): void;
   /** @returns a function that removes the part */
   addPart(part: NodePart): () => void;
+  /** The groups that this node has never held, and that no node which it knows has formed. */
+  unformedGroups(): readonly string[];
+  /** Whether the node would be ready if it had not joined these groups. */
+  isReadyWithout(groups: readonly string[]): boolean;
   /** Counts a call that a database rejected, or a transaction that runs again after a conflict, for the metrics. */
   countRejection(database: string, reason: string): void;
 }

@@ -28,6 +28,7 @@ import {
 } from "./formation-rules.ts";
 import { FormingWait } from "./forming-wait.ts";
 import type { LostMembers } from "./lost-members.ts";
+import { LostStore } from "./lost-store.ts";
 import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
 import { logRecovered, type NewIncarnation, Recovery, reportProbe } from "./recovery.ts";
@@ -74,6 +75,7 @@ export class GroupFormation {
   readonly seniority: Seniority;
   readonly restore: Restore;
   readonly wait: FormingWait;
+  readonly lostStore: LostStore;
   readonly #options: GroupFormationOptions;
   readonly #abandonRule: AbandonStoreRule;
   #storage: Storage | undefined;
@@ -88,6 +90,8 @@ export class GroupFormation {
   #isBindingRestored = false;
   #isFormingAlone = false;
   #formedHere = false;
+  /** The store is or was part of an open incarnation. */
+  #hasHeldGroup = false;
   #hasCampaigned = false;
   #formationClock: RunningClock | undefined;
   #followingSinceUs: number | undefined;
@@ -114,6 +118,7 @@ export class GroupFormation {
     // An export passed by the application takes precedence over backups.
     this.restore = new Restore(context, options.source === undefined ? options.backups : undefined);
     this.wait = new FormingWait(context, options.directory, () => this.evaluate());
+    this.lostStore = new LostStore(context);
     this.seniority = new Seniority(context, options.directory);
     this.merging = new Merging({
       context,
@@ -168,6 +173,21 @@ export class GroupFormation {
     return this.#isFormingAlone && !this.#options.context.diskSpace.isFull;
   }
 
+  /** This member must not be one of the first members of an empty group: it awaits answers, or knows that the group existed. */
+  get isHoldingBack(): boolean {
+    const isFree = this.#raftNode === undefined && this.#options.expect !== undefined;
+    return this.wait.silent.length > 0 || (isFree && this.lostStore.isLost && !this.isRestoring);
+  }
+
+  /** This node has never held the group, and every node that it knows has answered that it does not have it either, or was silent for too long. */
+  get isUnformed(): boolean {
+    const { context, discard } = this.#options;
+    if (this.#storage === undefined || this.#isLoading || this.#isBindingRestored) return false;
+    if (this.#hasHeldGroup || this.lostStore.isLost || discard !== undefined) return false;
+    const isHeard = this.wait.silent.length === 0 && context.bonds.awaited.length === 0;
+    return isHeard && !context.bonds.all.some(({ status }) => status.isOpen);
+  }
+
   /** The store is free, and the bootstrap addresses lead to several incarnations. */
   get isUndecided(): boolean {
     return this.#isUndecided;
@@ -186,6 +206,7 @@ export class GroupFormation {
   /** Resumes the store's incarnation, or searches for one. */
   async start(storage: Storage): Promise<void> {
     const { source, context } = this.#options;
+    this.lostStore.onOpened(storage);
     if (source !== undefined) this.#imported = await readImport(context, storage, source);
     if (storage.incarnation === undefined) {
       this.#storage = storage;
@@ -283,6 +304,8 @@ export class GroupFormation {
     const raftNode = this.#raftNode;
     this.#abandonRule.recordLeader(raftNode?.leader !== undefined);
     if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release(raftNode.incarnation);
+    this.#hasHeldGroup ||= raftNode?.isOpen === true;
+    if (this.lostStore.isLost && raftNode?.isOnline === true && raftNode.isOpen) this.lostStore.onJoined();
     if (raftNode === undefined || raftNode.replica.isOpen) return;
     if (raftNode.isLeader && raftNode.voters.length === 1) this.#openForWaitingMembers(raftNode);
   }
@@ -476,7 +499,7 @@ export class GroupFormation {
     const incarnation = drawIncarnation(this.#options.context, state, state?.restoredFrom);
     if (state !== undefined) return this.#formFromBackup(state, storage, incarnation);
     // The backup is still being read, or cannot be restored. An empty group would take its place.
-    if (this.restore.isWaiting) return;
+    if (this.restore.isWaiting || this.lostStore.isLost) return;
     const data = encodeGenesis({ incarnation, timeMs: env.clock.wallMs(), voters });
     this.#formedHere = true;
     this.#bindStore(storage, incarnation, [{ index: 1, term: GENESIS_TERM, kind: ENTRY_GENESIS, data }]);

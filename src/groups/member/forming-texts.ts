@@ -15,7 +15,8 @@ export function noAnswerFrom(silent: readonly string[]): string {
 /** @param asking - the members that are waiting, if this one is not */
 export function awaitsAnswersText(group: string, silent: readonly string[], asking: readonly string[]): string {
   const start = `group \`${group}\` may already exist on another node, so`;
-  if (silent.length === 0) return `${start} ${listOf(asking)} must first wait for answers: see that node's problems`;
+  if (silent.length === 0)
+    return `${start} ${listOf(asking)} must first get answers, or has lost its store: see that node's problems`;
   const wait = `this node waits up to ${LIMITS.formingSilenceMs / 1_000} s for an answer from ${listOf(silent)}`;
   return `${start} ${wait}; check that those nodes are reachable, or remove dead addresses from \`bootstrap\``;
 }
@@ -27,6 +28,18 @@ export function neverFormsText(group: string, silent: readonly string[], hasBack
   const text = `this node has not found group \`${group}\`, and may not form it (\`formation\`): ${fix}`;
   return silent.length === 0 ? text : `${text}. ${noAnswerFrom(silent)}`;
 }
+
+/** @param mark - the file that remembers the loss. Undefined for a custom store */
+export function storeLostText(group: string, mark: string | undefined, database: string | undefined): string {
+  const cause = `this node's store of group \`${group}\` was damaged, and no reachable member has the group, so it does not start again empty`;
+  const source = database === undefined ? "a backup" : `a backup, or with ${database} if that file is intact`;
+  const empty = mark === undefined ? "restart the node" : `delete ${mark} and restart the node`;
+  return `${cause}: start the members that have the data. If there are none, run \`mosaik restore\` with ${source}. To start empty instead, ${empty}`;
+}
+
+/** Appended while other nodes run without the group. */
+export const NEW_GROUP_ADVICE =
+  ". If a rolling deploy adds this group, name only the existing groups in the readiness probe (`/readyz?group=...`), and use the new one in a later deploy";
 
 export function undecidedText(group: string): string {
   const cause = `the bootstrap addresses lead to two groups named \`${group}\`, so this member joins neither`;

@@ -14,7 +14,14 @@ import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import { FileProblems } from "./file-problems.ts";
-import { awaitsAnswersText, neverFormsText, noAnswerFrom, undecidedText } from "./forming-texts.ts";
+import {
+  awaitsAnswersText,
+  NEW_GROUP_ADVICE,
+  neverFormsText,
+  noAnswerFrom,
+  storeLostText,
+  undecidedText,
+} from "./forming-texts.ts";
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import {
@@ -41,7 +48,7 @@ const VOTE_QUIET_MS = 60_000;
 export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
-  readonly formation: Pick<GroupFormation, "restore" | "wait" | "isUndecided">;
+  readonly formation: Pick<GroupFormation, "restore" | "wait" | "lostStore" | "isUndecided" | "isUnformed">;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
@@ -107,6 +114,13 @@ export class Health {
 
   /** The reason why this member is not online. */
   get offline(): OfflineReason {
+    const { formation, directory, groupId } = this.#options;
+    const reason = this.#offlineCause;
+    const mayBeDeploy = formation.isUnformed && directory.peers().length > directory.inGroup(groupId).length;
+    return mayBeDeploy && reason.code === "waiting" ? { ...reason, text: reason.text + NEW_GROUP_ADVICE } : reason;
+  }
+
+  get #offlineCause(): OfflineReason {
     const { group, expect, groupId, directory, isObserver, roles, lost } = this.#options;
     const unanswered = this.#storeHangReason;
     if (unanswered !== undefined && this.#options.member.raftNode === undefined)
@@ -173,13 +187,14 @@ export class Health {
     const { code, text } = isOffline ? this.offline : { code: undefined, text: "" };
     // Without a majority, a different diagnosis does not mean that the voters have returned.
     const lacksQuorum = state === undefined || (isOffline && !this.#hasMajority);
-    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const) {
+    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed", "store-lost"] as const) {
       if (one === code) continue;
       if (lacksQuorum && (one === "no-quorum" || one === "no-candidate")) problems.withdraw(one, "");
       else problems.end(one, "");
     }
     if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
     if (code === "restore-failed") problems.begin("restore-failed", "", text);
+    if (code === "store-lost") problems.begin("store-lost", "", text, { quietMs: RESTART_QUIET_MS });
     if (code === "no-quorum")
       problems.begin("no-quorum", "", text, { quietMs: this.#logDelayMsOf(this.missingVoters) });
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
@@ -246,6 +261,7 @@ export class Health {
     if (formation.restore.reason?.isRefused === true) return undefined;
     const { silent } = formation.wait;
     if (neverForms) return { code: "waiting", text: neverFormsText(group, silent, formation.restore.isWaiting) };
+    if (formation.lostStore.isLost) return this.#lostStoreReason;
     const others = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.neverForms !== true);
     const asking = others
       .filter(({ status }) => status.isAsking === true)
@@ -253,6 +269,14 @@ export class Health {
     if (others.length + 1 < expect || (silent.length === 0 && others.length + 1 - asking.length >= expect))
       return undefined;
     return { code: "waiting", text: awaitsAnswersText(group, silent, asking) };
+  }
+
+  /** Undefined while the group is being restored, or if this member is about to join it. */
+  get #lostStoreReason(): OfflineReason | undefined {
+    const { group, formation, bonds, runtime } = this.#options;
+    if (formation.restore.isWaiting || bonds.all.some(({ status }) => status.isRestoring || status.isOpen))
+      return undefined;
+    return { code: "store-lost", text: storeLostText(group, formation.lostStore.path, runtime.file?.previousPath) };
   }
 
   /** The reason to wait if this or another member has a backup to restore. */

@@ -36,7 +36,7 @@ export function statusOf(
     work: member.closeProtocol.work,
     expect: options.expect ?? 0,
     neverForms: options.neverForms,
-    isAsking: member.formation.wait.silent.length > 0,
+    isAsking: member.formation.isHoldingBack,
     precedence: precedence.statusOf(raftNode),
     ...(options.autoRecovers === true && { autoRecovers: true }),
     ...(raftNode?.writeHold.isReported === true && { holdsWrites: true }),

@@ -14,7 +14,7 @@ const JOURNAL = journalOf(DATABASE);
 /** A complete file that is about to replace the database. */
 const READY = "ready.sqlite";
 /** The last file that was set aside, which may be the only copy of something. */
-const PREVIOUS = "previous.sqlite";
+export const PREVIOUS = "previous.sqlite";
 /** Exists after a damaged page was found, because the next `open` would not notice that page. */
 const DAMAGED = "damaged";
 /**

@@ -66,6 +66,7 @@ export class DatabaseHandle implements Database {
     this.closed = this.#closer.closed;
     this.when = requireCalls({ online: (wait?: Wait) => allowUnhandled(this.#whenOnline(wait), wait?.signal) });
     const removePart = this.#node.addPart({
+      group: name,
       isReady: () => this.#migrator.isDone,
       whenReady: (wait) => this.#whenMigrated(wait.signal),
       drain: (signal) => this.#drain(signal),

@@ -17,7 +17,7 @@ import type { SyncFiles } from "../../storage/index.ts";
 import { folderFiles, removeFolder } from "../file/folder-files.ts";
 import { MemoryFiles } from "../file/memory-files.ts";
 import type { Calls, FileGauges, FileStep } from "../file/messages.ts";
-import { DATABASE } from "../file/stored-database.ts";
+import { DATABASE, PREVIOUS } from "../file/stored-database.ts";
 import { CALLER_BYTES, LATEST_VERSION } from "../sql/command-format.ts";
 import { BlockingCommand } from "./blocking-command.ts";
 import { CommandFeed, type Head } from "./command-feed.ts";
@@ -133,6 +133,10 @@ export class DatabaseFile implements StateFile {
     // A repair has just ended, and this report is about the time before.
     if (damage === undefined || this.#engine.expecting > 0) return undefined;
     return `${this.#name} ${damage}`;
+  }
+
+  get previousPath(): string | undefined {
+    return this.#folder === undefined ? undefined : `${this.#folder}/${PREVIOUS}`;
   }
 
   open({ directory, groupId, simulatedFiles }: Parameters<StateFile["open"]>[0]): void {

@@ -3,6 +3,7 @@ import type { Entry, HardState, Index, LogPosition } from "../../raft/index.ts";
 import { drawOpeningId } from "../memory.ts";
 import type {
   IncarnationId,
+  LossMark,
   SetAside,
   Snapshot,
   SnapshotHead,
@@ -33,6 +34,7 @@ export interface OpenedStore {
   readonly folder: string;
   readonly parts: StoreParts;
   readonly predecessor: SetAside | undefined;
+  readonly lossMark: LossMark | undefined;
   /**
    * Reads the store back after a failure, and closes the previous files. The result has all writes that were
    * acknowledged, and no others.
@@ -69,6 +71,7 @@ export interface OpenedStore {
  */
 export class FileStorage implements Storage {
   readonly predecessor: SetAside | undefined;
+  readonly lossMark: LossMark | undefined;
   readonly #options: OpenedStore;
   #parts: StoreParts;
   #writes: WriteQueue;
@@ -93,6 +96,7 @@ export class FileStorage implements Storage {
     this.#parts = opened.parts;
     this.#writes = new WriteQueue(opened.parts, (bytes, free) => this.#isReserved(bytes, free));
     this.predecessor = opened.predecessor;
+    this.lossMark = opened.lossMark;
   }
 
   get storeId(): StoreId {

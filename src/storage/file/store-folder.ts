@@ -1,7 +1,7 @@
 /** Creates, opens, replaces and retires the folder of a store. */
 import type { Env } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
-import type { SetAside } from "../types.ts";
+import type { LossMark, SetAside } from "../types.ts";
 import { missingStore } from "./check-file-paths.ts";
 import type { DirectoryGuard } from "./directory-lock.ts";
 import { DAMAGED, NEXT_SEGMENT, REASON } from "./file-names.ts";
@@ -16,6 +16,8 @@ const REASON_CHARACTERS_MAX = 1_000;
 /** The folders for stores in use, and for stores that are written to replace them. */
 export const GROUPS = "groups";
 export const STAGED = "successors";
+/** Has an empty file for each group whose store was damaged. It is outside `aside`, which operators empty. */
+const LOST = "lost";
 
 /** The stores of one data directory. */
 export interface StorePlace {
@@ -44,13 +46,15 @@ export async function openStore(place: StorePlace, group: UniqueId, onClosed: ()
       recovered = await recover(place.files, folder);
     } catch (cause) {
       if (!(cause instanceof CorruptStoreError)) throw cause;
+      await markLoss(place, group);
       const path = await quarantine(place, group, cause.message);
       predecessor = { storeId: cause.storeId, reason: cause.message, path };
       await makeFolders(place, GROUPS, group);
     }
+    const lossMark = await findLossMark(place, group);
     const at: StoreFolder = { ...place, folder };
     const parts = recovered === undefined ? await createParts(at) : await resumeParts(at, recovered);
-    return makeStorage(place, group, { kind: GROUPS, folder, parts, predecessor, onClosed });
+    return makeStorage(place, group, { kind: GROUPS, folder, parts, predecessor, lossMark, onClosed });
   } catch (cause) {
     throw storageError(cause, folder);
   }
@@ -64,11 +68,12 @@ function makeStorage(
     folder: string;
     parts: StoreParts;
     predecessor?: SetAside | undefined;
+    lossMark?: LossMark | undefined;
     onClosed: () => void;
   },
 ): FileStorage {
   const { env, files } = place;
-  const { kind, folder, parts, predecessor, onClosed } = opened;
+  const { kind, folder, parts, predecessor, lossMark, onClosed } = opened;
   const makeFolder = async (): Promise<void> => {
     await place.hold.claim();
     await makeFolders(place, kind, group);
@@ -79,6 +84,7 @@ function makeStorage(
     folder,
     parts,
     predecessor,
+    lossMark,
     reopen: (before, durable, isWanted) => reopenParts({ ...place, folder }, before, durable, { isWanted, makeFolder }),
     quarantine: async (reason) => {
       await place.hold.claim();
@@ -105,6 +111,28 @@ function makeStorage(
   });
 }
 
+// ── Lost stores ──
+
+/** Called before the damaged store is moved away, so that no crash leaves the node without both. */
+async function markLoss({ files, directory }: StorePlace, group: UniqueId): Promise<void> {
+  await files.makeDirectory(`${directory}/${LOST}`);
+  await files.syncDirectory(directory);
+  await (await files.open(`${directory}/${LOST}/${group}`, "create")).close();
+  await files.syncDirectory(`${directory}/${LOST}`);
+}
+
+async function findLossMark(place: StorePlace, group: UniqueId): Promise<LossMark | undefined> {
+  if (!(await isIn(place, LOST, group))) return undefined;
+  const folder = `${place.directory}/${LOST}`;
+  const path = `${folder}/${group}`;
+  const remove = async (): Promise<void> => {
+    place.hold.checkOwner();
+    await place.files.remove(path);
+    await place.files.syncDirectory(folder);
+  };
+  return { path, remove };
+}
+
 // ── Successor stores ──
 
 /**
@@ -123,9 +151,8 @@ async function stage(place: StorePlace, group: UniqueId): Promise<FileStorage> {
   }
 }
 
-async function isStaged({ files, directory }: StorePlace, group: UniqueId): Promise<boolean> {
-  if (!(await files.list(directory)).includes(STAGED)) return false;
-  return (await files.list(`${directory}/${STAGED}`)).includes(group);
+function isStaged(place: StorePlace, group: UniqueId): Promise<boolean> {
+  return isIn(place, STAGED, group);
 }
 
 /** Deletes the files of an unfinished successor. Its empty folder stays. */
@@ -153,6 +180,11 @@ async function settle(place: StorePlace, group: UniqueId): Promise<void> {
   const isBefore = (await place.files.list(`${place.directory}/${GROUPS}`)).includes(group);
   if (isBefore) await unstage(place, group);
   else await putInPlace(place, group);
+}
+
+async function isIn({ files, directory }: StorePlace, kind: string, group: UniqueId): Promise<boolean> {
+  if (!(await files.list(directory)).includes(kind)) return false;
+  return (await files.list(`${directory}/${kind}`)).includes(group);
 }
 
 function folderOf({ directory }: StorePlace, group: UniqueId): string {

@@ -1,50 +1,12 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
 
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import {
-  defineMachine,
-  defineStateMachine,
-  type PendingRestore,
-  type PendingRestores,
-} from "../../../src/groups/index.ts";
+import { defineMachine, defineStateMachine } from "../../../src/groups/index.ts";
 import { ENTRY_VERSION } from "../../../src/groups/log/entry-codec.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
+import { Folder } from "../../support/groups/backup-folder.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { over, told } from "../../support/groups/problem-kit.ts";
-
-/** A folder with at most one backup, which outlives the process of its node. */
-class Folder implements PendingRestores {
-  bytes: Uint8Array | undefined;
-  aside: Uint8Array | undefined;
-  /** Called before the backup is removed. */
-  onRemove = async (): Promise<void> => {};
-  /** Called before the bytes are read. */
-  onRead = async (): Promise<void> => {};
-
-  async find(): Promise<PendingRestore | undefined> {
-    const { bytes } = this;
-    if (bytes === undefined) return undefined;
-    return {
-      path: "/data/restore/counter",
-      version: Buffer.from(bytes).toString("hex"),
-      read: () => this.#read(bytes),
-      remove: async () => {
-        await this.onRemove();
-        this.bytes = undefined;
-      },
-      setAside: async () => {
-        this.aside = bytes;
-        this.bytes = undefined;
-        return "/data/restore/counter.refused";
-      },
-    };
-  }
-
-  async *#read(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-    await this.onRead();
-    yield bytes;
-  }
-}
 
 const backupOf5 = (nodes: Nodes): Promise<Uint8Array> => backupOf(nodes, 5);
 

@@ -1,0 +1,121 @@
+// A rolling deploy adds a database to a running service, and a later one removes it.
+import { deepEqual, equal, match } from "node:assert/strict";
+import { describe, it } from "node:test";
+import { type HttpHandler, handler } from "../../../src/http/index.ts";
+import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
+import { SEEDS } from "../../support/seeds.ts";
+
+const PROBE = "/readyz?group=shop";
+const CREATE = "CREATE TABLE orders (item TEXT)";
+
+class Pod {
+  readonly node: SimNode;
+  db: Database | undefined;
+  #health: HttpHandler;
+
+  constructor(node: SimNode) {
+    this.node = node;
+    this.#health = this.#start(undefined);
+  }
+
+  /** @param migrations - undefined for a release without the database */
+  async replace(migrations: readonly string[] | undefined, expect = 3): Promise<void> {
+    await this.node.network.close();
+    await this.node.restart();
+    this.#health = this.#start(migrations, expect);
+  }
+
+  probe(url = PROBE): number {
+    let code = 0;
+    const writeHead = (given: number): void => {
+      code = given;
+    };
+    this.#health({ method: "GET", url } as never, { writeHead, end() {} } as never);
+    return code;
+  }
+
+  async untilReady(sim: Sim): Promise<void> {
+    for (let ms = 0; ms < 20_000 && this.probe() !== 200; ms += 5) await sim.sleep(5);
+    equal(this.probe(), 200, `${this.node.name} is ready`);
+  }
+
+  #start(migrations: readonly string[] | undefined, expect = 3): HttpHandler {
+    const { network } = this.node;
+    network.collections.join("shop", { expect: 3 });
+    this.db = migrations && openDatabase(network, "orders", { expect, migrations });
+    return handler(network);
+  }
+}
+
+async function withPods(count: number, play: (sim: Sim, pods: [Pod, Pod, Pod, ...Pod[]]) => Promise<void>) {
+  const run = async (sim: Sim): Promise<void> => {
+    const pods: Pod[] = [];
+    for (let ordinal = 0; ordinal < count; ordinal++)
+      pods.push(new Pod(await sim.node(`orders-${ordinal}`, { formation: ordinal })));
+    for (const pod of pods) await pod.untilReady(sim);
+    await play(sim, pods as [Pod, Pod, Pod]);
+  };
+  for (const seed of SEEDS) await simulate(run, { seed, seeds: 1 });
+}
+
+async function roll(sim: Sim, pods: readonly Pod[], migrations: readonly string[] | undefined, expect = 3) {
+  for (const pod of pods.toReversed()) {
+    await pod.replace(migrations, expect);
+    await pod.untilReady(sim);
+  }
+}
+
+describe("a probe that names a group", () => {
+  for (const expect of [1, 3])
+    it(`lets a deploy add a database with \`expect: ${expect}\`, and another one remove it`, () =>
+      withPods(4, async (sim, pods) => {
+        await roll(sim, pods, [CREATE], expect);
+        for (const { db } of pods) await db?.query("INSERT INTO orders VALUES ('tea')");
+        deepEqual((await pods[0].db?.query("SELECT count(*) AS count FROM orders"))?.rows, [{ count: 4 }]);
+        await roll(sim, pods, undefined);
+      }));
+
+  it("passes without a new group, unlike other probes, and the problem says so", () =>
+    withPods(3, async (sim, [, , last]) => {
+      await last.replace([CREATE]);
+      await last.untilReady(sim);
+      deepEqual([last.probe("/readyz"), last.probe("/readyz?group=orders"), last.probe()], [503, 503, 200]);
+      await sim.sleep(2_000);
+      match(last.node.network.status().problems[0]?.message ?? "", /name only the existing groups in the readiness/);
+    }));
+
+  it("keeps passing while the new group forms and migrates", () =>
+    withPods(3, async (sim, [first, ...others]) => {
+      const stuck = ["DROP TABLE missing"];
+      await roll(sim, others, stuck);
+      await first.replace(stuck);
+      for (let ms = 0; ms < 10_000; ms += 20) {
+        for (const pod of others) equal(pod.probe(), 200);
+        await sim.sleep(20);
+      }
+      equal(others[0].db?.group.state, "online");
+      deepEqual([first.probe(), others[0].probe("/readyz?group=orders")], [503, 503]);
+    }));
+
+  it("waits for a group that this node has held, even if no other node has it", () =>
+    withPods(3, async (sim, pods) => {
+      await roll(sim, pods, [CREATE]);
+      await pods[0].db?.query("INSERT INTO orders VALUES ('tea')");
+      await roll(sim, pods, undefined);
+      await pods[0].replace([CREATE, "DROP TABLE missing"]);
+      await sim.sleep(90_000);
+      equal(pods[0].probe(), 503);
+    }));
+
+  it("waits for a group that other nodes have formed", () =>
+    withPods(4, async (sim, [...pods]) => {
+      const last = pods.pop() as Pod;
+      await roll(sim, pods, [CREATE]);
+      await last.replace([CREATE, "DROP TABLE missing"]);
+      for (let ms = 0; ms < 10_000; ms += 2) {
+        equal(last.probe(), 503);
+        await sim.sleep(2);
+      }
+    }));
+});
