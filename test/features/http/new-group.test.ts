@@ -12,18 +12,18 @@ const CREATE = "CREATE TABLE orders (item TEXT)";
 class Pod {
   readonly node: SimNode;
   db: Database | undefined;
-  #health: HttpHandler;
+  #health: HttpHandler | undefined;
 
   constructor(node: SimNode) {
     this.node = node;
-    this.#health = this.#start(undefined);
+    this.open(undefined);
   }
 
   /** @param migrations - undefined for a release without the database */
   async replace(migrations: readonly string[] | undefined, expect = 3): Promise<void> {
     await this.node.network.close();
     await this.node.restart();
-    this.#health = this.#start(migrations, expect);
+    this.open(migrations, expect);
   }
 
   probe(url = PROBE): number {
@@ -31,7 +31,7 @@ class Pod {
     const writeHead = (given: number): void => {
       code = given;
     };
-    this.#health({ method: "GET", url } as never, { writeHead, end() {} } as never);
+    this.#health?.({ method: "GET", url } as never, { writeHead, end() {} } as never);
     return code;
   }
 
@@ -40,11 +40,11 @@ class Pod {
     equal(this.probe(), 200, `${this.node.name} is ready`);
   }
 
-  #start(migrations: readonly string[] | undefined, expect = 3): HttpHandler {
+  open(migrations: readonly string[] | undefined, expect = 3): void {
     const { network } = this.node;
     network.collections.join("shop", { expect: 3 });
     this.db = migrations && openDatabase(network, "orders", { expect, migrations });
-    return handler(network);
+    this.#health = handler(network);
   }
 }
 
@@ -112,10 +112,12 @@ describe("a probe that names a group", () => {
     withPods(4, async (sim, [...pods]) => {
       const last = pods.pop() as Pod;
       await roll(sim, pods, [CREATE]);
-      await last.replace([CREATE, "DROP TABLE missing"]);
-      for (let ms = 0; ms < 10_000; ms += 2) {
+      // The named group is ready already, so each step of joining the other one is probed.
+      last.open([CREATE, "DROP TABLE missing"]);
+      for (let ms = 0; ms < 2_000; ms++) {
         equal(last.probe(), 503);
-        await sim.sleep(2);
+        await sim.sleep(1);
       }
+      equal(last.db?.group.state, "online");
     }));
 });
