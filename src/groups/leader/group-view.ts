@@ -4,11 +4,12 @@ import { memberId } from "../log/member-id.ts";
 import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import type { MemberHistory } from "./member-history.ts";
+import type { OrdinalView } from "./ordinal-rule.ts";
 import type { VoteClaim } from "./vote-swap-rule.ts";
 import type { DiskView } from "./voter-change-rule.ts";
 
 /** The state of the group, at each tick of a leader that has a quorum. */
-export interface GroupView {
+export interface GroupView extends OrdinalView {
   readonly self: MemberId;
   readonly voters: readonly MemberId[];
   /** The progress of the other voters. */
@@ -24,7 +25,6 @@ export interface GroupView {
   /** The leader itself wants to leave. */
   readonly isLeaving: boolean;
   readonly maxVoters: number;
-  readonly floor: number;
   /** This leader's `expect` option, which is probably the number of initial members. */
   readonly expect?: number | undefined;
   /** The number of voters that a restored group needs before it serves. */

@@ -182,6 +182,7 @@ export class LeaderDuties {
     this.history.record(self, {
       expect,
       neverForms: context.neverForms,
+      ordinal: context.ordinal ?? "none",
       isVolatile: !isDurable,
       isClosing: context.closeStage() !== "open",
     });

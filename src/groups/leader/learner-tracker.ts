@@ -5,6 +5,7 @@ import { TICK_MS } from "../driver/ticks.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";
 import { candidatesOf, type GroupView, memberOf } from "./group-view.ts";
+import { isLaterPod, shortfallOf } from "./ordinal-rule.ts";
 import { byClaim } from "./vote-swap-rule.ts";
 
 /** A learner that lacks at most this many entries counts as caught up. */
@@ -108,15 +109,25 @@ export class LearnerTracker {
    * Learners that have caught up, most useful first and silent ones last. This includes a peer whose previous store is still a voter: that store counts
    * as dead and is removed first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
    */
-  #caughtUpLearners({ others, incarnation, commit, voters, canVote, votersNeeded, rankOf }: GroupView): MemberId[] {
-    return candidatesOf({ others, incarnation, canVote })
+  #caughtUpLearners(view: GroupView): MemberId[] {
+    const { commit, voters, votersNeeded, history } = view;
+    const isShort =
+      shortfallOf(
+        view,
+        voters.filter((voter) => !history.isClosing(voter)),
+      ) > 0;
+    // The vote of a first pod goes to a later pod only if no other member can take it.
+    const isLast = (member: MemberId): boolean => isShort && isLaterPod(view, member);
+    return candidatesOf(view)
       .filter(({ status }) => status.role === "reader")
       .filter(({ status }) => votersNeeded === undefined || status.index > 0)
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
-      .sort((a, b) => byUse(a, b, rankOf))
+      .sort((a, b) => byUse(a, b, view))
       .map(memberOf)
-      .sort((a, b) => Number(this.#silent.has(a)) - Number(this.#silent.has(b)));
+      .sort(
+        (a, b) => Number(this.#silent.has(a)) - Number(this.#silent.has(b)) || Number(isLast(a)) - Number(isLast(b)),
+      );
   }
 
   /** Compares a report with the commit index at the time of the report, because under load more is committed between two reports than a learner may lack. */
@@ -137,8 +148,12 @@ export class LearnerTracker {
 }
 
 /** Members that could lead come first, and then those with the best claim. */
-function byUse(a: GroupView["others"][number], b: GroupView["others"][number], rankOf: GroupView["rankOf"]): number {
-  const claimOf = ({ peer, status }: typeof a) => ({ neverForms: status.neverForms === true, rank: rankOf(peer) });
+function byUse(a: GroupView["others"][number], b: GroupView["others"][number], view: GroupView): number {
+  const claimOf = (seen: typeof a) => ({
+    neverForms: seen.status.neverForms === true,
+    ordinal: view.ordinalOf(memberOf(seen)),
+    rank: view.rankOf(seen.peer),
+  });
   const order = Number(a.status.neverLeads) - Number(b.status.neverLeads) || byClaim(claimOf(a), claimOf(b));
   return order || (memberOf(a) < memberOf(b) ? -1 : 1);
 }

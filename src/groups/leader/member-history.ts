@@ -8,6 +8,7 @@ const ANNOUNCE_MS = 100;
 interface Reported {
   readonly isVolatile: boolean;
   readonly neverForms: boolean;
+  readonly ordinal: Bond["status"]["ordinal"];
   /** 0 for versions before 0.4.0. */
   readonly expect: number;
   /** When its close was first seen, on the monotonic clock. */
@@ -33,11 +34,14 @@ export class MemberHistory {
     return most;
   }
 
-  record(member: MemberId, status: Pick<Bond["status"], "isVolatile" | "neverForms" | "expect" | "isClosing">): void {
-    const { isVolatile, neverForms = false, expect = 0, isClosing = false } = status;
+  record(
+    member: MemberId,
+    status: Pick<Bond["status"], "isVolatile" | "neverForms" | "ordinal" | "expect" | "isClosing">,
+  ): void {
+    const { isVolatile, neverForms = false, ordinal, expect = 0, isClosing = false } = status;
     const closingSinceMs = isClosing ? (this.#members.get(member)?.closingSinceMs ?? this.#nowMs()) : undefined;
     this.#members.delete(member);
-    this.#members.set(member, { isVolatile, neverForms, expect, closingSinceMs });
+    this.#members.set(member, { isVolatile, neverForms, ordinal, expect, closingSinceMs });
     if (this.#members.size <= LIMITS.bondsMax) return;
     const oldest = [...this.#members.keys()].find((one) => !this.#voters().includes(one));
     this.#members.delete(oldest as MemberId);
@@ -56,6 +60,17 @@ export class MemberHistory {
   /** True if the member's `formation` forbids it to form the group. */
   neverForms(member: MemberId): boolean {
     return this.#members.get(member)?.neverForms === true;
+  }
+
+  ordinalOf(member: MemberId): number | undefined {
+    const ordinal = this.#members.get(member)?.ordinal;
+    return ordinal === "none" ? undefined : ordinal;
+  }
+
+  /** True if the member last ran 0.5.0 or earlier. */
+  ignoresOrdinals(member: MemberId): boolean {
+    const reported = this.#members.get(member);
+    return reported !== undefined && reported.ordinal === undefined;
   }
 
   /** True if the member is closing or has closed, and has not returned. */

@@ -132,8 +132,18 @@ export class MembershipDuties {
       neverLeads: context.timing.neverLeads === true,
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
       rankOf: (peer) => duties.joinOrder.rankOf(peer),
+      ordinalOf: this.#usesOrdinals() ? (member) => duties.history.ordinalOf(member) : () => undefined,
       claims: this.#claims(),
     };
+  }
+
+  /** A voter that is down counts with the version that it last ran, so that a rolling upgrade switches the rules only once. */
+  #usesOrdinals(): boolean {
+    const { context, driver, duties, incarnation } = this.#options;
+    const isOld = (member: MemberId): boolean => duties.history.ignoresOrdinals(member);
+    const mayVote = ({ peer, status }: Bond): boolean =>
+      status.isEligible && status.incarnation === incarnation && this.#canVote(peer) !== false;
+    return !driver.raft.voters.some(isOld) && !context.bonds.all.some((bond) => isOld(bond.member) && mayVote(bond));
   }
 
   #claims(): ReadonlyMap<MemberId, VoteClaim> {

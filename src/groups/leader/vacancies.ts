@@ -13,8 +13,8 @@ interface Findings {
   readonly readers: readonly MemberId[];
   readonly leaving: ReadonlySet<MemberId>;
   readonly isAnyUnfit: boolean;
-  /** The closing voter that keeps its vote. */
-  readonly kept: MemberId | undefined;
+  /** The closing voters that keep their votes. */
+  readonly kept: readonly MemberId[];
 }
 
 /** Finds the members for which a voter slot is open. Such a member is not `ready` until it votes. */
@@ -77,7 +77,7 @@ export class Vacancies {
     };
     const isVacant = (member: MemberId): boolean =>
       (isAnyUnfit && mayReplace(disks, self, member)) ||
-      [...missing, ...unheardBy(member)].some((voter) => voter !== kept && mayReplace(disks, voter, member)) ||
+      [...missing, ...unheardBy(member)].some((voter) => !kept.includes(voter) && mayReplace(disks, voter, member)) ||
       hasRoomFor([...spares, member]);
     // A member that lost its vote while it was away may not know that yet.
     const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));

@@ -1,6 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { MemberHistory } from "./member-history.ts";
+import { isLaterPod, type OrdinalView, shortfallOf } from "./ordinal-rule.ts";
 import { addable, type DiskView } from "./voter-change-rule.ts";
 
 /** What decides whether a member should vote instead of another. */
@@ -13,7 +14,7 @@ export interface VoteClaim {
   readonly isWilling: boolean;
 }
 
-export interface SwapView extends DiskView {
+export interface SwapView extends DiskView, OrdinalView {
   readonly self: MemberId;
   /** The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or later. */
   readonly claims: ReadonlyMap<MemberId, VoteClaim>;
@@ -27,9 +28,15 @@ export interface Swap {
   readonly heirs: readonly MemberId[];
 }
 
-/** Sorts members that may form the group first, and then those that joined first. Those are the ones that a fleet starts again after a full stop. */
-export function byClaim(a: Pick<VoteClaim, "neverForms" | "rank">, b: Pick<VoteClaim, "neverForms" | "rank">): number {
-  return Number(a.neverForms) - Number(b.neverForms) || a.rank - b.rank;
+type Claim = Pick<VoteClaim, "neverForms" | "rank"> & { readonly ordinal: number | undefined };
+
+/**
+ * Sorts members that may form the group first, then the lowest ordinals, and then those that joined first. Those are the ones that a fleet starts again
+ * after a full stop.
+ */
+export function byClaim(a: Claim, b: Claim): number {
+  const ordinalOf = ({ ordinal }: Claim): number => ordinal ?? Number.MAX_VALUE;
+  return Number(a.neverForms) - Number(b.neverForms) || ordinalOf(a) - ordinalOf(b) || a.rank - b.rank;
 }
 
 /**
@@ -42,11 +49,10 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
   const { self, voters, floor, claims } = view;
   if (voters.length < floor || voters.length > LIMITS.votersMax) return undefined;
   if (!voters.every((voter) => claims.has(voter))) return undefined;
-  const claimOf = (member: MemberId): VoteClaim => claims.get(member) as VoteClaim;
   const bestFirst = (members: readonly MemberId[]): MemberId[] =>
-    members.filter((member) => claims.has(member)).sort((a, b) => byClaim(claimOf(a), claimOf(b)));
+    members.filter((member) => claims.has(member)).sort((a, b) => byClaim(claimOf(view, a), claimOf(view, b)));
   const ranked = bestFirst(voters);
-  const heirs = ranked.filter((voter) => voter !== self && claimOf(voter).isWilling);
+  const heirs = ranked.filter((voter) => voter !== self && claimOf(view, voter).isWilling);
   const movable = ranked.filter((voter) => voter !== self || heirs.length > 0);
   for (const newcomer of bestFirst(learners)) {
     const displaced = movable.findLast((voter) => mayDisplace(view, newcomer, voter));
@@ -56,8 +62,8 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
 }
 
 /**
- * The closing voter that is one of a StatefulSet's first pods, if the group survives another failure without it. A later pod would hold its vote if the
- * fleet stopped before it is back, and the first pods would return without a quorum. With three voters, the other two are enough.
+ * Without ordinals: the closing voter that may form the group, if the group survives another failure without it. A member that may not would hold its vote if
+ * the fleet stopped before it is back, and the first members would return without a quorum. With three voters, the other two are enough.
  */
 export function irreplaceableVoter(
   group: Record<"voters" | "closing" | "learners", readonly MemberId[]> & { readonly maxVoters: number },
@@ -71,12 +77,18 @@ export function irreplaceableVoter(
   return second === undefined ? first : undefined;
 }
 
+function claimOf(view: SwapView, member: MemberId): VoteClaim & Claim {
+  return { ...(view.claims.get(member) as VoteClaim), ordinal: view.ordinalOf(member) };
+}
+
 function mayDisplace(view: SwapView, learner: MemberId, voter: MemberId): boolean {
   const { voters, volatile, claims } = view;
-  const [claim, held] = [claims.get(learner), claims.get(voter)] as [VoteClaim, VoteClaim];
+  const [claim, held] = [claimOf(view, learner), claimOf(view, voter)];
   if (byClaim(claim, held) >= 0) return false;
+  // The voter stands in for a first pod.
+  if (isLaterPod(view, learner) && !isLaterPod(view, voter) && shortfallOf(view, voters) >= 0) return false;
   // A member without a disk has no rank, because it never returns.
-  if (volatile.has(voter) && claim.neverForms === held.neverForms) return false;
+  if (volatile.has(voter) && claim.neverForms === held.neverForms && claim.ordinal === held.ordinal) return false;
   if (volatile.has(learner) && (!volatile.has(voter) || addable(view, [learner]).length === 0)) return false;
   // Every quorum must keep a voter that may lead.
   const mayLead = voters.filter((one) => one !== voter && claims.get(one)?.neverLeads === false);

@@ -3,7 +3,7 @@ import type { MemberId } from "../../raft/index.ts";
 import { peerOf } from "../log/member-id.ts";
 
 /** No `expect` lowers the floor below this, because fewer voters survive no failure. */
-const FLOOR_MIN = 3;
+export const FLOOR_MIN = 3;
 
 /** What a leader knows about the members of its group. */
 export interface MembershipView {
@@ -28,6 +28,8 @@ export interface MembershipView {
   readonly takesAnyVoter?: boolean;
   /** Undefined unless a voter is closing or has closed. */
   readonly closes?: Closes | undefined;
+  /** The first pods that are closing or have closed, and keep their votes. They are not among `closes`. */
+  readonly keptPods?: readonly MemberId[];
   /** The number of voters that a restored group needs before it serves. It grows to that number even if it is even. */
   readonly votersNeeded?: number | undefined;
   /** Undefined in a group without `require`. */
@@ -79,6 +81,7 @@ export interface MembershipChange {
  *    two.
  * 3. A dead voter is removed if a learner can replace it, or if the group is above its floor. At the floor, failures never shrink a group.
  * 4. A voter that closes gives up its vote above the floor. At the floor, its successor is added first. If no member stays, nothing changes.
+ *    The first pods of a StatefulSet keep their votes (`podsKeepingVotes`).
  * 5. A voter that does not satisfy `require.vote` is still alive, so its successor is added before it is removed. Without a successor it stays, because a wrong
  *    rule must not cost the quorum. If it satisfies the rule again after its successor was added, the excess voter is removed, preferably an unresponsive one.
  * 6. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number tolerates no more failures than the odd one
@@ -141,8 +144,10 @@ function writeOff({ self, voters, writtenOff }: MembershipView): MembershipChang
 
 /** True until it is known which members close together, and while all of them do. Any majority of the same voters then brings the group back. */
 function isWaitingForCloses(view: MembershipView): boolean {
-  const { voters, heard, closes } = view;
+  const { voters, heard, closes, keptPods = [] } = view;
   if (closes === undefined) return false;
+  // The first pods may be the only ones to return, so the others give up their votes until those are a majority. No change can save the quorum after that.
+  if (keptPods.length > 0) return closes.due.size === 0 || keptPods.length * 2 > voters.length;
   const isStaying = (voter: MemberId): boolean =>
     heard.has(voter) && !closes.closing.has(voter) && !view.leaving.has(voter);
   return closes.due.size === 0 || !(voters.some(isStaying) || addable(view, closes.successors).length > 0);
@@ -203,7 +208,7 @@ function handover(view: MembershipView): MembershipChange | undefined {
 function resizing(view: MembershipView): MembershipChange | undefined {
   const { self, voters, maxVoters, heard, succession } = view;
   const isEven = voters.length % 2 === 0;
-  const others = voters.filter((voter) => voter !== self);
+  const others = voters.filter((voter) => voter !== self && view.keptPods?.includes(voter) !== true);
   if (succession !== undefined && succession.unfit.size > 0) {
     if (!isEven) return addition(view);
     // An unfit leader transfers leadership first, and the next leader removes it.

@@ -40,6 +40,7 @@ function view(change: Partial<GroupView>): GroupView {
     floor: 3,
     isDiscovered: () => true,
     rankOf: () => 0,
+    ordinalOf: () => undefined,
     claims: new Map(),
     maxVoters: 5,
     ...change,

@@ -1,9 +1,11 @@
+import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { RemovalAnswer } from "../peers/frame-codecs.ts";
 import { candidatesOf, diskViewOf, type GroupView, isHeir, memberOf } from "./group-view.ts";
 import { CAUGHT_UP_ENTRIES, LearnerTracker } from "./learner-tracker.ts";
+import { isFirstPod, podsKeepingVotes } from "./ordinal-rule.ts";
 import { RemovalRequests } from "./removal-requests.ts";
 import { Vacancies } from "./vacancies.ts";
 import { irreplaceableVoter } from "./vote-swap-rule.ts";
@@ -31,8 +33,8 @@ export class VoterManager {
   #oddCount: number | undefined;
   /** Members that asked to leave. */
   #leaving: ReadonlySet<MemberId> = new Set();
-  /** The closing voter that keeps its vote. See `irreplaceableVoter`. */
-  #kept: MemberId | undefined;
+  /** The closing voters that keep their votes. See `podsKeepingVotes` and `irreplaceableVoter`. */
+  #kept: readonly MemberId[] = [];
 
   /** @param removals - see `LearnerTracker` */
   constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
@@ -74,6 +76,7 @@ export class VoterManager {
       ...disks,
       self: view.self,
       closes: this.#closesOf(view, readers, living),
+      keptPods: this.#kept.filter((voter) => isFirstPod(view, voter)),
       spares: this.learners.promotable(view, readers),
       votersNeeded: view.votersNeeded,
       dead,
@@ -123,7 +126,7 @@ export class VoterManager {
   }
 
   #swapperView(view: GroupView, membership: MembershipView, learners: readonly MemberId[]): SwapperView {
-    const { self, progress, commit, claims } = view;
+    const { self, progress, commit, claims, ordinalOf } = view;
     const upToDate = progress.filter(
       ({ state, match }) => state === "replicate" && match + CAUGHT_UP_ENTRIES >= commit,
     );
@@ -131,7 +134,7 @@ export class VoterManager {
       (voter) => membership.heard.has(voter) && claims.has(voter),
     );
     const claimants = membership.spares.filter((one) => this.learners.waitedTicks(one) >= SWAP_AFTER_TICKS);
-    return { ...membership, claims, learners, claimants, healthy: new Set(healthy) };
+    return { ...membership, claims, ordinalOf, learners, claimants, healthy: new Set(healthy) };
   }
 
   /** A member without a disk leaves once it has recorded its work, which takes precedence. */
@@ -142,14 +145,18 @@ export class VoterManager {
       (voter) => living.includes(voter) && !all.includes(voter) && !this.#leaving.has(voter),
     );
     const mayKeep = all.length > 0 && staying.length * 2 > voters.length;
-    this.#kept = mayKeep ? irreplaceableVoter({ ...view, closing: all, learners: readers }, history) : undefined;
-    const closing = all.filter((voter) => voter !== this.#kept);
+    const irreplaceable = (closing: readonly MemberId[]): MemberId | undefined =>
+      irreplaceableVoter({ ...view, closing, learners: readers }, history);
+    const pods = all.filter((voter) => isFirstPod(view, voter) && !history.isVolatile(voter));
+    this.#kept =
+      pods.length > 0
+        ? podsKeepingVotes(view, pods, stayingOnDisk(view))
+        : all.filter((voter) => mayKeep && voter === irreplaceable(all));
+    const closing = all.filter((voter) => !this.#kept.includes(voter));
     if (closing.length === 0) return undefined;
     // A voter that would keep its vote by itself is due only with the others, because the whole fleet may be stopping.
-    const isFirstPod = (voter: MemberId): boolean =>
-      irreplaceableVoter({ ...view, closing: [voter], learners: readers }, history) === voter;
     const isDue = (voter: MemberId): boolean =>
-      (isFirstPod(voter) ? closing : [voter]).every((one) => history.isCloseDue(one));
+      (irreplaceable([voter]) === voter ? closing : [voter]).every((one) => history.isCloseDue(one));
     const heirs = others.filter(({ status }) => isHeir(status)).map(memberOf);
     return {
       closing: new Set(closing),
@@ -165,10 +172,18 @@ export class VoterManager {
   }
 }
 
+/** The members on disk that may vote and are neither closing nor leaving, the leader included. */
+function stayingOnDisk(view: GroupView): readonly MemberId[] {
+  const { self, history, isLeaving } = view;
+  const members = [...(isLeaving || history.isClosing(self) ? [] : [self]), ...candidatesOf(view).map(memberOf)];
+  return members.filter((member) => !history.isVolatile(member));
+}
+
 /** True if a change is due once all closes are, all learners have caught up, and all connected members have answered. */
 function mayMoveVotes(view: GroupView, membership: MembershipView): boolean {
-  const { closes, dead, voters } = membership;
-  if (closes === undefined) return false;
+  const { closes, dead, voters, keptPods = [] } = membership;
+  // A swap is half done, and three first pods are no majority of six voters.
+  if (closes === undefined) return keptPods.length > 0 && voters.length > LIMITS.votersMax;
   const learners = candidatesOf(view)
     .map(memberOf)
     .filter((member) => !voters.includes(member));

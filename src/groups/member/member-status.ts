@@ -37,6 +37,7 @@ export function statusOf(
     expect: options.expect ?? 0,
     neverForms: options.neverForms,
     isAsking: member.formation.isHoldingBack,
+    ordinal: options.ordinal ?? "none",
     precedence: precedence.statusOf(raftNode),
     ...(options.autoRecovers === true && { autoRecovers: true }),
     ...(raftNode?.writeHold.isReported === true && { holdsWrites: true }),

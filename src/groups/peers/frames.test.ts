@@ -127,8 +127,8 @@ const precedence = record({
   }),
 });
 const status: fc.Arbitrary<MemberStatus> = fc
-  .tuple(earlierStatus, closeFields, precedence)
-  .map(([a, b, precedence]) => ({ ...a, ...b, precedence }));
+  .tuple(earlierStatus, closeFields, precedence, fc.oneof(fc.constant("none" as const), fc.maxSafeNat()))
+  .map(([a, b, precedence, ordinal]) => ({ ...a, ...b, precedence, ordinal }));
 const PRECEDENCE = {
   ageMs: 9,
   isAgeExact: true,
@@ -432,7 +432,7 @@ describe("frames of a bond", () => {
       const { kind, payload } = encodeFrame(value);
       return decodeFrame(kind, Uint8Array.of(...payload, 7));
     };
-    const told: BondFrame = { type: "status", status: statusOf({ ...CLOSING, precedence: PRECEDENCE }) };
+    const told: BondFrame = { type: "status", status: statusOf({ ...CLOSING, precedence: PRECEDENCE, ordinal: 2 }) };
     deepEqual(grown(told), told);
     const time: BondFrame = {
       type: "group-time",
@@ -490,6 +490,18 @@ describe("frames of a bond", () => {
     const later = encodeFrame({ type: "status", status: statusOf({ ...CLOSING, precedence: PRECEDENCE }) });
     deepEqual([...later.payload], [...earlier.payload, 5, 9]);
     deepEqual(decodeFrame(earlier.kind, earlier.payload), { type: "status", status: statusOf(CLOSING) });
+  });
+
+  it("a status of 0.5.0 has no ordinal, and later ones append it even if there is none", () => {
+    const status = statusOf({ ...CLOSING, precedence: PRECEDENCE });
+    const earlier = [...encodeFrame({ type: "status", status: statusOf({}) }).payload, 5, 3, 5, 5, 9];
+    deepEqual(decodeFrame(FRAME.status, Uint8Array.from(earlier)), { type: "status", status });
+    const bytesOf = (ordinal: number | "none") => [
+      ...encodeFrame({ type: "status", status: { ...status, ordinal } }).payload,
+    ];
+    deepEqual(bytesOf("none"), [...earlier, 0]);
+    deepEqual(bytesOf(0), [...earlier, 1, 0]);
+    deepEqual(bytesOf(7), [...earlier, 1, 7]);
   });
 
   it("`transfer` keeps the bytes of 0.2.0 unless it has a step, and `reachesVoters` is flag 32 of a status", () => {
