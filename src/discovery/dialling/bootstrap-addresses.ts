@@ -11,7 +11,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
-import { type AnswerView, absenceOf, settleMsAfter, silentAddressesOf } from "./bootstrap-answers.ts";
+import { type AnswerView, absenceOf, RECHECK_MS, settleMsAfter, silentAddressesOf } from "./bootstrap-answers.ts";
 import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-error-texts.ts";
 import {
   type BootstrapItem,
@@ -60,6 +60,8 @@ const CHECK_STEP_MS = 60_000;
 /** Asks all bootstrap addresses on behalf of one group. */
 export interface BootstrapInquiry {
   /** The addresses that have not answered. */
+  unanswered(): readonly string[];
+  /** The same without dead hosts: those that an earlier inquiry has waited for, and that have stayed silent, even when this one dialled them. */
   silent(): readonly string[];
   end(): void;
 }
@@ -104,7 +106,7 @@ export class BootstrapAddresses {
   /** Checks for unknown peers since the start, or since this node was last alone. */
   #checks = 0;
   #checking: Timer | undefined;
-  readonly #inquiries = new Set<{ readonly onChange: () => void }>();
+  readonly #inquiries = new Set<{ readonly onChange: () => void; readonly startMs: number }>();
   /** Resolves when the searches of replaced items have ended. */
   #ended: Promise<unknown> = Promise.resolve();
 
@@ -136,24 +138,53 @@ export class BootstrapAddresses {
    */
   ask(onChange: () => void, group: () => Pick<AnswerView, "hasRelays" | "isMember">): BootstrapInquiry {
     const { nowMs, hasEntry, peersByAddress, scope } = this.#init;
-    const inquiry = { onChange };
-    const sinceMs = nowMs() - URGENT_RETRY_MS.maxMs;
+    const inquiry = { onChange, startMs: nowMs() };
+    const sinceMs = inquiry.startMs - URGENT_RETRY_MS.maxMs;
+    let isRechecked = !this.#redialAwaited(sinceMs);
+    const onRechecked = (): void => {
+      isRechecked = true;
+      onChange();
+    };
+    const recheck = isRechecked ? undefined : scope.after(RECHECK_MS, onRechecked);
     if (this.#inquiries.size === 0)
       for (const source of this.#sources())
         if (source.timer !== undefined && source.failures > 0 && !source.isRefused) this.#scheduleDial(source, 0);
     this.#inquiries.add(inquiry);
     for (const bootstrap of scope.isClosed ? [] : this.#all)
       if (bootstrap.lookedUpMs < sinceMs && bootstrap.rendezvous === undefined) this.#resolveItem(bootstrap);
-    const silent = (): readonly string[] => {
+    const list = (skipsDead: boolean): readonly string[] => {
       let owners: ReadonlyMap<Address, PeerId> | undefined;
       const ownerOf = (address: Address): PeerId | undefined => {
         owners ??= peersByAddress();
         return owners.get(address);
       };
-      const view = { ...group(), sinceMs, nowMs: nowMs(), hasEntry, ownerOf };
+      const view = { ...group(), sinceMs, nowMs: nowMs(), skipsDead, hasEntry, ownerOf };
       return this.#all.flatMap((bootstrap) => silentAddressesOf(bootstrap, view));
     };
-    return { silent, end: () => void this.#inquiries.delete(inquiry) };
+    const end = (): void => {
+      recheck?.cancel();
+      this.#inquiries.delete(inquiry);
+    };
+    return { unanswered: () => list(false), silent: () => list(isRechecked), end };
+  }
+
+  /**
+   * Dials the sources that an earlier inquiry has waited for, unless a dial has started since `sinceMs`. An older one that is still in flight does not
+   * count, because the host may have returned after its last packet.
+   *
+   * @returns whether there are such sources
+   */
+  #redialAwaited(sinceMs: number): boolean {
+    if (this.#init.scope.isClosed) return false;
+    for (const bootstrap of this.#all) {
+      for (const source of bootstrap.sources.values()) {
+        if (source.awaitedMs === undefined || (source.isDialling && source.dialledMs >= sinceMs)) continue;
+        source.timer?.cancel();
+        source.timer = undefined;
+        this.#dialSource(bootstrap, source);
+      }
+    }
+    return this.#sources().some(({ awaitedMs }) => awaitedMs !== undefined);
   }
 
   #notifyInquiries(): void {
@@ -393,12 +424,14 @@ export class BootstrapAddresses {
   }
 
   #dialSource(bootstrap: BootstrapItem, source: BootstrapSource, isCheck = false): void {
-    const { dial, adopt, scope, isLinked } = this.#init;
+    const { dial, adopt, scope, isLinked, nowMs } = this.#init;
     const { id } = source;
     if (id !== undefined && isLinked(id)) {
       this.#onAnswered(bootstrap, source, id);
       return;
     }
+    const dialledMs = nowMs();
+    source.dialledMs = dialledMs;
     source.isDialling = true;
     scope.spawn(() =>
       dial({ id, addresses: [source.address] }).then(
@@ -409,6 +442,8 @@ export class BootstrapAddresses {
           this.#notifyInquiries();
         },
         (cause: unknown) => {
+          // A later dial has replaced this one.
+          if (source.dialledMs !== dialledMs) return;
           source.isDialling = false;
           if (scope.isClosed || !this.#all.includes(bootstrap)) return;
           this.#onDialFailed(bootstrap, source, cause);
@@ -429,6 +464,7 @@ export class BootstrapAddresses {
     source.selfDials = 0;
     source.isSilent = false;
     source.absence = undefined;
+    source.awaitedMs = undefined;
     if (bootstrap.rendezvous === undefined) this.#clearProblem(bootstrap);
     else this.#reportSearchProblem(bootstrap);
   }
@@ -443,6 +479,7 @@ export class BootstrapAddresses {
   #onDialFailed(bootstrap: BootstrapItem, source: BootstrapSource, cause: unknown): void {
     if (cause instanceof DialError && cause.failure === "self") {
       source.isSelf = true;
+      source.awaitedMs = undefined;
       source.selfDials += 1;
       if (bootstrap.rendezvous !== undefined) this.#reportSearchProblem(bootstrap);
       else if (isOurselves(bootstrap)) this.#clearProblem(bootstrap);
@@ -454,6 +491,10 @@ export class BootstrapAddresses {
     source.failures += 1;
     source.isSilent = cause instanceof DialError;
     source.absence = absenceOf(cause, source.address, this.#init.nowMs());
+    const [oldest] = this.#inquiries;
+    const isUnreached = cause instanceof DialError && cause.failure === "unreachable";
+    if (!isUnreached || source.absence !== undefined) source.awaitedMs = undefined;
+    else if (oldest !== undefined) source.awaitedMs ??= Math.max(oldest.startMs, source.dialledMs);
     if (bootstrap.rendezvous === undefined) this.#reportUnreachableItem(bootstrap, source.failures, cause);
     else this.#reportSearchProblem(bootstrap);
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
@@ -564,8 +605,8 @@ export class BootstrapAddresses {
   }
 
   /**
-   * Dials one source whose address is in no peer's entry. Behind a load balancer or a published port another peer may
-   * answer each time. Sources with a peer id are skipped, because only that peer can answer there.
+   * Dials one source whose address is in no peer's entry, or has passed to a different peer. Behind a load balancer or a published port another peer
+   * may answer each time. Sources with a peer id are skipped, because only that peer can answer there.
    */
   #probeUnknownSource(): void {
     const { env, hasNeighbours, peersByAddress: reported } = this.#init;
@@ -579,7 +620,8 @@ export class BootstrapAddresses {
         const isIdle = source.timer === undefined && !source.isDialling;
         const owner = owners.get(source.address);
         // A loopback address in the entry of another peer means that peer's host.
-        const isOwned = owner !== undefined && (!isLoopbackAddress(source.address) || owner === source.peer);
+        const expected = source.peer ?? (isLoopbackAddress(source.address) ? undefined : owner);
+        const isOwned = owner !== undefined && owner === expected;
         if (isIdle && !isOwned) candidates.push([bootstrap, source]);
       }
     }

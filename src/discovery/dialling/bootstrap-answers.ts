@@ -13,6 +13,8 @@ const UNUSABLE = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
 const SETTLE_MS = LIMITS.handshakeTimeoutMs + 2_000;
 /** Nodes that start together miss each other for less than this. */
 const OUTAGE_MS_MIN = 1_000;
+/** A dead host has this long to answer each later group, because it may have returned since the last dial. It covers one lost SYN. */
+export const RECHECK_MS = 2_000;
 
 /** How long a peer that was down may not know the other nodes yet. */
 export function settleMsAfter(outageMs: number): number {
@@ -23,6 +25,8 @@ export interface AnswerView {
   /** Lookups and failed dials count only if they ended at this time or later. */
   readonly sinceMs: number;
   readonly nowMs: number;
+  /** Dead hosts are left out, because they have had their time to answer this inquiry. */
+  readonly skipsDead: boolean;
   readonly hasRelays: boolean;
   /** Whether the peer's entry lists the group. */
   readonly isMember: (id: PeerId) => boolean;
@@ -44,7 +48,13 @@ export function silentAddressesOf(bootstrap: BootstrapItem, view: AnswerView): r
   const { rendezvous, failures, lookedUpMs, text } = bootstrap;
   if (rendezvous === undefined && (failures > 0 || lookedUpMs < view.sinceMs)) return [text];
   const sources = [...bootstrap.sources.values()];
-  return sources.filter((source) => !hasAnswered(source, view)).map(({ address }) => address);
+  const isSkipped = (source: BootstrapSource): boolean => view.skipsDead && isDead(source, view.nowMs);
+  return sources.filter((source) => !hasAnswered(source, view) && !isSkipped(source)).map(({ address }) => address);
+}
+
+/** True if the source has been silent for as long as a group waits, so that another such wait would show nothing new. */
+function isDead({ awaitedMs }: BootstrapSource, nowMs: number): boolean {
+  return awaitedMs !== undefined && nowMs - awaitedMs >= LIMITS.formingSilenceMs;
 }
 
 /** A peer's entry answers for all its addresses, because it shows whether the peer is in the group. */

@@ -33,6 +33,10 @@ export interface BootstrapSource extends FoundAddress {
   absence: Absence | undefined;
   /** When the first of the failed dials in a row ended. */
   failedMs: number;
+  /** When the last dial started. */
+  dialledMs: number;
+  /** When a group started to wait for this source. Undefined unless every dial since then has met silence. */
+  awaitedMs: number | undefined;
   /** The peer is back after an outage. Until this time, the nodes that knew it may not have reconnected. */
   settlesMs: number;
   isDialling: boolean;
@@ -94,6 +98,8 @@ export function newSource({ address, id }: FoundAddress): BootstrapSource {
     isSilent: false,
     absence: undefined,
     failedMs: 0,
+    dialledMs: Number.NEGATIVE_INFINITY,
+    awaitedMs: undefined,
     settlesMs: Number.NEGATIVE_INFINITY,
     isDialling: false,
     timer: undefined,

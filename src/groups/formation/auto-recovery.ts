@@ -81,7 +81,7 @@ export class AutoRecovery {
     if (objection !== undefined) return objection;
     const { context, directory } = this.#options;
     this.#inquiry ??= new Inquiry(context, directory, () => context.onChange());
-    const silent = [...new Set([...this.#inquiry.silent, ...dropped.names])];
+    const silent = [...new Set([...this.#inquiry.unanswered, ...dropped.names])];
     if (silent.length > 0) return noAnswerFrom(silent);
     const failure = this.#failure;
     return failure && this.#nowMs - failure.atMs < ATTEMPT_MS
@@ -101,8 +101,6 @@ export class AutoRecovery {
       voter === self || bonds.get(peerOf(voter))?.member === voter || lost.has(voter);
     const silent = voters.filter((voter) => !isKnown(voter));
     if (silent.length > 0) return noAnswerFrom(silent.map((voter) => this.#describe(peerOf(voter))));
-    const rival = bonds.all.find((one) => one.status.isServing && one.status.incarnation !== incarnation);
-    if (rival !== undefined) return `${this.#describe(rival.peer)} serves a different incarnation`;
     const own = { peer: selfId, status: status() };
     const members = bonds.all.filter((one) => one.status.incarnation === incarnation && roles.mayVote(one));
     const first = members.find((one) => isCandidate(one.status) && recoversBefore(one, own));

@@ -23,7 +23,16 @@ export class Inquiry {
   }
 
   /** The addresses and members that have not answered, as messages name them. */
+  get unanswered(): readonly string[] {
+    return [...this.#addresses.unanswered(), ...this.#silentMembers];
+  }
+
+  /** The same without dead hosts, for which this node has already waited. */
   get silent(): readonly string[] {
+    return [...this.#addresses.silent(), ...this.#silentMembers];
+  }
+
+  get #silentMembers(): Iterable<string> {
     const { bonds, groupId } = this.#context;
     const directory = this.#directory;
     for (const peer of this.#members.keys())
@@ -31,7 +40,7 @@ export class Inquiry {
         this.#members.delete(peer);
     for (const entry of directory.inGroup(groupId))
       if (bonds.isSilent(entry.id)) this.#members.set(entry.id, describePeer(entry.id, entry));
-    return [...this.#addresses.silent(), ...this.#members.values()];
+    return this.#members.values();
   }
 
   end(): void {

@@ -185,7 +185,7 @@ export class Crowd {
       withdrawGroup: (group) => change((groups) => groups.filter((other) => other !== group)),
       isBootstrapped: true,
       bootstrapPeers: [],
-      askBootstrap: () => ({ silent: () => [], end: () => {} }),
+      askBootstrap: () => ({ unanswered: () => [], silent: () => [], end: () => {} }),
       hasDeparted: () => false,
     };
     // Groups use no other part of a directory.
