@@ -53,7 +53,8 @@ export type FormationStep =
  *
  * 1. A member never forms a group while it sees an open incarnation or a leader. It follows an open incarnation. Among
  *    rivals, it picks that of the bootstrap peers, or else the lowest ID, but never one whose members are about to move
- *    to another or are outranked by it. If there is only a leader, it waits for that leader to name this member or open its incarnation.
+ *    to another. It avoids an outranked one, unless its bootstrap addresses lead there and not to the older one. If there is only a leader, it waits
+ *    for that leader to name this member or open its incarnation.
  * 2. With `expect: n`, the n free members with the lowest peer IDs form the group. The lowest does so immediately. Each other member waits one delay per lower ID
  *    that it sees or may see soon, so that rivals are rare. They are harmless, because only one incarnation can open.
  * 3. With `expect: 1`, a member forms the group alone after one delay, once no peer is left to ask. A second group could acknowledge writes
@@ -154,7 +155,7 @@ export function openOnes(
   const begun = others.filter(({ status }) => status.isOpen && status.origins.length > 0);
   const open = others
     .filter(({ status }) => status.isOpen && !begun.some((later) => isSucceeded(status, later.status)))
-    .filter(({ status }) => !isOutranked(status.incarnation, others))
+    .filter(({ status }) => !isOutranked(status.incarnation, others, guides))
     .flatMap(({ peer, status: { incarnation, distance } }) =>
       incarnation === undefined ? [] : [{ peer, incarnation, distance }],
     );
@@ -166,11 +167,20 @@ export function openOnes(
   return guided.length > 0 ? named : named.slice(0, 1);
 }
 
-/** True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn. */
-function isOutranked(incarnation: IncarnationId | undefined, others: readonly Seen[]): boolean {
+/**
+ * True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn. If the guides lead to this
+ * incarnation, they must lead to the older one too, because the member that defers may have the address of a different cluster.
+ */
+function isOutranked(
+  incarnation: IncarnationId | undefined,
+  others: readonly Seen[],
+  guides: readonly PeerId[],
+): boolean {
+  const guided = others.filter(({ peer }) => guides.includes(peer));
+  const relevant = guided.some(({ status }) => status.incarnation === incarnation) ? guided : others;
   const seniorsOf = (one: IncarnationId | undefined): IncarnationId[] =>
     others.flatMap(({ status }) => (status.incarnation === one && status.precedence?.senior) || []);
-  const isHere = (senior: IncarnationId): boolean => others.some(({ status }) => status.incarnation === senior);
+  const isHere = (senior: IncarnationId): boolean => relevant.some(({ status }) => status.incarnation === senior);
   return seniorsOf(incarnation).some((senior) => isHere(senior) && seniorsOf(senior).length === 0);
 }
 
@@ -225,6 +235,16 @@ export function isBeingRestored(incarnation: IncarnationId, others: readonly See
   const hasServed = ({ status }: Seen): boolean =>
     status.incarnation === incarnation && (status.isServing || status.position > startOf(incarnation).position);
   return startsWithState(incarnation) && !others.some(hasServed);
+}
+
+/** The members that show a different incarnation to be serving: its leader, or its followers if that leader is out of reach. */
+export function servingElsewhere(incarnation: IncarnationId, others: readonly Seen[]): readonly Seen[] {
+  const isOutOfReach = (leader: PeerId | undefined): boolean =>
+    leader !== undefined && !others.some(({ peer }) => peer === leader);
+  return others.filter(
+    ({ status }) =>
+      status.incarnation !== incarnation && (status.isServing || (status.isOpen && isOutOfReach(status.leader))),
+  );
 }
 
 /** The serving incarnation to which all members of a restored one that has never served give way. Never one that started empty: the backup may be gone. */

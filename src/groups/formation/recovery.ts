@@ -12,7 +12,7 @@ import type { RaftNode } from "../raft-node/raft-node.ts";
 import { replayStore } from "../raft-node/replay-store.ts";
 import type { FormerIncarnation } from "../replica/snapshot-format.ts";
 import { Pause } from "../replica/time-slicing.ts";
-import type { Seen } from "./formation-rules.ts";
+import { type Seen, servingElsewhere } from "./formation-rules.ts";
 import { drawIncarnation, writeNewIncarnation } from "./new-incarnation.ts";
 import { isNewer } from "./successor-rule.ts";
 
@@ -22,6 +22,8 @@ const CHECK_EVERY_MS = 50;
 const RECOVER = "recover this group";
 const FILE_UNUSABLE =
   "this member's database file is damaged or cannot be read; run the recovery on another member, or restore a backup";
+const SERVED_ELSEWHERE =
+  "a connected member serves a different incarnation of this group, so a recovery would cause a split brain; follow the advice in this member's `no-quorum` problem";
 
 function refused(
   reason: RecoverRefusal,
@@ -69,6 +71,8 @@ function assertRecoverable({ raftNode, others, isEligible, isForced }: RecoverVi
   const leaders = members.filter(({ peer, status }) => status.leader === peer).map(({ peer }) => peer);
   if (raftNode.leader !== undefined || leaders.length > 0) throw refused("leader", leaders);
   if (raftNode.seesQuorum) throw refused("majority");
+  const serving = servingElsewhere(raftNode.incarnation, others).map(({ peer }) => peer);
+  if (serving.length > 0) throw refused("leader", serving, SERVED_ELSEWHERE);
   const newer = members.filter(({ status }) => isNewer(status.last, last)).map(({ peer }) => peer);
   if (newer.length > 0) throw refused("newer-log", newer);
   return raftNode;

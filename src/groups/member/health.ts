@@ -5,9 +5,10 @@ import type { MemberId } from "../../raft/index.ts";
 import type { CustomStoreCalls, IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
-import { restoresBefore, type Seen } from "../formation/formation-rules.ts";
+import { restoresBefore, type Seen, servingElsewhere, startsWithState } from "../formation/formation-rules.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
+import { isYielding } from "../formation/successors.ts";
 import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
@@ -29,6 +30,7 @@ import {
   type MissingVoter,
   type OfflineReason,
   type OfflineView,
+  type ServingRival,
   voterLost,
   whyOffline,
 } from "./offline-reason.ts";
@@ -152,6 +154,7 @@ export class Health {
       expect,
       voters,
       isInMemory: this.#unreachableVoters.every((voter) => lost.has(voter) || lost.isVolatile(voter)),
+      rival: this.#servingRival,
       members,
       known,
       isUnfit,
@@ -317,6 +320,17 @@ export class Health {
     const members = statuses.filter(({ isEligible }) => isEligible);
     if (members.length === 0 || members.some(({ isVolatile, last }) => !isVolatile || last.index > 0)) return false;
     return statuses.some(({ last, distance }) => last.index > 0 && distance >= DISTANCE_MAX);
+  }
+
+  /** Undefined for a member that is about to join a recovered group, because it needs no operator. */
+  get #servingRival(): ServingRival | undefined {
+    const { member, bonds } = this.#options;
+    const { raftNode } = member;
+    if (raftNode?.isOpen !== true || isYielding(raftNode, bonds.all)) return undefined;
+    const [rival] = servingElsewhere(raftNode.incarnation, bonds.all);
+    if (rival === undefined) return undefined;
+    const hasState = startsWithState(rival.status.incarnation) || rival.status.origins.length > 0;
+    return { who: this.#peerDisplayName(rival.peer), hasState, own: raftNode.incarnation };
   }
 
   /** This member can reach more than half of the voters. */

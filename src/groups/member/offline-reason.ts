@@ -8,6 +8,16 @@ export interface MissingVoter {
   readonly heardMs: number | undefined;
 }
 
+/** A different incarnation of the group that serves, while this member's has no quorum. */
+export interface ServingRival {
+  /** One of its members, as messages name it. */
+  readonly who: string;
+  /** It was restored or recovered. Otherwise it started empty. */
+  readonly hasState: boolean;
+  /** This member's incarnation. */
+  readonly own: string;
+}
+
 export interface OfflineView {
   readonly group: string;
   /** The number of members needed to form the group. Undefined for an observer. */
@@ -16,6 +26,7 @@ export interface OfflineView {
   readonly voters: { readonly count: number; readonly missing: readonly MissingVoter[] } | undefined;
   /** The missing voters kept their data in memory, so a restart does not bring them back. Default: false. */
   readonly isInMemory?: boolean;
+  readonly rival?: ServingRival | undefined;
   /** The number of connected members that can vote. */
   readonly members: number;
   /** This member may not vote, so it does not count toward `expect`. Default: false. */
@@ -61,10 +72,7 @@ export function whyOffline(view: OfflineView): OfflineReason {
       return { code: "waiting", text: `the leader of group ${name} ${UNANSWERED}` };
     if (seen >= needed) return { code: "waiting", text: `group ${name} is electing a leader` };
     const lost = `group ${name} has no quorum: ${seen} of ${count} voters reachable, ${needed} needed`;
-    const fix =
-      view.isInMemory === true
-        ? FIX_IN_MEMORY
-        : "restart them, scaling up if need be, or call `recover` if they are permanently lost";
+    const fix = adviceWithoutQuorum(view);
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
   if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
@@ -85,6 +93,18 @@ export function whyOffline(view: OfflineView): OfflineReason {
     code: "waiting",
     text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`${view.hasNeverForming === true ? NEVER_FORMING : ""}`,
   };
+}
+
+function adviceWithoutQuorum({ rival, isInMemory }: OfflineView): string {
+  if (rival === undefined)
+    return isInMemory === true
+      ? FIX_IN_MEMORY
+      : "restart them, scaling up if need be, or call `recover` if they are permanently lost";
+  const serves = `${rival.who} serves a different incarnation of the group`;
+  const rejoin = `rejoin this member with \`discard\` set to ${rival.own}`;
+  if (rival.hasState) return `${serves}, which was restored or recovered: ${rejoin}`;
+  const backUp = "back this member up first (`mosaik backup`), because it may have the only copy of its data";
+  return `${serves}, which started empty: ${backUp}. Then restore that backup, or ${rejoin}`;
 }
 
 /** Unresponsive voters may only be partitioned away, so only an operator can decide that their group is gone. */

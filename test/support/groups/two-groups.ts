@@ -1,5 +1,5 @@
 import { ok } from "node:assert/strict";
-import type { RoleOptions } from "../../../src/groups/index.ts";
+import type { OpenOptions, RoleOptions } from "../../../src/groups/index.ts";
 import { NetworkHealth } from "../../../src/http/health.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { Counter, type Counters, type NodeOptions, type Nodes } from "./nodes.ts";
@@ -26,7 +26,7 @@ export class TwoGroups {
     names: readonly string[],
     options: {
       apartFrom?: readonly string[];
-      join?: RoleOptions & { discard?: Counters["id"] };
+      join?: RoleOptions & OpenOptions;
       node?: NodeOptions;
     } = {},
   ): Promise<void> {
@@ -39,6 +39,13 @@ export class TwoGroups {
       this.#groups.set(name, network.groups.join("counter", { ...(options.join ?? { expect: 3 }), machine: Counter }));
       this.#probes.set(name, new NetworkHealth(network));
     }
+  }
+
+  /** Starts a stopped node with its disk under a new name, and so at a new address. */
+  async move(from: string, to: string): Promise<void> {
+    this.#disks.set(to, this.#disks.get(from) as SimDisk);
+    this.#disks.delete(from);
+    await this.start([to]);
   }
 
   kill(names: readonly string[]): void {
