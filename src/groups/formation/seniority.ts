@@ -14,13 +14,15 @@ const MARGIN = { ms: 2_000, share: 0.02 } as const;
 
 /** Silence does not show that a member with a disk is gone. It may be in a crash loop, whose back-off in Kubernetes is this long at most. */
 const RETURN_MS = 5 * 60_000;
+/** An address that answers as a different peer may lead to a new member of the senior, which has joined it by then. */
+const REPLACED_MS = 5_000;
 
 type Context = Pick<MemberContext, "env" | "bonds" | "groupId" | "defersToThisNode">;
 type Directory = Pick<PeerDirectory, "get" | "bootstrapPeers" | "hasDeparted">;
 
 /**
  * Finds the *senior* of a group that started empty within the last hour: an older incarnation with commands that serves at the bootstrap addresses.
- * It stays the senior for as long as any of its members is reachable, even without a leader or after the hour.
+ * It stays the senior, even without a leader or after the hour, while any of its members is reachable and a bootstrap address may still lead to it.
  */
 export class Seniority {
   readonly ages: GroupAges;
@@ -30,6 +32,8 @@ export class Seniority {
   #senior: IncarnationId | undefined;
   /** The peers that were members of the senior when they last reported, and until when each may return after discovery has dropped it. */
   readonly #seniorPeers = new Map<PeerId, number>();
+  /** The members of the senior that answered at a bootstrap address, and until when that address counts. */
+  readonly #guides = new Map<PeerId, number>();
   #outrankedBy: IncarnationId | undefined;
 
   constructor(context: Context, directory: Directory) {
@@ -38,12 +42,12 @@ export class Seniority {
     this.ages = new GroupAges(context.env.clock);
   }
 
-  /** The senior, if this member can reach it. Only this is announced, because members would otherwise keep confirming each other's reports. */
+  /** The senior, if this member's own addresses lead to it. Only this is announced, because members would otherwise keep confirming each other's reports. */
   get senior(): IncarnationId | undefined {
     return this.#senior;
   }
 
-  /** The senior, if this member or a connected member of its incarnation can reach it. */
+  /** The senior of this member, or of a connected member of its incarnation. */
   get outrankedBy(): IncarnationId | undefined {
     return this.#outrankedBy;
   }
@@ -66,7 +70,9 @@ export class Seniority {
     const announcer = bonds.find(({ status }) => status.incarnation === incarnation && status.precedence?.senior);
     const announced = announcer?.status.precedence?.senior;
     const candidate = this.#senior ?? announced ?? this.#findSenior(raftNode);
-    this.#senior = candidate !== undefined && this.#isReachable(candidate) ? candidate : undefined;
+    if (candidate !== undefined && this.#isAtBootstrap(candidate) && this.#isReachable(candidate))
+      this.#senior = candidate;
+    else this.#forgetSenior();
     const senior = this.#senior ?? announced;
     // One of the two has its own age wrong, or this node has the older incarnation of a different group. No node would be ready.
     const isDisputed = ({ peer, status }: Seen): boolean =>
@@ -76,12 +82,17 @@ export class Seniority {
 
   #begin(raftNode: RaftNode | undefined): void {
     this.#raftNode = raftNode;
-    this.#senior = undefined;
     this.#outrankedBy = undefined;
-    this.#seniorPeers.clear();
+    this.#forgetSenior();
     // A group does not serve before all initial members have the *open* entry.
     if (raftNode !== undefined)
       this.ages.record(raftNode.incarnation, 0, raftNode.role === "voter" && !raftNode.isOpen);
+  }
+
+  #forgetSenior(): void {
+    this.#senior = undefined;
+    this.#seniorPeers.clear();
+    this.#guides.clear();
   }
 
   #findSenior(raftNode: RaftNode): IncarnationId | undefined {
@@ -102,6 +113,23 @@ export class Seniority {
     if (!raftNode.isOnline && !this.ages.isExact(raftNode.incarnation)) return false;
     const ownMs = this.ages.maxMs(raftNode);
     return ownMs < YOUNG_MS && this.ages.reportedMs(other) > ownMs * (1 + MARGIN.share) + MARGIN.ms;
+  }
+
+  /** An address counts until it leaves the list or answers as a different peer. If it refuses or is silent, its member may be restarting. */
+  #isAtBootstrap(senior: IncarnationId): boolean {
+    const { bonds, env } = this.#context;
+    const nowMs = env.clock.monotonicUs() / 1_000;
+    const peers = this.#directory.bootstrapPeers;
+    for (const peer of peers) {
+      const status = bonds.get(peer)?.status;
+      if (status !== undefined && belongsTo(status, senior)) this.#guides.set(peer, nowMs + RETURN_MS);
+      else if (status?.incarnation !== undefined) this.#guides.delete(peer);
+    }
+    for (const [peer, untilMs] of this.#guides) {
+      if (nowMs >= untilMs) this.#guides.delete(peer);
+      else if (!peers.includes(peer)) this.#guides.set(peer, Math.min(untilMs, nowMs + REPLACED_MS));
+    }
+    return this.#guides.size > 0;
   }
 
   /** A closed connection does not show that a member is gone, so it counts until it leaves, is silent for long, or reports a different incarnation. */

@@ -7,6 +7,7 @@ import { TwoGroups } from "../../support/groups/two-groups.ts";
 const OLD = ["ada", "bob", "cyd"];
 const NEW = ["dan", "eve", "fay"];
 const ALL = [...OLD, ...NEW];
+const addressOf = (name: string): string => `10.0.0.${ALL.indexOf(name) + 1}:7000`;
 
 /** The old members have a command. The new ones have them as bootstrap addresses, cannot reach them, and form an empty group. */
 async function formTwice(nodes: Nodes): Promise<TwoGroups> {
@@ -32,6 +33,23 @@ async function expectOneGroup(fleet: TwoGroups): Promise<void> {
   await fleet.untilReady(ALL);
   for (const name of ALL) equal(await counted(fleet.group(name), "strong"), 5);
   deepEqual([...fleet.reporting("rival", ALL), ...fleet.reporting("outranked", ALL)], []);
+}
+
+/** Two clusters that know nothing of each other, until `dan` gets the address of `ada` by mistake. */
+async function meetByMistake(nodes: Nodes): Promise<TwoGroups> {
+  const fleet = new TwoGroups(nodes);
+  for (const [side, add] of [
+    [OLD, 5],
+    [NEW, 100],
+  ] as const) {
+    await fleet.start(side, { node: { bootstrap: side.map(addressOf) } });
+    await fleet.group(side[0] as string).execute({ add });
+    await nodes.sleep(10_000);
+  }
+  await nodes.network("dan").update({ bootstrap: [...NEW, "ada"].map(addressOf) });
+  await meetAsRivals(nodes, fleet);
+  deepEqual(fleet.ready(ALL), OLD);
+  return fleet;
 }
 
 const leaderAmong = (fleet: TwoGroups, names: readonly string[]): string =>
@@ -205,7 +223,7 @@ scenario("a young group stays unready while the older members on disk are in a c
 scenario("both sides stay ready if each has the older incarnation of a different group", async (nodes) => {
   const fleet = await formTwice(nodes);
   await fleet.group("dan").execute({ add: 100 });
-  const bootstrap = ALL.map((_, at) => `10.0.0.${at + 1}:7000`);
+  const bootstrap = ALL.map(addressOf);
   for (const side of [NEW, OLD]) {
     for (const name of side) await nodes.network(name).update({ bootstrap });
     const tenants = side.map((name) => nodes.network(name).groups.join("tenant", { expect: 3, machine: Counter }));
@@ -216,3 +234,66 @@ scenario("both sides stay ready if each has the older incarnation of a different
   deepEqual(fleet.ready(ALL), ALL);
   await fleet.endAsRivals();
 });
+
+scenario("a new member joins the outranked group if its own addresses lead only there", async (nodes) => {
+  const fleet = await meetByMistake(nodes);
+  await fleet.start(["gus"], { node: { bootstrap: NEW.map(addressOf) } });
+  equal(await counted(fleet.group("gus"), "strong"), 100);
+  await fleet.endAsRivals();
+});
+
+scenario("a young group is ready again once the address of the older one has left the list", async (nodes) => {
+  const fleet = await meetByMistake(nodes);
+  await nodes.sleep(60_000);
+  deepEqual(fleet.ready(NEW), []);
+  await nodes.network("dan").update({ bootstrap: NEW.map(addressOf) });
+  await fleet.untilReady(ALL, 10_000);
+  deepEqual(fleet.reporting("outranked", ALL), []);
+  deepEqual(fleet.reporting("rival", ALL), ALL);
+  await fleet.endAsRivals();
+});
+
+scenario("a young group is ready again once that address answers as a different peer", async (nodes) => {
+  const fleet = await meetByMistake(nodes);
+  await nodes.network("ada").close();
+  await nodes.start("ada", { bootstrap: NEW.map(addressOf) });
+  await fleet.untilReady(NEW, 45_000);
+  await fleet.endAsRivals();
+});
+
+scenario(
+  "a young group is ready again if the older member has moved, and a different peer has its address",
+  async (nodes) => {
+    const fleet = await meetByMistake(nodes);
+    await nodes.network("ada").close();
+    await fleet.move("ada", "gus");
+    await nodes.sleep(40_000);
+    deepEqual(fleet.ready(NEW), []);
+    await nodes.start("ada", { bootstrap: NEW.map(addressOf) });
+    await fleet.untilReady(NEW, 120_000);
+    await fleet.endAsRivals();
+  },
+);
+
+scenario("a young group stays unready while a new member of the older one takes over that address", async (nodes) => {
+  const fleet = await meetByMistake(nodes);
+  await nodes.network("ada").close();
+  const network = await nodes.start("ada", { bootstrap: OLD.map(addressOf) });
+  for (let step = 0; step < 200; step++) {
+    if (step === 20) network.groups.join("counter", { expect: 3, machine: Counter });
+    await nodes.sleep(100);
+    deepEqual(fleet.ready(NEW), []);
+  }
+  await fleet.endAsRivals();
+});
+
+for (const how of ["refuses", "is silent"])
+  scenario(`a young group stays unready for five minutes if that address ${how}`, async (nodes) => {
+    const fleet = await meetByMistake(nodes);
+    if (how === "refuses") await nodes.network("ada").close();
+    else nodes.kill("ada", { silent: true });
+    await nodes.sleep(290_000);
+    deepEqual(fleet.ready(NEW), []);
+    await fleet.untilReady(NEW, 90_000);
+    await fleet.endAsRivals();
+  });
