@@ -1,4 +1,5 @@
-# A new volume for the first pod of orders.yaml, and a temporary pod for copying a backup to it. See docs/operating/backup.md for the commands.
+# A temporary pod that mounts a volume of orders.yaml, to discard or restore a group there. The claim is needed only if the volumes are lost.
+# See docs/operating/backup.md for the commands.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -40,6 +41,9 @@ spec:
       env:
         - name: MOSAIK_DATA_DIR
           value: /data
+        # The name that the application passes to `Network.fromEnv`.
+        - name: MOSAIK_NETWORK
+          value: shop
       volumeMounts:
         - name: data
           mountPath: /data

@@ -78,6 +78,6 @@ export async function checkRoomFor(
   if (found?.hasBegun !== true && !(await hasBegun(files, dataDir, id))) return;
   const text = `group \`${group}\` already exists in ${dataDir}, and a restore never overwrites a group`;
   const fix =
-    "check the file by restoring it into an empty directory, then stop all the group's nodes, and move their data directories away";
+    "check the file by restoring it into an empty directory, then stop all the group's nodes, and run `mosaik discard` for this group on each of them";
   throw new OperatorError("group-exists", `${text}: ${fix}`);
 }

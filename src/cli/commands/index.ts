@@ -4,6 +4,7 @@ import { beacon } from "./beacon.ts";
 import { callService } from "./call.ts";
 import { completionFor } from "./completion.ts";
 import { dht } from "./dht.ts";
+import { discard } from "./discard.ts";
 import { doctor } from "./doctor.ts";
 import { get } from "./get.ts";
 import { jobs } from "./jobs.ts";
@@ -40,6 +41,7 @@ export const COMMANDS: readonly CliCommand[] = [
   jobs,
   backup,
   restore,
+  discard,
   lead,
   remove,
   recover,

@@ -13,13 +13,14 @@ import { shellWord } from "../shell-quoting.ts";
 export const restore = defineCommand({
   name: "restore",
   parameters: "GROUP FILE",
-  summary: "restores a lost group from a backup when the service next starts",
+  summary: "restores a group from a backup when the service next starts",
   details: `
 Run it on one node's host, as the service's user. It verifies FILE and copies it
 into the data directory. Then start exactly as many nodes as \`expect\` specifies,
 including this one. The group becomes available once they all have the state.
 It changes nothing if the group exists there, or if FILE is a backup of a group
-with a different name. FILE may be a pipe, or \`-\` for standard input.
+with a different name. To roll a group back, first run \`mosaik discard\` on all its nodes.
+FILE may be a pipe, or \`-\` for standard input.
 For a database, FILE is any SQLite file. The command tries the whole import, which
 needs disk space for two more copies. It rejects a file that was copied from a
 running or crashed member, because that lacks the latest writes.

@@ -209,6 +209,7 @@ describe("the manifests fit together", () => {
     equal(at(pod, "spec.containers.0.image"), at(set, `${CONTAINER}.image`));
     deepEqual(at(pod, "spec.containers.0.volumeMounts"), at(set, `${CONTAINER}.volumeMounts`));
     equal(at(pod, "spec.containers.0.env.0.value"), variablesOf(set)["MOSAIK_DATA_DIR"]);
+    ok(read("examples/http-service.ts").includes(`Network.fromEnv("${at(pod, "spec.containers.0.env.1.value")}")`));
   });
 
   it("docs/operating/deploy.md names the workloads that are there", () => {

@@ -1,0 +1,42 @@
+import { resolve } from "node:path";
+import { defineCommand, EXIT } from "../cli-command.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
+
+export const discard = defineCommand({
+  name: "discard",
+  parameters: "GROUP",
+  summary: "moves one group out of a stopped node's data directory",
+  details: `
+Use it on every node before you restore a backup of a group that still exists, or to
+start a group empty. The other groups and the node's identity stay. By default it changes
+nothing, and lists the group's directories. With \`--yes GROUP\` it moves them to
+\`aside/\`, and deletes nothing. Run it as the service's user, while the node is stopped.
+If other nodes still have the group, this one joins it again as a new member.
+
+Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--yes\`.`,
+  example: "mosaik discard orders --data-dir data",
+  usesNetwork: false,
+  options: {
+    yes: { type: "string", value: "GROUP", help: "confirm the move" },
+    "data-dir": OPERATOR_OPTIONS["data-dir"],
+    network: NETWORK_OPTIONS.network,
+  },
+  async run({ arguments: [group = ""], values, output, settings }) {
+    if (values.yes !== undefined && values.yes !== group)
+      throw wrongUsage("`--yes` does not match GROUP: nothing was changed");
+    const { discardGroup, findGroupFolders } = await import("../../operate/index.ts");
+    const dataDir = resolve(settings.dataDir);
+    if (values.yes === undefined) {
+      const { folders } = findGroupFolders(dataDir, settings.network, group);
+      output.print({ group, folders }, folders.join("\n") || `${group} has already been discarded`);
+      if (!output.isJson) output.note("mosaik: nothing was changed, because `--yes GROUP` is missing");
+      // A script that omits the option must not mistake the list for success.
+      return process.stdin.isTTY ? EXIT.done : EXIT.usage;
+    }
+    const { folders, aside } = await discardGroup(dataDir, settings.network, group);
+    if (folders.length === 0) output.print({ group, folders }, `${group} has already been discarded`);
+    else output.print({ group, folders, aside }, `${group} was moved to ${aside}`);
+    return EXIT.done;
+  },
+});
