@@ -6,8 +6,11 @@ import { idOfName, UniqueId } from "../identity/index.ts";
 import { lockDirectory, realFileSystem } from "../storage/file/index.ts";
 import { OperatorError } from "./messages.ts";
 
-/** In the order in which they are moved. A node would take a successor without a store for the store, and ignores a database without one. */
-const FOLDERS = ["successors", "groups", "databases"];
+/**
+ * The folders with an entry for each group. The order makes a crash harmless: a node would use a successor that has no store, but sets such a
+ * database aside, and forms no empty group while `lost` has its mark.
+ */
+const FOLDERS = ["successors", "groups", "databases", "lost"];
 
 export interface GroupFolders {
   /** Empty if the group has already been discarded. */

@@ -1,9 +1,10 @@
 // "Restore" of docs/operating/backup.md, on three nodes that each have a state machine, collections and a database.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineMachine, defineMap, Network } from "../../../src/index.ts";
 import { openDatabase } from "../../../src/sqlite/index.ts";
 import { mosaik } from "../cli/mosaik.ts";
@@ -116,5 +117,22 @@ describe("restoring one group", () => {
     await start();
     const orders = [...expected.orders, "last"];
     deepEqual(await nodes[2]?.read(), { orders, carts: [], stock: ["backed up", "last"] });
+  });
+
+  it("a node that has lost its store starts empty once the group is discarded", async (t) => {
+    const dataDir = join(folder, "dan");
+    const run = async (until: (network: Network) => Promise<unknown>): Promise<void> => {
+      const network = await Network.create("shop", { listen: "127.0.0.1:0", dataDir, logger: false });
+      network.groups.join("orders", { expect: 1, machine: Texts });
+      await until(network).finally(() => network.close());
+    };
+    await run((network) => network.when.ready());
+    writeFileSync(join((await on(dataDir, "discard", "orders")).stdout.trimEnd(), "damaged"), "a bad byte");
+    await run(async (network) => {
+      const series = 'mosaik_problems{code="store-lost",group="orders",level="problem",network="shop"} 1';
+      while (!network.metrics().includes(series)) await sleep(50, undefined, { signal: t.signal });
+    });
+    equal((await discard(dataDir, "orders")).exitCode, 0);
+    await run((network) => network.when.ready({ signal: AbortSignal.timeout(20_000) }));
   });
 });
