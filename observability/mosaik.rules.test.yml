@@ -526,3 +526,41 @@ tests:
             exp_annotations:
               summary: "The collections of orders, which has job queues, use 72% of their memory limit"
               description: "At 75%, `add` fails. Add workers, delete failed jobs, or raise `maxBytes` on all voters."
+
+  - name: problems without an alert of their own share one, and a note has to last longer
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",group="stock",instance="a",code="file-damaged",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_problems{network="shop",instance="b",code="duplicate-identity",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_problems{network="shop",instance="c",code="no-bootstrap",level="note"}'
+        values: "1x20"
+      # These never raise it: a short note, an advisory, and a problem with its own alert.
+      - series: 'mosaik_problems{network="shop",group="stock",instance="a",code="waiting",level="note"}'
+        values: "1x8 stale"
+      - series: 'mosaik_problems{network="shop",group="carts",instance="a",code="option-ignored",level="advisory"}'
+        values: "1x20"
+      - series: 'mosaik_problems{network="shop",group="stock",instance="a",code="voter-lost",level="problem"}'
+        values: "2x20"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikProblem, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikProblem
+        exp_alerts:
+          - exp_labels: { network: shop, group: stock, instance: a, code: file-damaged, severity: warning }
+            exp_annotations:
+              summary: "a reports the problem file-damaged in stock"
+              description: "`mosaik status` and the node's log have the details, and docs/operating/problems.md has the fix for each code."
+          - exp_labels: { network: shop, instance: b, code: duplicate-identity, severity: warning }
+            exp_annotations:
+              summary: "b reports the problem duplicate-identity"
+              description: "`mosaik status` and the node's log have the details, and docs/operating/problems.md has the fix for each code."
+      - { eval_time: 11m, alertname: MosaikProblem, exp_alerts: [] }
+      - eval_time: 13m
+        alertname: MosaikProblem
+        exp_alerts:
+          - exp_labels: { network: shop, instance: c, code: no-bootstrap, severity: warning }
+            exp_annotations:
+              summary: "c reports the problem no-bootstrap"
+              description: "`mosaik status` and the node's log have the details, and docs/operating/problems.md has the fix for each code."

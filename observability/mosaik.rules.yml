@@ -166,3 +166,15 @@ groups:
         annotations:
           summary: "The ticket of {{ $labels.instance }} has not been renewed and expires in {{ $value | humanizeDuration }}"
           description: "Other nodes will disconnect this node when its ticket expires. Check its log for the reason, then fix the issuer or the ticket files."
+      - alert: MosaikProblem
+        # Every problem that is not advisory, except those with an alert above. A note is common during a deploy, so it must last ten minutes longer.
+        expr: |
+          max by (cluster, namespace, job, network, group, instance, code) (
+            mosaik_problems{level="problem", code!~"clock|group-full|no-candidate|no-quorum|no-worker|rival|storage-full|storage-low|storage-stuck|ticket|voter-lagging|voter-lost"}
+              or (mosaik_problems{level="note"} and mosaik_problems offset 10m)
+          )
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reports the problem {{ $labels.code }}{{ with $labels.group }} in {{ . }}{{ end }}"
+          description: "`mosaik status` and the node's log have the details, and docs/operating/problems.md has the fix for each code."

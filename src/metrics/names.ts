@@ -25,6 +25,11 @@ function metric(kind: Metric["kind"], name: string, labels: string, help: string
  */
 export const METRICS = {
   nodeInfo: gauge("node_info", "node, peer, version", "Always 1, labeled with the node's name, peer id and version."),
+  problems: gauge(
+    "problems",
+    "code, group, level",
+    "Open problems of this node. The level is `problem`, `advisory` or `note`. Only a group's problems have `group`.",
+  ),
   peers: gauge("peers", "", "Nodes known to this node, including itself."),
   links: gauge("links", "protocol", "Open links to other nodes."),
   sentBytes: counter("network_sent_bytes_total", "", "Bytes sent to other nodes, before encryption."),

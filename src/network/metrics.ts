@@ -1,6 +1,6 @@
 import type { QueueStats, RemoteStats, SessionNumbers } from "../collections/index.ts";
 import type { DiscoveryService } from "../discovery/index.ts";
-import { VERSION } from "../env/index.ts";
+import { type Problem, problemKind, VERSION } from "../env/index.ts";
 import { type JoinedMember, type StateFile, startOf } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { INSPECTION_PROTOCOL } from "../inspection/index.ts";
@@ -40,6 +40,8 @@ interface NodeParts {
   readonly ticketEndMs: () => number;
   /** Whether a ticket of this node should have been renewed, and was not. */
   readonly isTicketOverdue: () => boolean;
+  /** The open problems of the node and of its groups. */
+  readonly problems: () => readonly Problem[];
   /** Undefined without a data directory. */
   readonly disk: DiskStats | undefined;
 }
@@ -71,6 +73,7 @@ export class NetworkMetrics {
     this.#registry = new MetricsRegistry({ network: parts.network });
     this.#released = new MetricsRegistry({ network: UniqueId.short(parts.networkId) });
     this.#addNodeMetrics(parts);
+    this.#registry.registerEach(METRICS.problems, () => countProblems(parts.problems()));
     this.#addAccessMetrics(parts);
     this.#addStreamMetrics(parts.streams);
     this.#addServiceMetrics(parts.services);
@@ -359,6 +362,17 @@ function addAll(
   series: Series,
 ): readonly (() => void)[] {
   return series.map(([metric, collect]) => registry.register(metric, collect, labels));
+}
+
+/** Problems that differ only in their key share a series, because a key may be a peer. */
+function countProblems(problems: readonly Problem[]): Iterable<readonly [Labels, number]> {
+  const series = new Map<string, readonly [Labels, number]>();
+  for (const { code, group } of problems) {
+    const labels = { code, level: problemKind(code).severity, ...(group === undefined ? {} : { group }) };
+    const id = JSON.stringify(labels);
+    series.set(id, [labels, (series.get(id)?.[1] ?? 0) + 1]);
+  }
+  return series.values();
 }
 
 /** All links except those of inspection clients, such as `mosaik status`. */

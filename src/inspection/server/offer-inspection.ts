@@ -97,14 +97,15 @@ function inspectionOf(node: Answering): object {
   return { ...inner, groups: inner.groups.map((group) => hidden.get(Reflect.get(group, "id")) ?? group) };
 }
 
-/** The node's metrics. A group with its own secret or `require` is labeled with its short id. */
+/** The node's metrics. A group with its own secret or `require` is labeled with its short id. So is one that has ended, which may have had them. */
 function metricsOf(node: Answering): string {
-  const shortIds = new Map<string, string>(hiddenGroups(node).map(({ id, name }) => [name, UniqueId.short(id)]));
-  return node.metrics((group) => shortIds.get(group) ?? group);
+  const shown = shownNames(node);
+  const { network } = node.directory.self;
+  return node.metrics((group) => (shown.has(group) ? group : UniqueId.short(idOfName(network, group))));
 }
 
 function eventsOf(node: Answering, since: number): readonly object[] {
-  const shown = new Set(node.groups.members.filter(({ isHidden }) => !isHidden).map(({ name }) => name));
+  const shown = shownNames(node);
   const { network } = node.directory.self;
   return node.events.since(since).map((event: LoggedEvent) => {
     if (event.group === undefined) return event;
@@ -121,6 +122,10 @@ function historyOf({ groups, history }: Answering, since: number): readonly Repo
   return groups.members
     .filter(({ isHidden }) => !isHidden)
     .map(({ id }) => ({ id, points: flatPoints(history.of(id).filter(({ atMs }) => atMs > since)) }));
+}
+
+function shownNames({ groups }: Answering): ReadonlySet<string> {
+  return new Set(groups.members.filter(({ isHidden }) => !isHidden).map(({ name }) => name));
 }
 
 function hiddenGroups({ groups }: Answering): readonly JoinedMember[] {

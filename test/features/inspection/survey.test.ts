@@ -286,10 +286,17 @@ describe("an inspection client", () => {
       deepEqual([door?.collection, door?.holder, door?.token, door?.waiting], ["doors", "bob", lease.token, 1]);
       equal(door?.key, "front");
       ok(Math.abs((door?.sinceMs ?? 0) - heldMs) <= 6_000, `${door?.sinceMs} and ${heldMs}`);
+      // The problem of a group that has failed outlasts its member.
+      simulation.expectedErrors = /member stopped/;
+      const from = (async function* () {
+        yield Buffer.from("no backup");
+      })();
+      const failing = { expect: 1, secret: `${SECRET}, and another one`, from };
+      await simulation.nodes[0]?.network.collections.join("failed vault", failing).closed.catch(() => undefined);
       const ada = await visit("ada");
       for (const topic of [TOPIC.report, TOPIC.metrics]) {
         const text = JSON.stringify(await ada.ask(topic));
-        ok(text.includes("doors"));
+        ok(text.includes("doors") && text.includes("ended"));
         for (const hidden of ["secret-", "vault", "hidden"]) ok(!text.includes(hidden), text);
       }
       await lease.release();

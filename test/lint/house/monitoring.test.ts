@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { dashboard, dashboardText } from "../../../observability/grafana.mjs";
+import { PROBLEM_KINDS } from "../../../src/env/problem-kinds.ts";
 import { METRICS } from "../../../src/metrics/index.ts";
 import { ROOT } from "../../support/root.ts";
 
@@ -33,7 +34,7 @@ function findingsIn(query: string): readonly string[] {
 
 describe("alerts and dashboard", () => {
   it("use exported metrics alone", () => {
-    const rules = [...read(RULES).matchAll(/^ +expr: (.*)$/gm)].map(([, query = ""]) => query);
+    const rules = [...read(RULES).matchAll(/^ +expr: (.*(?:\n {10}.*)*)/gm)].map(([, query = ""]) => query);
     const { panels, templating } = dashboard();
     const panelQueries = panels.flatMap(({ targets = [] }: { targets?: { expr: string }[] }) =>
       targets.map(({ expr }) => expr),
@@ -47,6 +48,20 @@ describe("alerts and dashboard", () => {
       "mosaik_groups is not exported",
       "mosaik_peers has no group",
     ]);
+  });
+
+  it("cover each problem that is not advisory, by its own alert or else by MosaikProblem", () => {
+    const rules = read(RULES);
+    const selectors = [...rules.matchAll(/mosaik_problems\{level="(\w+)"(?:, code!~"([^"]*)")?\}/g)];
+    const entries = read("src/env/problem-kinds.ts").matchAll(/\/\*\*((?:(?!\*\/).)*)\*\/\n {2}"?([\w-]+)"?: \{/gs);
+    const comments = new Map([...entries].map(([, comment = "", code]) => [code, comment]));
+    for (const [code, { severity }] of Object.entries(PROBLEM_KINDS)) {
+      const named = [...(comments.get(code) ?? "").matchAll(/@alert (\w+)/g)].map(([, name]) => name);
+      for (const name of named) ok(rules.includes(`- alert: ${name}\n`), `${code} names the missing alert ${name}`);
+      const needsGeneral = severity !== "advisory" && named.every((name) => name === "MosaikProblem");
+      const hasGeneral = selectors.some(([, level, own = ""]) => level === severity && !own.split("|").includes(code));
+      equal(hasGeneral, needsGeneral, `MosaikProblem must ${needsGeneral ? "cover" : "leave out"} ${code}`);
+    }
   });
 
   it("show no count of unavailable groups while no node reports", () => {

@@ -94,6 +94,8 @@ describe("the metrics of a live node", () => {
     bob.services.serve(Echo, (value) => value);
     equal(await ada.services.connect(Echo).call(1, within()), 1);
     await rejects(openDatabase(ada, "ledger", { expect: 1 }).query("SELECT missing"), { code: "command-rejected" });
+    ada.groups.join("unformed", { machine: Counter, expect: 3 });
+    while (!ada.metrics().includes("mosaik_problems{")) await sleep(50, undefined, within());
     // The sizes of files are measured every few seconds.
     while (!ada.metrics().includes("mosaik_group_storage_bytes")) await sleep(50, undefined, within());
     text = ada.metrics();
@@ -110,6 +112,21 @@ describe("the metrics of a live node", () => {
       const found = [...(first ?? "").matchAll(/(\w+)="/g)].map(([, label]) => label);
       deepEqual(found.sort(), ["network", ...labels].sort(), name);
     }
+  });
+
+  it("count the open problems of the node and of its groups, without a series for each key", async () => {
+    // Nothing listens on these ports.
+    const options = { listen: "127.0.0.1:0", logger: false, bootstrap: ["127.0.0.1:1", "127.0.0.1:2"] } as const;
+    const network = await Network.create("shop", options);
+    open.push(network);
+    const group = network.groups.join("orders", { machine: Counter, expect: 3 });
+    const waiting = 'mosaik_problems{code="waiting",group="orders",level="note",network="shop"} 1';
+    const noBootstrap = 'mosaik_problems{code="no-bootstrap",level="note",network="shop"} 2';
+    const { signal } = within();
+    while (network.status().problems.length < 3) await sleep(50, undefined, { signal });
+    deepEqual(seriesOf(network.metrics(), "mosaik_problems"), [noBootstrap, waiting]);
+    await group.close();
+    deepEqual(seriesOf(network.metrics(), "mosaik_problems"), [noBootstrap]);
   });
 
   it("include all that 0.1.0 exported, with the same labels, and nothing outside the two lists", () => {
