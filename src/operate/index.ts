@@ -7,7 +7,6 @@
 export type { CheckedBackup } from "../groups/index.ts";
 export { askNode } from "./admin-client.ts";
 export { AdminServer } from "./admin-server.ts";
-export { discardGroup, findGroupFolders } from "./discard.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
 export { type OperatedNode, performTask } from "./perform-task.ts";
 export { performRemoteRecovery, type RecoveryPlan } from "./recover.ts";

@@ -25,7 +25,7 @@ Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--ye
   async run({ arguments: [group = ""], values, output, settings }) {
     if (values.yes !== undefined && values.yes !== group)
       throw wrongUsage("`--yes` does not match GROUP: nothing was changed");
-    const { discardGroup, findGroupFolders } = await import("../../operate/index.ts");
+    const { discardGroup, findGroupFolders } = await import("../discard-group.ts");
     const dataDir = resolve(settings.dataDir);
     if (values.yes === undefined) {
       const { folders } = findGroupFolders(dataDir, settings.network, group);

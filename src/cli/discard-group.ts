@@ -4,7 +4,8 @@ import { basename, dirname, join } from "node:path";
 import { MosaikError, realEnv } from "../env/index.ts";
 import { idOfName, UniqueId } from "../identity/index.ts";
 import { lockDirectory, realFileSystem } from "../storage/file/index.ts";
-import { OperatorError } from "./messages.ts";
+import { EXIT } from "./cli-command.ts";
+import { CliFailure } from "./cli-failure.ts";
 
 /**
  * The folders with an entry for each group. The order makes a crash harmless: a node would use a successor that has no store, but sets such a
@@ -19,7 +20,7 @@ export interface GroupFolders {
   readonly aside: string;
 }
 
-/** Finds the folders of a group. Changes nothing. @throws OperatorError if the directory has never held the group */
+/** Finds the folders of a group. Changes nothing. @throws `CliFailure` if the directory has never held the group */
 export function findGroupFolders(dataDir: string, network: string, group: string): GroupFolders {
   const id = idOfName(UniqueId.from(network), group);
   const folders = FOLDERS.map((kind) => join(dataDir, kind, id)).filter((folder) => existsSync(folder));
@@ -28,20 +29,20 @@ export function findGroupFolders(dataDir: string, network: string, group: string
   while (existsSync(asideOf(number))) number++;
   if (folders.length > 0 || number > 1) return { folders, aside: asideOf(number) };
   const fix = "check both names and the directory. With `workers`, pass each worker's subfolder";
-  throw new OperatorError("no-group", `${dataDir} has no group \`${group}\` of network \`${network}\`: ${fix}`);
+  throw new CliFailure(EXIT.no, "no-group", `${dataDir} has no group \`${group}\` of network \`${network}\`: ${fix}`);
 }
 
 /**
  * Moves the folders of a group to `aside/`. May be repeated after a failure.
  *
- * @throws OperatorError if a node runs there, or the directory has never held the group; errors of the file system
+ * @throws `CliFailure` if a node runs there, or the directory has never held the group; errors of the file system
  */
 export async function discardGroup(dataDir: string, network: string, group: string): Promise<GroupFolders> {
   // Locking writes to the directory, so a wrong path must fail first.
   findGroupFolders(dataDir, network, group);
   const lock = await lockDirectory(realEnv(), dataDir).catch((cause: unknown) => {
     if (!MosaikError.is(cause, "data-dir-locked")) throw cause;
-    throw new OperatorError(cause.code, `a node is running in ${dataDir}, so nothing was changed: stop it first`);
+    throw new CliFailure(EXIT.no, cause.code, `a node is running in ${dataDir}, so nothing was changed: stop it first`);
   });
   try {
     const found = findGroupFolders(dataDir, network, group);
