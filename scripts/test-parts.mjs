@@ -78,7 +78,7 @@ function releaseParts(seed) {
     ...RELEASES.slice(0, -1).map(upgrade),
     part("mutation-search", 45, "sim", ["--mutations", `--seed=${seed}`]),
     part("drill", 12, "drill", []),
-    part("deploys", 15, "deploys", []),
+    part("deploys", 18, "deploys", []),
     part("abuse", 5, "abuse", []),
     part("soak-groups", 2, "soak", []),
     part("soak-streams", 2, "soak", ["--streams"]),

@@ -27,12 +27,12 @@ const TIMEOUT_MS = 10_000;
 const DRAIN_MS = 30_000;
 const CLIENT = "client";
 
-const { build, jobLog } = JSON.parse(process.env["SERVICE"] ?? "{}") as Settings;
+const { build, jobLog, bootstrap = "orders:4000" } = JSON.parse(process.env["SERVICE"] ?? "{}") as Settings;
 const mosaik: typeof Mosaik = await import(pathToFileURL(build).href);
 const network = await mosaik.Network.create("orders", {
   secret: "a secret of the service's own",
   listen: "0.0.0.0:4000",
-  bootstrap: "orders:4000",
+  bootstrap,
   logger: false,
 });
 process.once("disconnect", () => process.exit());

@@ -12,8 +12,16 @@ const STEP_MS = 60_000;
 const BUILD = fileURLToPath(new URL("../../../dist/index.js", import.meta.url));
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
+/** The settings that differ between hosts. */
+export interface Pod {
+  /** Default: the service's name. */
+  readonly bootstrap?: readonly string[];
+  readonly formation?: "never" | number;
+  readonly hasSecondGroup?: boolean;
+}
+
 /** What the programs get in the variable `SERVICE`. */
-export interface Settings {
+export interface Settings extends Pod {
   readonly build: string;
   readonly dataDir?: string | undefined;
   /** If set, the client adds jobs, and the members append a line to this file for each start of a handler. */
@@ -43,6 +51,8 @@ interface RollOptions {
 export class Cluster implements AsyncDisposable {
   readonly #folder = mkdtempSync(join(tmpdir(), "mosaik-deploys-"));
   readonly machines = new Machines(this.#folder);
+  /** Applies to the next process that starts on the host. */
+  readonly pods = new Map<Machine, Pod>();
   readonly jobLog: string | undefined;
   readonly memberLog: string | undefined;
   readonly #isDurable: boolean;
@@ -57,14 +67,23 @@ export class Cluster implements AsyncDisposable {
 
   /** Starts a member on each host concurrently, and waits until all are ready. @param onJoined - called once all have called `join` */
   async startMembers(machines: readonly Machine[], what: string, onJoined?: () => unknown): Promise<Member[]> {
-    const members = machines.map((machine) => {
-      const dataDir = this.#isDurable ? join(this.#folder, machine.address) : undefined;
-      return { machine, process: this.#start(machine, "service.ts", dataDir) };
-    });
+    const members = this.launchMembers(machines);
     const allSaid = (message: string) =>
       Promise.all(members.map(({ process }) => process.message(what, STEP_MS, (said) => said === message)));
     await Promise.all([allSaid("joined").then(onJoined), allSaid("ready")]);
     return members;
+  }
+
+  /** Starts a member on each host, without waiting for it. */
+  launchMembers(machines: readonly Machine[]): Member[] {
+    return machines.map((machine) => {
+      const dataDir = this.#isDurable ? join(this.#folder, machine.address) : undefined;
+      return { machine, process: this.#start(machine, "service.ts", { ...this.pods.get(machine), dataDir }) };
+    });
+  }
+
+  async untilReady(members: readonly Member[], what: string): Promise<void> {
+    await Promise.all(members.map(({ process }) => process.message(what, STEP_MS, (said) => said === "ready")));
   }
 
   addMembers(count: number, what: string, onJoined?: () => unknown): Promise<Member[]> {
@@ -97,8 +116,8 @@ export class Cluster implements AsyncDisposable {
     return next;
   }
 
-  async startClient(): Promise<Child> {
-    const client = this.#start(this.machines.add(false), "client.ts");
+  async startClient(pod: Pod = {}): Promise<Child> {
+    const client = this.#start(this.machines.add("client"), "client.ts", pod);
     await client.message("the client's start", STEP_MS);
     return client;
   }
@@ -121,9 +140,9 @@ export class Cluster implements AsyncDisposable {
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  #start(machine: Machine, file: string, dataDir?: string): Child {
+  #start(machine: Machine, file: string, own: Partial<Settings>): Child {
     const program = fileURLToPath(new URL(file, import.meta.url));
-    const settings: Settings = { build: BUILD, dataDir, jobLog: this.jobLog, memberLog: this.memberLog };
+    const settings: Settings = { ...own, build: BUILD, jobLog: this.jobLog, memberLog: this.memberLog };
     const child = machine.run(["--import", import.meta.resolve("tsx"), program], { SERVICE: JSON.stringify(settings) });
     this.#children.push(child);
     return child;

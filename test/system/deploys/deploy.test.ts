@@ -1,6 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { repeatedJobsIn } from "./autoscale.ts";
+import { splitGroupsIn } from "./blue-green.ts";
 import { problemsOf } from "./deploy.ts";
 import { splitsIn } from "./scale-ups.ts";
 
@@ -31,5 +32,13 @@ test("a second ready group is a problem, and so is a lost write that a member ac
   deepEqual(splitsIn("ready ada 1f\nwrote ada 1\nwrote ada 2\nready bob 2e\nwrote bob 1\n", pages), [
     "2 groups were ready",
     "2 of 3 writes that members acknowledged are lost",
+  ]);
+});
+
+test("a group with two incarnations is a problem, and one that a member has not found yet is not", () => {
+  const ada = { peer: "ada", groups: [{ id: "a1", incarnation: "1f", voters: [] }] };
+  deepEqual(splitGroupsIn([ada, { peer: "bob", groups: [{ id: "a1", voters: [] }] }]), []);
+  deepEqual(splitGroupsIn([ada, { peer: "bob", groups: [{ id: "a1", incarnation: "2e", voters: [] }] }]), [
+    "group a1 was formed 2 times",
   ]);
 });

@@ -5,6 +5,8 @@ import { Child } from "../../support/launcher.ts";
 
 /** The host name that resolves to all machines of the service, as with a headless service or Compose. */
 export const SERVICE = "orders";
+/** The same for a second StatefulSet. */
+export const SECOND_SERVICE = "orders-green";
 const PREFIX = `mosaik${process.pid}`;
 const SWITCH = `${PREFIX}-switch`;
 const SUBNET = "10.99.0.0/24";
@@ -53,10 +55,10 @@ export class Machines {
     ip("-n", SWITCH, "link", "set", "switch", "up");
   }
 
-  /** @param isOfService - the service's name resolves to this machine too */
-  add(isOfService = true): Machine {
+  /** @param service - this name resolves to this machine too */
+  add(service = SERVICE): Machine {
     const number = ++this.#count;
-    const machine = new Machine(`${PREFIX}-${number}`, `10.99.0.${number}`, this.#hostsFile, isOfService);
+    const machine = new Machine(`${PREFIX}-${number}`, `10.99.0.${number}`, this.#hostsFile, service);
     this.#all.push(machine);
     const { space, address } = machine;
     ip("netns", "add", space);
@@ -79,6 +81,20 @@ export class Machines {
     };
   }
 
+  /** Silently drops all packets between these machines and the others. Returns a function that ends the partition. */
+  partition(machines: readonly Machine[]): () => void {
+    const plugInto = (bridge: string): void => {
+      for (const { address } of machines)
+        ip("-n", SWITCH, "link", "set", `port${address.split(".")[3]}`, "master", bridge);
+    };
+    ip("-n", SWITCH, "link", "add", "island", "up", "type", "bridge");
+    plugInto("island");
+    return () => {
+      plugInto("switch");
+      ip("-n", SWITCH, "link", "del", "island");
+    };
+  }
+
   /** Removes a machine without notice. Nothing answers at its address any more. */
   remove(machine: Machine): void {
     this.#all.splice(this.#all.indexOf(machine), 1);
@@ -92,8 +108,7 @@ export class Machines {
   }
 
   #writeHosts(): void {
-    const members = this.#all.filter(({ isOfService }) => isOfService);
-    const lines = members.map(({ address }) => `${address} ${SERVICE}`);
+    const lines = this.#all.map(({ address, service }) => `${address} ${service}`);
     // The file is written in place, since each machine has it mounted.
     writeFileSync(this.#hostsFile, `127.0.0.1 localhost\n${lines.join("\n")}\n`);
   }
@@ -102,14 +117,14 @@ export class Machines {
 export class Machine {
   readonly space: string;
   readonly address: string;
-  readonly isOfService: boolean;
+  readonly service: string;
   readonly #hostsFile: string;
 
-  constructor(space: string, address: string, hostsFile: string, isOfService: boolean) {
+  constructor(space: string, address: string, hostsFile: string, service: string) {
     this.space = space;
     this.address = address;
     this.#hostsFile = hostsFile;
-    this.isOfService = isOfService;
+    this.service = service;
   }
 
   /** Runs Node on this host, with a channel to this process. `ip netns exec` gives the process private mounts. */

@@ -28,9 +28,14 @@
  *   ready, which may take 30 s.
  * - `late-routes` starts three members that reach only each other for four seconds. It then finishes the rollout by
  *   stopping the old members in turn.
+ *
+ * `blue-green` has the same checks, and runs once. It moves the service to a second StatefulSet by the procedure in
+ * docs/operating/deploy.md. The sets cannot reach each other for the first 65 s, during which the service gains a
+ * group, nor during the first attempt to stop the old set. Requests may fail only during that attempt.
  */
 import { parseArgs } from "node:util";
 import { autoscale } from "./autoscale.ts";
+import { blueGreen } from "./blue-green.ts";
 import { deploy, type Outcome } from "./deploy.ts";
 import { whyNoMachines } from "./machines.ts";
 import { lateRoutes, overloaded } from "./scale-ups.ts";
@@ -38,6 +43,8 @@ import { lateRoutes, overloaded } from "./scale-ups.ts";
 interface Plan {
   readonly name: string;
   readonly run: (times: number) => Promise<Outcome>;
+  /** Set if `--times` does not apply. */
+  readonly times?: number;
 }
 
 const PLANS: readonly Plan[] = [
@@ -48,6 +55,7 @@ const PLANS: readonly Plan[] = [
   { name: "autoscale", run: autoscale },
   { name: "overloaded", run: overloaded },
   { name: "late-routes", run: lateRoutes },
+  { name: "blue-green", run: blueGreen, times: 1 },
 ];
 
 const NAMES = PLANS.map(({ name }) => name).join("|");
@@ -81,7 +89,7 @@ async function run(): Promise<number> {
       const { acknowledged, slowestMs, problems } = await plan.run(wanted.times);
       for (const problem of problems) console.error(`${plan.name}: ${problem}`);
       const stats = `${acknowledged} writes were acknowledged, the slowest after ${slowestMs} ms`;
-      console.log(`${plan.name}: ${wanted.times} deploys; ${stats}; ${problems.length} problems`);
+      console.log(`${plan.name}: ${plan.times ?? wanted.times} deploys; ${stats}; ${problems.length} problems`);
       isRight &&= problems.length === 0;
     } catch (cause) {
       console.error(`${plan.name}: ${(cause as Error).message}`);

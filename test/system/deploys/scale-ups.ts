@@ -53,7 +53,7 @@ async function retire(cluster: Cluster, members: readonly Member[]): Promise<voi
   for (const { machine } of members) cluster.machines.remove(machine);
 }
 
-async function outcomeOf(cluster: Cluster, client: Child, more: readonly string[]): Promise<Outcome> {
+export async function outcomeOf(cluster: Cluster, client: Child, more: readonly string[]): Promise<Outcome> {
   // The members keep writing, so the client's final read covers only what they have acknowledged before it.
   const log = readFileSync(cluster.memberLog as string, "utf8");
   const report = (await ask(client, "end")) as Report;
