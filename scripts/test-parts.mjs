@@ -57,8 +57,8 @@ function fullParts(seed) {
     search("whole", 5, []),
     search("mixed", 1.5),
     search("gateway", 1.5),
-    ...["sqlite", "sqlite-mixed"].map((story) => search(story, 0.5)),
-    ...["fleet", "jobs", "access", "streams", "hostile", "services"].map((story) => search(story, 1)),
+    ...["sqlite", "sqlite-mixed", "fleet", "fleet-mixed"].map((story) => search(story, 0.5)),
+    ...["jobs", "access", "streams", "hostile", "services"].map((story) => search(story, 1)),
   ];
 }
 

@@ -180,6 +180,12 @@ type OwnInvariantName =
   | "ready-has-writes"
   /** All pods are ready within a minute after each act, and a member whose disk was rolled back counts toward the quorum again. */
   | "fleet-returns"
+  /** A group that the readiness probe does not name never takes a pod out of service, unless it was recovered elsewhere. */
+  | "stays-ready"
+  /** Pods that have lost all stores of a group do not form it again, are not ready, and report `store-lost`. */
+  | "no-empty-restart"
+  /** If all pods report their ordinals, the lowest ones hold the votes. */
+  | "lowest-ordinals-vote"
   /** All copies of a numbered call get the same position, and the same result or error. */
   | "remote-copies-agree"
   /** A state machine's `execute` runs at most once, however many copies arrive. */

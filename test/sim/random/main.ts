@@ -28,7 +28,7 @@ every twentieth lets all jobs fail for an hour, every third scales a service up 
 --story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, sqlite, jobs, outage or scaling;
 mixed, collections and jobs next to members of a release, which needs the git history, or sqlite-mixed, the same for a database;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
-fleet, with scale-ups next to silent members, lost zones, rolled-back disks and returns from zero;
+fleet, with scale-ups next to silent members, lost zones, bad disks, added groups and returns from zero, or fleet-mixed, the same with 0.5.0;
 gateway, with remote clients whose requests are lost, delayed, resent and duplicated by a proxy;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --trace-events writes a timeline for Perfetto or Chrome: that of the first run that failed, or else of the last seed.

@@ -16,6 +16,7 @@ const RUNNERS = new Map<string, run.SeedRunner>([
   ["outage", run.runSeedOutage],
   ["scaling", run.runSeedScaling],
   ["fleet", run.runSeedFleet],
+  ["fleet-mixed", run.runSeedFleetMixed],
   ["mixed", run.runSeedMixed],
   ["streams", run.runSeedStreams],
   ["hostile", run.runSeedHostile],

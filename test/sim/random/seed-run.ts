@@ -6,7 +6,7 @@ import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { coreTimelineOf } from "./core-timeline.ts";
-import { runFleet } from "./fleet/index.ts";
+import { releasedImage, runFleet } from "./fleet/index.ts";
 import { runGateway } from "./gateway/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import { runHistories } from "./histories/index.ts";
@@ -131,6 +131,11 @@ export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
 /** Runs a fleet that is tempted to form a second group. It is not a part of `runSeed`. */
 export const runSeedFleet: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runFleet(seed, { keepTrace })), core: undefined };
+};
+
+/** A fleet run in which pods switch between today's code and 0.5.0. It needs the git history. */
+export const runSeedFleetMixed: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runFleet(seed, { keepTrace, release: await releasedImage() })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */

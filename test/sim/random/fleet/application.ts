@@ -1,9 +1,11 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
-import { defineSet, MosaikError } from "../../../../src/index.ts";
+import { type CollectionGroup, MosaikError } from "../../../../src/index.ts";
 import type { RunReport } from "../../../../src/sim/report.ts";
 import type { Simulation } from "../../../../src/sim/simulation.ts";
+import { defineSet } from "../../../compat/builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import type { Pod, Pods } from "./pods.ts";
+import { CURRENT_IMAGE } from "./images.ts";
+import { groupOf, type Pod, type Pods, PROBED } from "./pods.ts";
 
 const Writes = defineSet<number>("writes");
 const REQUEST_EVERY_MS = 400;
@@ -16,10 +18,12 @@ export class Application {
   readonly #simulation: Simulation;
   readonly #pods: Pods;
   readonly #random: SeededRandom;
-  /** When each write was acknowledged. */
-  readonly #acknowledgedUs = new Map<number, number>();
+  /** For each group in use, when each write was acknowledged. */
+  readonly #acknowledgedUs = new Map([[PROBED, new Map<number, number>()]]);
+  readonly #wereReady = new WeakSet<Pod>();
   #sequence = 0;
   #isStopped = false;
+  #hasRecovered = false;
 
   constructor(simulation: Simulation, pods: Pods) {
     this.#simulation = simulation;
@@ -27,11 +31,16 @@ export class Application {
     this.#random = simulation.random.fork("fleet-requests");
   }
 
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
   async run(): Promise<void> {
     while (!this.#isStopped) {
       const ready = this.#pods.ready.filter((pod) => !this.exempt.includes(pod));
-      if (new Set(ready.map((pod) => this.#pods.incarnationOf(pod))).size > 1)
+      if (new Set(ready.map((pod) => this.#pods.incarnationOf(pod, PROBED))).size > 1)
         throw new RunViolation("one-ready-group", `two groups are ready among ${ready.map(({ node }) => node.name)}`);
+      for (const pod of this.#pods.running) this.#checkStaysReady(pod);
       if (ready.length > 0)
         this.#request(this.#random.pick(ready)).catch((error) => this.#simulation.world.fail(error));
       await this.#simulation.sleep(REQUEST_EVERY_MS);
@@ -42,23 +51,48 @@ export class Application {
     this.#isStopped = true;
   }
 
-  /** `recover` may lose the writes that had not reached the survivor. */
-  excuseLastWrites({ group }: Pod, sinceUs: number): void {
-    for (const [id, atUs] of this.#acknowledgedUs)
-      if (atUs >= sinceUs && !group.collection(Writes).has(id)) this.#acknowledgedUs.delete(id);
+  /** From now on, each request also writes to this group. */
+  use(name: string): void {
+    this.#acknowledgedUs.set(name, new Map());
   }
 
-  /** Writes on a pod, which must then have all earlier writes. @throws RunViolation; the error of the write */
-  async write({ node, group }: Pod): Promise<void> {
-    const earlier = [...this.#acknowledgedUs.keys()];
-    const id = ++this.#sequence;
-    const writes = group.collection(Writes);
-    await writes.add(id);
-    this.#acknowledgedUs.set(id, this.#simulation.world.nowUs);
-    this.operations.ok++;
-    const lost = earlier.filter((one) => this.#acknowledgedUs.has(one) && !writes.has(one));
-    if (lost.length > 0)
-      throw new RunViolation("ready-has-writes", `${node.name} is ready, but lacks ${lost.length} acknowledged writes`);
+  /** Recovers a group on its survivor, which may lack the writes of the last second before the others were lost. */
+  async recover(group: CollectionGroup, lostUs: number): Promise<void> {
+    this.#hasRecovered = true;
+    await group.recover({ acceptDataLoss: true });
+    await group.sync();
+    this.excuseWritesSince(group.name, lostUs - 1_000_000, (id) => group.collection(Writes).has(id));
+  }
+
+  excuseWritesSince(name: string, sinceUs: number, isKept = (_id: number) => false): void {
+    const acknowledgedUs = this.#acknowledgedUs.get(name);
+    for (const [id, atUs] of acknowledgedUs ?? []) if (atUs >= sinceUs && !isKept(id)) acknowledgedUs?.delete(id);
+  }
+
+  /** Writes to each group on a pod, which must then have all earlier writes. @throws RunViolation; the error of a write */
+  async write(pod: Pod): Promise<void> {
+    for (const [name, acknowledgedUs] of [...this.#acknowledgedUs]) {
+      const earlier = [...acknowledgedUs.keys()];
+      const id = ++this.#sequence;
+      const writes = groupOf(pod, name).collection(Writes);
+      await writes.add(id);
+      acknowledgedUs.set(id, this.#simulation.world.nowUs);
+      this.operations.ok++;
+      const lost = earlier.filter((one) => acknowledgedUs.has(one) && !writes.has(one)).length;
+      if (lost > 0)
+        throw new RunViolation("ready-has-writes", `${pod.node.name} is ready, but lacks ${lost} writes to ${name}`);
+    }
+  }
+
+  /** A group that the probe does not name never takes a pod out of service, for example while it forms. */
+  #checkStaysReady(pod: Pod): void {
+    if (pod.node.isPaused || pod.image !== CURRENT_IMAGE) return;
+    // A returned voter leaves the service until it has joined the recovered group.
+    if (this.#hasRecovered && pod.node.network.status().problems.some(({ code }) => code === "outranked")) return;
+    const obstacle = pod.probe();
+    if (obstacle === undefined) this.#wereReady.add(pod);
+    else if (this.#wereReady.has(pod) && !obstacle.includes(PROBED))
+      throw new RunViolation("stays-ready", `${pod.node.name} is no longer ready: ${obstacle}`);
   }
 
   async #request(pod: Pod): Promise<void> {

@@ -1,8 +1,20 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
 
 export const EXPECT = 3;
-export const ACTS = ["blocked-scale-up", "late-routes", "lost-zone", "rolled-back-disk", "from-zero"] as const;
+/** Seed n ends with the act at n modulo their number, so that consecutive seeds cover all of them. */
+const ACTS = [
+  "from-zero",
+  "added-group",
+  "all-stores-damaged",
+  "late-closes",
+  "lost-zone",
+  "blocked-scale-up",
+  "rolled-back-disk",
+  "late-routes",
+  "some-stores-damaged",
+] as const;
 export type Act = (typeof ACTS)[number];
+const IN_MEMORY: readonly Act[] = ["added-group", "blocked-scale-up", "late-routes"];
 
 export interface FleetPlan {
   readonly isDurable: boolean;
@@ -13,13 +25,15 @@ export interface FleetPlan {
   readonly acts: readonly Act[];
 }
 
-export function drawFleetPlan(random: SeededRandom): FleetPlan {
-  const isDurable = random.chance(4, 5);
-  const possible = isDurable ? ACTS : ACTS.slice(0, 2);
+export function drawFleetPlan(seed: number, random: SeededRandom): FleetPlan {
+  const last = ACTS[seed % ACTS.length] as Act;
+  const isDurable = !IN_MEMORY.includes(last) || random.chance(1, 2);
+  // Nothing can follow the loss of all stores, because the operator may leave the group down.
+  const possible = isDurable ? ACTS.filter((act) => act !== "all-stores-damaged") : IN_MEMORY;
   return {
     isDurable,
-    hasOrdinals: random.chance(1, 2),
+    hasOrdinals: random.chance(last === "late-closes" ? 3 : 2, 4),
     bootstrap: random.chance(1, 4) ? "beacon" : "name",
-    acts: [random.pick(possible), random.pick(possible)],
+    acts: [random.chance(1, 4) ? "added-group" : random.pick(possible), last],
   };
 }

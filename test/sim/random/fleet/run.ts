@@ -1,20 +1,46 @@
+import { SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
-import { PLAY, type Stage } from "./acts.ts";
+import { FileDisk } from "../../disks/file-disk.ts";
 import { Application } from "./application.ts";
-import { drawFleetPlan } from "./plan.ts";
+import { addGroup, closeLate, returnFromZero } from "./deploy-acts.ts";
+import { damageAllStores, damageSomeStores, rollDiskBack } from "./disk-acts.ts";
+import { type Image, Images } from "./images.ts";
+import { blockEventLoops, cutOff, loseZone, scaleUp } from "./network-acts.ts";
+import { type Act, drawFleetPlan } from "./plan.ts";
 import { Pods } from "./pods.ts";
+import { FIRST, type Stage } from "./stage.ts";
 
 /** The voters are back on the first three pods after this time. */
 const SETTLE_MS = 5_000;
 
+const PLAY: Readonly<Record<Act, (stage: Stage) => Promise<void>>> = {
+  "blocked-scale-up": (stage) => scaleUp(stage, blockEventLoops),
+  "late-routes": (stage) => scaleUp(stage, cutOff),
+  "lost-zone": loseZone,
+  "rolled-back-disk": rollDiskBack,
+  "some-stores-damaged": damageSomeStores,
+  "all-stores-damaged": damageAllStores,
+  "added-group": addGroup,
+  "from-zero": returnFromZero,
+  "late-closes": closeLate,
+};
+
+export interface FleetOptions extends Omit<SimulationOptions, "seed" | "makeDisk"> {
+  /** Some processes run this release. */
+  readonly release?: Image;
+}
+
 /** However the fleet grows, shrinks or returns, at most one group is ready, and it has every acknowledged write. */
-export async function runFleet(seed: number, options: Omit<SimulationOptions, "seed"> = {}): Promise<RunReport> {
-  const simulation = new Simulation({ seed, ...options });
+export async function runFleet(seed: number, { release, ...options }: FleetOptions = {}): Promise<RunReport> {
+  const plan = drawFleetPlan(seed, new SeededRandom(seed, "fleet-plan"));
+  // Only files can be damaged, and they are slower to simulate.
+  const hasFiles = plan.acts.some((act) => act.endsWith("-damaged"));
+  const makeDisk: SimulationOptions["makeDisk"] = (random, onStep) => new FileDisk(random, onStep);
+  const simulation = new Simulation({ seed, ...options, ...(hasFiles && { makeDisk }) });
   // A second group is a violation only if the application can see it.
   simulation.invariants.allowRivals();
-  const plan = drawFleetPlan(simulation.random.fork("fleet-plan"));
-  const pods = new Pods(simulation, plan);
+  const pods = new Pods(simulation, plan, new Images(simulation.random.fork("fleet-images"), release));
   const application = new Application(simulation, pods);
   const verdict = await simulation.world
     .run(() => play({ simulation, random: simulation.random.fork("fleet"), plan, pods, application }))
@@ -28,13 +54,14 @@ export async function runFleet(seed: number, options: Omit<SimulationOptions, "s
 async function play(stage: Stage): Promise<void> {
   const { simulation, plan, pods, application } = stage;
   simulation.trace.add("sim", `plans ${JSON.stringify(plan)}`);
-  await pods.start([0, 1, 2]);
+  await pods.start(FIRST);
   await pods.untilReady("the first start");
   application.run().catch((error) => simulation.world.fail(error));
   for (const act of plan.acts) {
     await simulation.sleep(SETTLE_MS);
     simulation.trace.add("sim", `${act} begins`);
     await PLAY[act](stage);
+    if (application.isStopped) return;
     await pods.untilReady(act);
     for (const pod of pods.running) await application.write(pod);
   }
