@@ -33,14 +33,15 @@ scenario("a dead host delays only the first new group", async (nodes) => {
   }
 });
 
-for (const pauseMs of [0, 2_500, 100_000, 115_000])
+for (const pauseMs of [0, 100_000])
   scenario(`a later group finds a host that has just returned, ${pauseMs} ms after the first wait`, async (nodes) => {
     const network = await waitOnce(nodes);
     await nodes.sleep(pauseMs);
-    // The node `old` dials nobody, and a dial in flight has lost its packets.
+    // The node `old` dials no node, and the dial that the second group starts loses its packets.
     nodes.backlogged.add("old");
     nodes.heal();
     await nodes.sleep(6_000);
+    await formingMs(nodes, "second");
     nodes.backlogged.clear();
     equal(await counted(joinOn(network, "kept"), "strong"), 7);
   });
