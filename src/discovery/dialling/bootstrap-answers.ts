@@ -48,13 +48,16 @@ export function silentAddressesOf(bootstrap: BootstrapItem, view: AnswerView): r
   const { rendezvous, failures, lookedUpMs, text } = bootstrap;
   if (rendezvous === undefined && (failures > 0 || lookedUpMs < view.sinceMs)) return [text];
   const sources = [...bootstrap.sources.values()];
-  const isSkipped = (source: BootstrapSource): boolean => view.skipsDead && isDead(source, view.nowMs);
+  const isSkipped = (source: BootstrapSource): boolean => view.skipsDead && isDead(source, view);
   return sources.filter((source) => !hasAnswered(source, view) && !isSkipped(source)).map(({ address }) => address);
 }
 
-/** True if the source has been silent for as long as a group waits, so that another such wait would show nothing new. */
-function isDead({ awaitedMs }: BootstrapSource, nowMs: number): boolean {
-  return awaitedMs !== undefined && nowMs - awaitedMs >= LIMITS.formingSilenceMs;
+/**
+ * True if the source has been silent for as long as a group waits, so that another such wait would show nothing new. The groups that waited first use
+ * their own clocks, which leave out pauses of this process.
+ */
+function isDead({ awaitedMs }: BootstrapSource, { sinceMs, nowMs }: AnswerView): boolean {
+  return awaitedMs !== undefined && awaitedMs < sinceMs && nowMs - awaitedMs >= LIMITS.formingSilenceMs;
 }
 
 /** A peer's entry answers for all its addresses, because it shows whether the peer is in the group. */
