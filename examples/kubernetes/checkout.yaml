@@ -1,4 +1,4 @@
-# Three to ten members on disk, scaled by CPU load. The votes follow the pods, so scaling down needs no extra step.
+# Three to ten members on disk, scaled by CPU load. The first pods hold the votes, so scaling down needs no extra step.
 # It needs the metrics server. See docs/operating/deploy.md for the commands.
 apiVersion: v1
 kind: Service

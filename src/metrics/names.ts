@@ -28,7 +28,7 @@ export const METRICS = {
   problems: gauge(
     "problems",
     "code, group, level",
-    "Open problems of this node. The level is `problem`, `advisory` or `note`. Only a group's problems have `group`.",
+    "Open problems. The level is `problem`, `advisory` or `note`. `group` is optional.",
   ),
   peers: gauge("peers", "", "Nodes known to this node, including itself."),
   links: gauge("links", "protocol", "Open links to other nodes."),

@@ -12,7 +12,7 @@ const CHECK_EVERY_MS = 5_000;
 /** A node that starts within this time with the same backup is part of the same restore. Later, its operator probably wants to go back to that backup. */
 const SAME_RESTORE_MS = 3_600_000;
 const RESTORE_AGAIN =
-  "to restore it, check the file in an empty directory, stop all nodes, move their data directories away, and run `mosaik restore`";
+  "to restore it, check the file in an empty directory, stop all nodes, run `mosaik discard` for this group on each, and run `mosaik restore`";
 
 /** What the group is waiting for while this node has a pending backup. */
 export interface WaitingReason {

@@ -4,6 +4,7 @@ import { NetworkHealth } from "../../../src/http/health.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import { Folder } from "../../support/groups/backup-folder.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { over, told } from "../../support/groups/problem-kit.ts";
 
 const THREE = ["ada", "bob", "cyd"];
 /** Longer than any wait for silent nodes. */
@@ -109,9 +110,12 @@ scenario("a member with a lost store does not count towards an empty group", asy
   cluster.damage(["ada"]);
   const groups = [await cluster.start("ada"), await cluster.start("dan"), await cluster.start("eve")];
   await nodes.sleep(LONG_MS);
-  deepEqual(
-    groups.map(({ incarnation }) => incarnation),
-    [undefined, undefined, undefined],
+  for (const group of groups) deepEqual([group.state, group.voters], ["joining", 0]);
+  await told(
+    nodes,
+    "ada",
+    "store-lost",
+    /start the members that have the data\. If there are none, run `mosaik restore`/,
   );
   match(
     nodes
@@ -127,7 +131,7 @@ scenario("a member with a lost store does not count towards an empty group", asy
   equal(await counted(groups[0] as Counters, "strong"), 5);
   await nodes.sleep(2_000);
   deepEqual(cluster.marksOf("ada"), []);
-  ok(!cluster.problemsOf("ada").includes("store-lost"));
+  await over(nodes, "ada", "store-lost");
 });
 
 scenario("members that all lost their stores restore a backup together", async (nodes) => {
