@@ -15,7 +15,7 @@ export class NetworkHealth {
   #isClosed = false;
   /** How many groups the node had when it became ready, or undefined if it has never been ready. */
   #readyGroups: number | undefined;
-  /** The unformed groups without which a probe that names groups has passed. It keeps passing while they form. */
+  /** The undeployed groups without which a probe that names groups has passed. It keeps passing while they form. */
   #passedWithout: readonly string[] | undefined;
   #isWaiting = false;
 
@@ -52,17 +52,17 @@ export class NetworkHealth {
     this.#trackReadiness();
     if (this.#hasPassed(wanted))
       return groups.filter(({ name, state }) => wanted.includes(name) && state !== "online").map(inWords);
-    const unformed = this.#unformedBesides(wanted);
-    const isReady = unformed.length > 0 && internalsOf(this.#network).isReadyWithout(unformed);
+    const undeployed = this.#undeployedBesides(wanted);
+    const isReady = undeployed.length > 0 && internalsOf(this.#network).isReadyWithout(undeployed);
     const isObstacle = ({ name, state }: GroupStatus): boolean =>
-      isReady ? wanted.includes(name) && state !== "online" : !unformed.includes(name);
+      isReady ? wanted.includes(name) && state !== "online" : !undeployed.includes(name);
     const obstacles = groups.filter(isObstacle).map(inWords);
     return !isReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
   }
 
   /** A probe has found no obstacle, on any network. */
   recordPass(wanted: readonly string[]): void {
-    if (!this.#hasPassed(wanted)) this.#passedWithout = this.#unformedBesides(wanted);
+    if (!this.#hasPassed(wanted)) this.#passedWithout = this.#undeployedBesides(wanted);
   }
 
   #hasPassed(wanted: readonly string[]): boolean {
@@ -71,10 +71,10 @@ export class NetworkHealth {
   }
 
   /** A group that a deploy adds forms only once enough nodes run that deploy, so it must not stall a probe that names other groups. */
-  #unformedBesides(wanted: readonly string[]): readonly string[] {
+  #undeployedBesides(wanted: readonly string[]): readonly string[] {
     if (wanted.length === 0) return [];
     return internalsOf(this.#network)
-      .unformedGroups()
+      .undeployedGroups()
       .filter((group) => !wanted.includes(group));
   }
 

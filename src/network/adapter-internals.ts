@@ -22,8 +22,8 @@ export interface NodeInternals {
   delayReady(work: Promise<void>): void;
   /** @returns a function that removes the part */
   addPart(part: NodePart): () => void;
-  /** The groups that this node has never held, and that no node which it knows has formed. */
-  unformedGroups(): readonly string[];
+  /** The groups that can come online only once more nodes run a release that joins them: they have never formed, or most voters run without them. */
+  undeployedGroups(): readonly string[];
   /** Whether the node would be ready if it had not joined these groups. */
   isReadyWithout(groups: readonly string[]): boolean;
   /** Counts a call that a database rejected, or a transaction that runs again after a conflict, for the metrics. */

@@ -12,7 +12,12 @@ function metricsWith(streams: object): NetworkMetrics {
   const services = { statsOfEach: new Map() };
   const id = UniqueId.from("shop");
   const node = { network: "shop", networkId: id, name: "ada", peerId: id, endpoint, discovery, streams, services };
-  return new NetworkMetrics({ ...node, disk: undefined, ticketEndMs: () => Number.POSITIVE_INFINITY } as never);
+  return new NetworkMetrics({
+    ...node,
+    disk: undefined,
+    problems: () => [],
+    ticketEndMs: () => Number.POSITIVE_INFINITY,
+  } as never);
 }
 
 test("the streams of a node are read once for each text", () => {

@@ -188,6 +188,14 @@ export class GroupFormation {
     return isHeard && !context.bonds.all.some(({ status }) => status.isOpen);
   }
 
+  /** Too many voters for a quorum have been running without the group for a while, as after the rollback of the deploy that added it. */
+  get isDormant(): boolean {
+    const { directory, context } = this.#options;
+    const voters = this.#raftNode?.voters ?? [];
+    const absent = voters.filter((voter) => directory.get(peerOf(voter))?.groups.includes(context.groupId) === false);
+    return absent.length > 0 && absent.length * 2 >= voters.length && this.isLeaderlessForLong;
+  }
+
   /** The store is free, and the bootstrap addresses lead to several incarnations. */
   get isUndecided(): boolean {
     return this.#isUndecided;

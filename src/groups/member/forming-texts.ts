@@ -37,6 +37,13 @@ export function storeLostText(group: string, mark: string | undefined, database:
   return `${cause}: start the members that have the data. If there are none, run \`mosaik restore\` with ${source}. To start empty instead, ${empty}`;
 }
 
+export function lostWithoutQuorumText(group: string, database: string | undefined): string {
+  const cause = `this node's store of group \`${group}\` was damaged, and the members that still have the group have no leader: start the missing voters`;
+  const newer = database === undefined ? "" : `, and ${database} may have more, so copy that file first`;
+  const restore = "stop all nodes and observers, run `mosaik discard` on each, and then `mosaik restore` on one";
+  return `${cause}. Otherwise a recovery keeps only the survivor's writes${newer}. To restore instead, ${restore}`;
+}
+
 /** Appended while other nodes run without the group. */
 export const NEW_GROUP_ADVICE =
   ". If a rolling deploy adds this group, name only the existing groups in the readiness probe (`/readyz?group=...`), and use the new one in a later deploy";

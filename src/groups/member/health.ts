@@ -17,6 +17,7 @@ import type { MemberView } from "../raft-node/member-view.ts";
 import { FileProblems } from "./file-problems.ts";
 import {
   awaitsAnswersText,
+  lostWithoutQuorumText,
   NEW_GROUP_ADVICE,
   neverFormsText,
   noAnswerFrom,
@@ -50,7 +51,10 @@ const VOTE_QUIET_MS = 60_000;
 export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
-  readonly formation: Pick<GroupFormation, "restore" | "wait" | "lostStore" | "isUndecided" | "isUnformed">;
+  readonly formation: Pick<
+    GroupFormation,
+    "restore" | "wait" | "lostStore" | "isUndecided" | "isUnformed" | "isDormant" | "isLeaderlessForLong"
+  >;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
@@ -153,7 +157,11 @@ export class Health {
       group,
       expect,
       voters,
-      isInMemory: this.#unreachableVoters.every((voter) => lost.has(voter) || lost.isVolatile(voter)),
+      // A member with an empty log knows no voters, and assumes that they are like itself.
+      isInMemory:
+        (this.voterCount > 0 || !this.#options.storage.isDurable) &&
+        this.#unreachableVoters.every((voter) => lost.has(voter) || lost.isVolatile(voter)),
+      isDormant: this.#options.formation.isDormant,
       rival: this.#servingRival,
       members,
       known,
@@ -190,14 +198,16 @@ export class Health {
     const { code, text } = isOffline ? this.offline : { code: undefined, text: "" };
     // Without a majority, a different diagnosis does not mean that the voters have returned.
     const lacksQuorum = state === undefined || (isOffline && !this.#hasMajority);
-    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed", "store-lost"] as const) {
+    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const) {
       if (one === code) continue;
       if (lacksQuorum && (one === "no-quorum" || one === "no-candidate")) problems.withdraw(one, "");
       else problems.end(one, "");
     }
     if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
     if (code === "restore-failed") problems.begin("restore-failed", "", text);
-    if (code === "store-lost") problems.begin("store-lost", "", text, { quietMs: RESTART_QUIET_MS });
+    const lostText = code === "store-lost" ? text : isOffline ? this.#lostWithoutQuorumText : undefined;
+    if (lostText === undefined) problems.end("store-lost", "");
+    else problems.begin("store-lost", "", lostText, { quietMs: RESTART_QUIET_MS });
     if (code === "no-quorum")
       problems.begin("no-quorum", "", text, { quietMs: this.#logDelayMsOf(this.missingVoters) });
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
@@ -280,6 +290,15 @@ export class Health {
     if (formation.restore.isWaiting || bonds.all.some(({ status }) => status.isRestoring || status.isOpen))
       return undefined;
     return { code: "store-lost", text: storeLostText(group, formation.lostStore.path, runtime.file?.previousPath) };
+  }
+
+  /** Set if this member lost its store, and has found members of its group, but no leader. */
+  get #lostWithoutQuorumText(): string | undefined {
+    const { group, formation, member, runtime, isObserver } = this.#options;
+    const isStranded = member.raftNode !== undefined && formation.isLeaderlessForLong && !isObserver;
+    return isStranded && formation.lostStore.isLost
+      ? lostWithoutQuorumText(group, runtime.file?.previousPath)
+      : undefined;
   }
 
   /** The reason to wait if this or another member has a backup to restore. */
@@ -396,7 +415,10 @@ export class Health {
       const who = there === undefined ? "elsewhere" : `on ${this.#peerDisplayName(there.peer)}`;
       const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#options.member.raftNode?.incarnation} here, ${theirs} ${who}`;
       const fix = "choose an incarnation to drop, then rejoin its members with `discard` set to that incarnation's ID";
-      problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
+      const hasLeader = bonds.all.some(({ status }) => status.incarnation === theirs && status.leader !== undefined);
+      const stale = `group \`${group}\` has a second incarnation ${who}, which has no leader (${theirs}): follow the advice of that node's \`no-quorum\` problem`;
+      const isServing = this.#options.member.raftNode?.leader !== undefined;
+      problems.begin("rival", theirs, isServing && !hasLeader ? stale : `${both}; ${fix}`, { isLogged: true });
     }
   }
 

@@ -26,6 +26,8 @@ export interface OfflineView {
   readonly voters: { readonly count: number; readonly missing: readonly MissingVoter[] } | undefined;
   /** The missing voters kept their data in memory, so a restart does not bring them back. Default: false. */
   readonly isInMemory?: boolean;
+  /** The missing voters are running, but have not joined the group. Default: false. */
+  readonly isDormant?: boolean;
   readonly rival?: ServingRival | undefined;
   /** The number of connected members that can vote. */
   readonly members: number;
@@ -95,13 +97,15 @@ export function whyOffline(view: OfflineView): OfflineReason {
   };
 }
 
-function adviceWithoutQuorum({ rival, isInMemory }: OfflineView): string {
+function adviceWithoutQuorum({ rival, isInMemory, isDormant }: OfflineView): string {
+  if (isDormant === true && rival === undefined)
+    return "they are running without this group: deploy a release that joins it";
   if (rival === undefined)
     return isInMemory === true
       ? FIX_IN_MEMORY
       : "restart them, scaling up if need be, or call `recover` if they are permanently lost";
   const serves = `${rival.who} serves a different incarnation of the group`;
-  const rejoin = `rejoin this member with \`discard\` set to ${rival.own}`;
+  const rejoin = `rejoin this member with \`discard\` set to ${rival.own}, or stop it and run \`mosaik discard\``;
   if (rival.hasState) return `${serves}, which was restored or recovered: ${rejoin}`;
   const backUp = "back this member up first (`mosaik backup`), because it may have the only copy of its data";
   return `${serves}, which started empty: ${backUp}. Then restore that backup, or ${rejoin}`;

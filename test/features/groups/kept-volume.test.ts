@@ -49,8 +49,11 @@ scenario("next to a restored group, `recover` is rejected and the problem advise
     nodes,
     "ada",
     "no-quorum",
-    new RegExp(`restored or recovered: rejoin this member with \`discard\` set to ${discard}$`),
+    new RegExp(
+      `restored or recovered: rejoin this member with \`discard\` set to ${discard}, or stop it and run \`mosaik discard\`$`,
+    ),
   );
+  await told(nodes, "dan", "rival", /which has no leader .*follow the advice of that node's `no-quorum` problem$/);
   fleet.kill(["ada"]);
   await fleet.start(["ada"], { join: { expect: 3, discard } });
   equal(await counted(fleet.group("ada"), "strong"), 105);

@@ -134,6 +134,18 @@ scenario("a member with a lost store does not count towards an empty group", asy
   await over(nodes, "ada", "store-lost");
 });
 
+scenario("members that lost their stores say so while the survivor has no quorum", async (nodes) => {
+  const cluster = new Cluster(nodes, 3);
+  await cluster.run(THREE);
+  cluster.damage(["ada", "bob"]);
+  for (const name of THREE) await cluster.start(name);
+  await nodes.sleep(20_000);
+  await told(nodes, "ada", "store-lost", /a recovery keeps only the survivor's writes\. To restore instead, stop all/);
+  await told(nodes, "ada", "no-quorum", /call `recover` if they are permanently lost/);
+  await cluster.groups.get("cyd")?.recover({ acceptDataLoss: true });
+  await over(nodes, "ada", "store-lost", 60_000);
+});
+
 scenario("members that all lost their stores restore a backup together", async (nodes) => {
   const cluster = new Cluster(nodes, 3);
   const backups = await cluster.run(THREE);

@@ -98,14 +98,28 @@ describe("a probe that names a group", () => {
       deepEqual([first.probe(), others[0].probe("/readyz?group=orders")], [503, 503]);
     }));
 
-  it("waits for a group that this node has held, even if no other node has it", () =>
+  it("lets a deploy add the group again after a rollback, with its data", () =>
     withPods(3, async (sim, pods) => {
       await roll(sim, pods, [CREATE]);
       await pods[0].db?.query("INSERT INTO orders VALUES ('tea')");
       await roll(sim, pods, undefined);
-      await pods[0].replace([CREATE, "DROP TABLE missing"]);
+      await roll(sim, [pods[2]], [CREATE]);
+      await sim.sleep(2_000);
+      match(pods[2].node.network.status().problems[0]?.message ?? "", /they are running without this group/);
+      await roll(sim, pods.slice(0, 2), [CREATE]);
+      deepEqual((await pods[0].db?.query("SELECT item FROM orders"))?.rows, [{ item: "tea" }]);
+    }));
+
+  it("waits for a group that this node has held, if its other voters are down", () =>
+    withPods(5, async (sim, [first, second, third, ...rest]) => {
+      await roll(sim, [first, second, third], [CREATE]);
+      await first.db?.query("INSERT INTO orders VALUES ('tea')");
+      await sim.sleep(10_000);
+      for (const { node } of [second, third]) node.crash();
+      await sim.sleep(45_000);
+      await first.replace([CREATE]);
       await sim.sleep(90_000);
-      equal(pods[0].probe(), 503);
+      deepEqual([rest[0]?.probe(), first.probe()], [200, 503]);
     }));
 
   it("waits for a group that other nodes have formed", () =>
