@@ -2,18 +2,29 @@
 
 import math
 import random
+import sys
 import time
+
+# freezegun also replaces a module's variables, but not what they contain.
+_ORIGINALS = {"monotonic": time.monotonic}
+
+
+def monotonic() -> float:
+    """Keeps running while an application's tests replace `time.monotonic`, as freezegun does, so timeouts still end."""
+    if sys.platform == "win32":
+        return _ORIGINALS["monotonic"]()
+    return time.clock_gettime(time.CLOCK_MONOTONIC)
 
 
 class Stopwatch:
     """Reads both clocks, because the monotonic one stops while the host sleeps, and the other can be set back."""
 
     def __init__(self) -> None:
-        self._monotonic, self._wall = time.monotonic(), time.time()
+        self._monotonic, self._wall = monotonic(), time.time()
 
     @property
     def elapsed(self) -> float:
-        return max(time.monotonic() - self._monotonic, time.time() - self._wall)
+        return max(monotonic() - self._monotonic, time.time() - self._wall)
 
     def lease_left(self, lease: float) -> float:
         """How long a lease that was requested at the start is safe. The margin is for a leader with a faster clock."""

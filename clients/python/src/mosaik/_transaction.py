@@ -2,24 +2,44 @@
 
 import inspect
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import Any, Protocol, TypeVar, overload
 
 from ._connection import Answer, Connection
 from ._errors import MosaikError
-from ._time import backoff, ms
+from ._locks import Lease
+from ._time import backoff, monotonic, ms
 from ._values import Encoded, encode, options
-
-if TYPE_CHECKING:
-    from ._collections import Cell, Collection, List, Map
-    from ._locks import Lease
-    from ._queue import Queue
 
 K = TypeVar("K", bound=str | float)
 V = TypeVar("V")
+V_contra = TypeVar("V_contra", contravariant=True)
 
 _current: ContextVar["Transaction | None"] = ContextVar("mosaik transaction", default=None)
+
+
+# The collections import this module, so it describes each by a method that only that kind has.
+class _Collection(Protocol):
+    name: str
+    _connection: Connection
+
+
+class _Map(_Collection, Protocol[K, V]):
+    def items(self) -> Iterator[tuple[K, V]]: ...
+    def __setitem__(self, key: K, value: V, /) -> None: ...
+
+
+class _Cell(_Collection, Protocol[V]):
+    def update(self, change: Callable[[V | None], V]) -> V: ...
+
+
+class _List(_Collection, Protocol[V_contra]):
+    def push(self, value: V_contra) -> int: ...
+
+
+class _Queue(_Collection, Protocol[V_contra]):
+    def add(self, value: V_contra) -> str: ...
 
 
 class Transaction:
@@ -33,31 +53,31 @@ class Transaction:
         self._has_ended = False
 
     @overload
-    def set(self, map: "Map[K, V]", key: K, value: V, /, *, ttl: float | None = None) -> None: ...
+    def set(self, map: _Map[K, V], key: K, value: V, /, *, ttl: float | None = None) -> None: ...
     @overload
-    def set(self, cell: "Cell[V]", value: V, /, *, ttl: float | None = None) -> None: ...
-    def set(self, target: "Collection", /, *args: Any, ttl: float | None = None) -> None:
+    def set(self, cell: _Cell[V], value: V, /, *, ttl: float | None = None) -> None: ...
+    def set(self, target: _Collection, /, *args: Any, ttl: float | None = None) -> None:
         self._add(target, "set", *args, ttlMs=ms(ttl))
 
     @overload
-    def delete(self, map: "Map[K, V]", key: K, /) -> None: ...
+    def delete(self, map: _Map[K, V], key: K, /) -> None: ...
     @overload
-    def delete(self, cell: "Cell[V]", /) -> None: ...
-    def delete(self, target: "Collection", /, *key: Any) -> None:
+    def delete(self, cell: _Cell[V], /) -> None: ...
+    def delete(self, target: _Collection, /, *key: Any) -> None:
         self._add(target, "delete", *key)
 
-    def increment(self, map: "Map[K, Any]", key: K, by: float = 1, *, ttl: float | None = None) -> None:
+    def increment(self, map: _Map[K, Any], key: K, by: float = 1, *, ttl: float | None = None) -> None:
         self._add(map, "increment", key, by, ttlMs=ms(ttl))
 
-    def push(self, list: "List[V]", value: V) -> None:
+    def push(self, list: _List[V], value: V) -> None:
         self._add(list, "push", value)
 
     def add(
-        self, queue: "Queue[V]", value: V, *, id: str | None = None, key: str | None = None, delay: float | None = None
+        self, queue: _Queue[V], value: V, *, id: str | None = None, key: str | None = None, delay: float | None = None
     ) -> None:
         self._add(queue, "add", value, id=id, key=key, delayMs=ms(delay))
 
-    def _add(self, target: "Collection", method: str, *args: Any, **fields: Any) -> None:
+    def _add(self, target: _Collection, method: str, *args: Any, **fields: Any) -> None:
         if self._has_ended or target._connection is not self._connection:
             raise MosaikError("bad-option", "the transaction has ended, or the collection is of a different client")
         # The copy is safe from later changes to the caller's objects.
@@ -67,7 +87,7 @@ class Transaction:
         self._has_ended = True
         return self._writes
 
-    def _commit(self, writes: list[Encoded], lease: "Lease | None" = None) -> bool:
+    def _commit(self, writes: list[Encoded], lease: Lease | None = None) -> bool:
         """Returns `False` after a conflict."""
         call = ["", "transaction", {"checks": self._checks, "writes": writes}]
         try:
@@ -100,11 +120,11 @@ def read_entry(connection: Connection, name: str, *key: Any) -> Answer:
     return answer
 
 
-def transact(connection: Connection, run: Callable[[Transaction], V], lease: "Lease | None") -> V:
+def transact(connection: Connection, run: Callable[[Transaction], V], lease: Lease | None) -> V:
     check_no_transaction("transactions cannot be nested, and `update` is a transaction")
     if inspect.iscoroutinefunction(run):
         raise TypeError("a transaction cannot be an `async` function")
-    deadline, conflicts = time.monotonic() + connection.timeout, 0
+    deadline, conflicts = monotonic() + connection.timeout, 0
     while True:
         transaction = Transaction(connection)
         previous = _current.set(transaction)
@@ -120,7 +140,7 @@ def transact(connection: Connection, run: Callable[[Transaction], V], lease: "Le
         finally:
             transaction._has_ended = True
             _current.reset(previous)
-        if time.monotonic() >= deadline:
+        if monotonic() >= deadline:
             raise MosaikError("overloaded", "the transaction had conflicts until it timed out: use a lock")
         conflicts += 1
         time.sleep(min(backoff(conflicts), 0.1))

@@ -4,7 +4,6 @@ import inspect
 import json
 import os
 import threading
-import time
 from collections.abc import Generator, Iterator
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
@@ -14,7 +13,7 @@ from typing import Any, Generic, Literal, TypeVar
 from ._connection import Connection
 from ._errors import TRANSIENT, MosaikError, error_of, log
 from ._gateway import NETWORK_ERRORS, Attempt
-from ._time import backoff
+from ._time import backoff, monotonic
 from ._values import decode
 
 K = TypeVar("K")
@@ -79,7 +78,7 @@ class Watch(Iterator[E], AbstractContextManager["Watch[E]"]):
 
     def _follow(self) -> Generator[Any, None, None]:
         """First yields `None`, once it is connected."""
-        deadline, failures, rejections = time.monotonic() + self._connection.timeout, 0, 0
+        deadline, failures, rejections = monotonic() + self._connection.timeout, 0, 0
         while not self._closed.is_set():
             gateway = self._connection.next_gateway()
             body = {"watch": [self._name, self._fields], "timeoutMs": _SILENCE * 1000}
@@ -107,7 +106,7 @@ class Watch(Iterator[E], AbstractContextManager["Watch[E]"]):
                 rejections += error.code not in (*TRANSIENT, "closed")
                 if rejections > (8 if self._history else len(self._connection.gateways) - 1):
                     raise
-                if not self._history and time.monotonic() >= deadline:
+                if not self._history and monotonic() >= deadline:
                     raise
                 if failures % 30 == 3:
                     log.warning("a watch of %s keeps reconnecting: %s", self._name, error)
@@ -117,7 +116,7 @@ class Watch(Iterator[E], AbstractContextManager["Watch[E]"]):
                     self._attempt.close()
             if not self._closed.is_set():
                 self._connection.move_on(gateway)
-            paused = self._connection.next_gateway().paused_until - time.monotonic()
+            paused = self._connection.next_gateway().paused_until - monotonic()
             self._closed.wait(max(backoff(failures + 3), paused))
 
     def _resume(self, response: HTTPResponse) -> int | Literal["again"] | None:
