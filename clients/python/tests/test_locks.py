@@ -1,12 +1,14 @@
+import asyncio
 import signal
 import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 from support import ServerTest, next_line, until
 
-from mosaik import LeaseLost
+from mosaik import Lease, LeaseLost
 
 HOLDER = """
 try:
@@ -14,9 +16,28 @@ try:
         print(lease.token)
         input()
         shop.map("stock").set("owner", "child", lease=lease)
-except mosaik.LeaseLost:
-    print("lost")
+except mosaik.LeaseLost as error:
+    print("lost", error.outcome)
 """
+
+EXITS = """
+import asyncio
+
+async def hold():
+    async with shop.locks("shipping").acquire_async("exit", lease=300):
+        await asyncio.Future()
+
+async def main():
+    tasks = [asyncio.create_task(hold()) for _ in range(3)]
+    await asyncio.to_thread(input)
+
+asyncio.run(main())
+"""
+
+
+def end_unnoticed(lease: Lease) -> None:
+    """As if the holder's clocks had stopped while the lease expired."""
+    lease._connection.send(lease._call("release"), session=lease._session, is_write=True)
 
 
 class Locks(ServerTest):
@@ -78,7 +99,7 @@ class Locks(ServerTest):
         with locks.acquire("paused") as lease:
             self.assertGreater(lease.token, token)
             child.send_signal(signal.SIGCONT)
-            self.assertEqual(child.communicate("\n")[0], "lost\n")
+            self.assertEqual(child.communicate("\n")[0], "lost unknown\n")
         self.assertTrue(self.stock.set("kept", 1, lease=kept))
         self.assertEqual(list(self.stock), ["kept"])
 
@@ -100,8 +121,102 @@ class Locks(ServerTest):
         for write in writes:
             lease = self.shop.locks("shipping").acquire("fence")
             self.assertFalse(stock.delete("missing", lease=lease))
-            # The holder does not notice this, as if its clocks had stopped while the lease expired.
-            lease._connection.send(lease._call("release"), session=lease._session, is_write=True)
+            end_unnoticed(lease)
             self.assertRaises(LeaseLost, write)
             self.assertFalse(lease.is_held)
         self.assertEqual((dict(stock.items()), len(log)), ({"tea": 1}, 0))
+
+    def test_a_lost_lock_says_nothing_about_the_writes_in_its_block(self) -> None:
+        def write_twice(lease: Lease) -> None:
+            self.stock.increment("charged", lease=lease)
+            end_unnoticed(lease)
+            self.stock.increment("charged", lease=lease)
+
+        def notice(lease: Lease) -> None:
+            self.assertEqual(outcome_of(lambda: write_twice(lease)), "not-applied")
+
+        def outcome_of(run: Callable[[], object]) -> str:
+            with self.assertRaises(LeaseLost) as raised:
+                run()
+            return raised.exception.outcome
+
+        def hold() -> None:
+            with locks.acquire("block") as lease:
+                block(lease)
+
+        async def hold_async() -> None:
+            async with locks.acquire_async("block") as lease:
+                block(lease)
+
+        locks = self.shop.locks("shipping")
+        for block in (write_twice, notice):
+            with self.subTest(block.__name__):
+                self.assertEqual([outcome_of(hold), outcome_of(lambda: asyncio.run(hold_async()))], ["unknown"] * 2)
+        self.assertEqual(self.stock["charged"], 4)
+
+    def test_tasks_take_turns_with_one_thread_in_the_default_executor(self) -> None:
+        async def count() -> None:
+            async with locks.acquire_async("tasks") as lease:
+                value = await asyncio.to_thread(self.stock.get, "count", 0)
+                await asyncio.to_thread(self.stock.set, "count", value + 1, lease=lease)
+
+        async def main() -> None:
+            asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+            await asyncio.gather(*(count() for _ in range(12)))
+            with self.assertRaises(KeyError):
+                async with locks.acquire_async("tasks"):
+                    with self.assertRaises(TimeoutError):
+                        async with locks.acquire_async("tasks", timeout=0.1):
+                            self.fail("the lock has two holders")
+                    raise KeyError
+            self.assertIsNotNone(locks.try_acquire("tasks"))
+
+        locks = self.shop.locks("shipping")
+        asyncio.run(main())
+        self.assertEqual(self.stock["count"], 12)
+
+    def test_a_task_that_is_cancelled_during_any_request_leaves_no_claim(self) -> None:
+        async def hold() -> None:
+            async with self.connect(proxy.url).locks("shipping").acquire_async(method, lease=300):
+                pass
+
+        def respond(body: Any) -> Any:
+            if body["calls"][0][1] == method and not arrived.is_set():
+                arrived.set()
+                cancelled.wait()
+            reply = proxy.forward(body)
+            if body["calls"][0][1] == "release":
+                released.set()
+            return reply
+
+        async def cancel() -> None:
+            task = asyncio.create_task(hold())
+            await asyncio.to_thread(arrived.wait)
+            task.cancel()
+            await asyncio.wait([task])
+            self.assertTrue(task.cancelled())
+
+        proxy, locks = self.proxy(), self.shop.locks("shipping")
+        proxy.respond = respond
+        for method in ("acquire", "renew", "release"):
+            arrived, cancelled, released = threading.Event(), threading.Event(), threading.Event()
+            holder = locks.acquire(method) if method == "renew" else None
+            asyncio.run(cancel())
+            if holder:
+                # A waiter leaves the line while the lock is still held, and without the answer to its request.
+                until(released.is_set)
+                holder.release()
+            cancelled.set()
+            until(released.is_set)
+            self.assertIsNotNone(locks.try_acquire(method))
+
+    def test_a_program_that_exits_releases_the_locks_of_its_tasks(self) -> None:
+        def is_held() -> bool:
+            if lease := locks.try_acquire("exit"):
+                lease.release()
+            return not lease
+
+        locks, child = self.shop.locks("shipping"), self.spawn(EXITS)
+        until(is_held)
+        child.communicate("\n")
+        self.assertEqual((child.returncode, is_held()), (0, False))

@@ -5,9 +5,9 @@ import { MissingPeer } from "../../../bench/harness.ts";
 import type { Program } from "../../../bench/installed.ts";
 import { ROOT } from "../../support/root.ts";
 
-const PACKAGES = ["ruff==0.17.8", "mypy==2.5.0", "flit_core==4.2.0"];
+const PACKAGES = ["ruff==0.17.8", "mypy==2.5.0", "flit_core==4.2.0", "fastapi==0.170.1", "uvicorn==0.58.0"];
 
-/** Returns a virtual environment's Python with the tools that check and build clients/python. @throws MissingPeer */
+/** Returns a virtual environment's Python with the tools that check, build and test clients/python. @throws MissingPeer */
 export function withCheckers(python: Program): Program {
   const folder = join(
     ROOT,
@@ -19,7 +19,7 @@ export function withCheckers(python: Program): Program {
     spawnSync(command, args, { stdio: ["ignore", 2, 2] }).status === 0;
   if (!existsSync(mark)) {
     if (!isDone(python.path, "-m", "venv", folder) || !isDone(path, "-m", "pip", "install", "--quiet", ...PACKAGES))
-      throw new MissingPeer("ruff and mypy cannot be installed with venv and pip");
+      throw new MissingPeer("ruff, mypy and FastAPI cannot be installed with venv and pip");
     writeFileSync(mark, "");
   }
   return { path, version: PACKAGES.join(" "), env: python.env };

@@ -26,7 +26,11 @@ class OutcomeUnknown(MosaikError):
 
 
 class LeaseLost(MosaikError):
-    """The lock or job may have a different owner by now. A write that raises this had no effect."""
+    """The lock or job may have a different owner by now.
+
+    A write that raises this had no effect. A lock's block raises it with the outcome "unknown", because earlier writes
+    in the block may have been applied.
+    """
 
 
 def error_of(code: str, message: str, outcome: str = "not-applied", details: Any = None) -> MosaikError:
