@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any
 
 from support import ServerTest, next_line, until
@@ -188,3 +189,99 @@ class Workers(ServerTest):
 
     def test_a_wrong_option_is_raised(self) -> None:
         self.assertRaisesRegex(MosaikError, "concurrency", self.jobs.worker(print, concurrency=0).run)
+        self.assertRaisesRegex(ValueError, "attempt_timeout", self.jobs.worker, print, attempt_timeout=0)
+
+    def test_a_timed_out_job_restarts_only_when_its_handler_returns(self) -> None:
+        def handle(job: Job[None]) -> int:
+            events.append(f"attempt {job.attempt}")
+            if job.attempt == 1:
+                job.writes.increment(self.stock, "late")
+                job.aborted.wait()
+                until(lambda: (self.jobs.get(job.id) or {}).get("failure"))
+                time.sleep(1)
+                events.append("returned")
+            return job.attempt
+
+        events: list[str] = []
+        self.start(handle, concurrency=2, attempt_timeout=0.5)
+        self.assertEqual(self.jobs.result(self.jobs.add(None, backoff=0.01)), 2)
+        self.assertEqual((events, len(self.stock)), (["attempt 1", "returned", "attempt 2"], 0))
+
+    def test_a_timeout_counts_with_a_gateway_that_cannot_keep_slots(self) -> None:
+        def respond(body: Any) -> Any:
+            if "keepsSlot" in (options := body["calls"][0][-1]):
+                options["unknownOption"] = options.pop("keepsSlot")
+            return proxy.forward(body)
+
+        proxy = self.proxy()
+        proxy.respond = respond
+        self.start(lambda job: job.aborted.wait(), self.connect(proxy.url), attempt_timeout=0.1)
+        self.assertEqual(self.wait_for(self.jobs.add(None, attempts=1), "failed")["failure"]["reason"], "timeout")
+
+    def test_a_hung_handler_keeps_its_slot_for_one_more_lease(self) -> None:
+        def handle(job: Job[str]) -> object:
+            if job.value == "next":
+                return sum("slot was freed" in line for line in logs.output)
+            hung.append(job)
+            return release.wait()
+
+        proxy, release, hung = self.proxy(), threading.Event(), list[Job[str]]()
+        self.addCleanup(release.set)
+        for cause in ("timeout", "cancel", "lost lease"):
+            with self.subTest(cause), self.assertLogs("mosaik") as logs:
+                hung.clear()
+                limit = 0.5 if cause == "timeout" else None
+                worker = self.start(handle, self.connect(proxy.url), lease=5, attempt_timeout=limit)
+                id = self.jobs.add("hang", attempts=1)
+                until(lambda: hung)
+                if cause == "cancel":
+                    self.jobs.cancel(id)
+                if cause == "lost lease":
+                    proxy.respond = lambda _: None
+                    self.wait_for(id, "failed")
+                    proxy.respond = proxy.forward
+                self.assertEqual(self.jobs.result(self.jobs.add("next"), timeout=60), 1)
+                self.assertTrue(hung[0].aborted.is_set())
+                worker.stop()
+                self.thread.join()
+
+    def test_each_handler_gets_a_copy_of_the_context_variables(self) -> None:
+        def handle(_: Job[None]) -> list[str]:
+            seen = [at_creation.get(), at_run.get()]
+            at_run.set("changed")
+            return seen
+
+        def run() -> None:
+            at_run.set("run")
+            worker.run()
+
+        at_creation, at_run = ContextVar("creation", default=""), ContextVar("run", default="")
+        at_creation.set("creation")
+        worker, thread = self.jobs.worker(handle), threading.Thread(target=run)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(worker.stop)
+        for _ in range(2):
+            self.assertEqual(self.jobs.result(self.jobs.add(None)), ["creation", "run"])
+
+    def test_waiting_for_a_result(self) -> None:
+        def handle(job: Job[str]) -> None:
+            if job.value == "reject":
+                raise Reject("no-address")
+
+        def recover(_: Any) -> None:
+            if len(proxy.paths) > 12:
+                proxy.respond = proxy.forward
+
+        proxy, done, cancelled = self.proxy(), self.jobs.add("done"), self.jobs.add("cancelled")
+        self.assertRaises(TimeoutError, self.jobs.result, done, timeout=0.1)
+        self.jobs.cancel(cancelled)
+        self.start(handle)
+        proxy.respond = recover
+        self.assertIsNone(self.connect(proxy.url, timeout=0.5).queue("jobs").result(done))
+        for id, reason in ((self.jobs.add("reject"), "no-address"), (cancelled, "cancelled")):
+            with self.assertRaises(MosaikError) as raised:
+                self.jobs.result(id)
+            error = raised.exception
+            self.assertEqual((error.code, error.outcome, error.details["reason"]), ("job-failed", "unknown", reason))
+        self.assertRaisesRegex(MosaikError, "result-unavailable", self.jobs.result, "missing")

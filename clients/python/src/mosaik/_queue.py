@@ -1,10 +1,14 @@
 """Job queues."""
 
+import math
+import time
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar, cast
 
 from ._collections import Collection
-from ._time import ms
+from ._errors import TRANSIENT, MosaikError
+from ._time import backoff, monotonic, ms
+from ._transaction import check_no_transaction
 from ._worker import Job, Worker
 
 V = TypeVar("V")
@@ -32,6 +36,38 @@ class Queue(Collection, Generic[V]):
         """The job's `state`, `value`, `result`, `failure` and more, with the names that they have in JavaScript."""
         return cast("dict[str, Any] | None", self._read("get", id))
 
+    def result(self, id: str, *, timeout: float = math.inf) -> Any:
+        """Waits through retries and outages until the job is done, and returns its result.
+
+        Raises `job-failed` if the job has failed or was cancelled, `result-unavailable` if the queue does not have it,
+        and `TimeoutError` after `timeout`, which does not cancel the job.
+        """
+        check_no_transaction("a transaction cannot wait for a job")
+        deadline, polls = monotonic() + timeout, 0
+        while True:
+            try:
+                limit = min(self._connection.timeout, max(deadline - monotonic(), 1))
+                job = self._connection.send([self.name, "get", id], timeout=limit).result
+            except MosaikError as error:
+                if error.code not in TRANSIENT:
+                    raise
+                if monotonic() >= deadline:
+                    raise TimeoutError(f"cannot read the job {id} of {self.name}: {error}") from error
+            else:
+                if job is None:
+                    message = f"the job {id} of {self.name} was never added, or is no longer kept (see `keepDoneMs`)"
+                    raise MosaikError("result-unavailable", message, "unknown")
+                if job["state"] in ("failed", "cancelled"):
+                    failure = job["failure"]
+                    message = f"the job {id} of {self.name} failed ({failure['reason']}): {failure['message']}"
+                    raise MosaikError("job-failed", message, "unknown", {"id": id, **failure})
+                if job["state"] == "done":
+                    return job.get("result")
+                if monotonic() >= deadline:
+                    raise TimeoutError(f"the job {id} of {self.name} is still {job['state']} after {timeout} seconds")
+            polls += 1
+            time.sleep(max(min(backoff(polls), deadline - monotonic()), 0))
+
     def counts(self) -> dict[str, int]:
         """The number of jobs in each state."""
         return dict(self._read("counts"))
@@ -50,9 +86,11 @@ class Queue(Collection, Generic[V]):
         attempts: int = 5,
         lease: float = 15,
         grace: float = 25,
+        attempt_timeout: float | None = None,
     ) -> Worker[V]:
         """Call `run` on the result. What `handler` returns is the job's result, and if it raises, the job is retried.
 
         The group reassigns the jobs after `lease` seconds without contact. At shutdown, jobs get `grace` seconds.
+        An attempt fails after `attempt_timeout` seconds. Each handler gets a copy of the caller's context variables.
         """
-        return Worker(self._connection, self.name, handler, concurrency, attempts, lease, grace)
+        return Worker(self._connection, self.name, handler, concurrency, attempts, lease, grace, attempt_timeout)
