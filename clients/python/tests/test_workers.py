@@ -120,6 +120,19 @@ class Workers(ServerTest):
         self.wait_for(id, "done")
         self.assertEqual(events, ["started", "returned", "attempt 1"])
 
+    def test_an_aborted_handler_can_postpone_its_job(self) -> None:
+        def handle(job: Job[None]) -> None:
+            worker.stop()
+            job.aborted.wait()
+            time.sleep(0.1)
+            raise Postpone(3600)
+
+        worker = self.start(handle, grace=0)
+        id = self.jobs.add(None)
+        self.thread.join()
+        self.assertEqual((self.jobs.get(id) or {})["state"], "delayed")
+        self.jobs.cancel(id)
+
     def test_run_returns_although_a_handler_hangs(self) -> None:
         def hang(_: Job[None]) -> None:
             started.set()
