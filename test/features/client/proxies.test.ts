@@ -72,6 +72,20 @@ withClient("a 404 or a redirect proves nothing, even to a new client", async (_c
   equal(shop.group.collection(Log).length, 2);
 });
 
+withClient("a proxy's rejection proves nothing, even to a new client", async (_client, shop) => {
+  const lookalike = (code: string): string => JSON.stringify({ error: { code, message: "no" } });
+  for (const [code, route] of [
+    ["not-allowed", fromProxy(401)],
+    ["not-allowed", fromProxy(403)],
+    ["access-denied", fromProxy(403, {}, lookalike("access-denied"))],
+    ["bad-request", fromProxy(400, {}, lookalike("bad-request"))],
+  ] as const) {
+    shop.next.push(resent(route));
+    await rejects(shop.connect().collection(Log).push("once"), { code, outcome: "unknown" });
+  }
+  equal(shop.group.collection(Log).length, 4);
+});
+
 withClient("an error that depends only on the request is a proof", async (client, shop) => {
   await rejects(shop.connect({ token: "a wrong token" }).collection(Log).push("a"), { outcome: "not-applied" });
   await rejects(client.collection<typeof Log>("hidden").push("a"), { code: "not-allowed", outcome: "not-applied" });
