@@ -58,7 +58,8 @@ class Collections(ServerTest):
         values = [
             *(2**53, -(2**70), BigInt(5), 1e16, 0.1, -math.inf, True, "é\u2028\ud800", b"\0\xff"),
             *({1, 2}, {1: "a"}, {"$set": 1}, datetime(2030, 1, 2, 3, 4, 5, 6000, timezone.utc)),
-            *(Opaque("$Float32Array", "AAAAAA=="), Opaque("$set", [[1]]), Opaque("$date", None)),
+            *(Opaque("$Float32Array", "AAAAAA=="), Opaque("$set", [{"a": 1}]), Opaque("$date", None)),
+            *({("EUR", ("USD", 1)): [1]}, {("ada", 7), ()}, {frozenset({(1, 2)})}, Opaque("$set", [[1], [1]])),
         ]
         self.stock["all"] = values
         self.assertEqual(self.stock["all"], values)
