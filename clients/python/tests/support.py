@@ -104,7 +104,9 @@ class _Handler(BaseHTTPRequestHandler):
                 status, headers, body = response
                 self.send_response_only(status)
                 for name, value in (headers | {"content-length": str(len(body)), "connection": "close"}).items():
-                    self.send_header(name, value)
+                    # With this header, the client would reuse the closed connection, and lose an attempt.
+                    if name != "keep-alive":
+                        self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(body)
 

@@ -1,13 +1,16 @@
 import json
 import os
+import socket
 import threading
 import time
 from typing import Any
 from unittest.mock import Mock, patch
+from urllib.parse import urlsplit
 
 from support import TOKEN, Response, ServerTest, free_addresses
 
 from mosaik import Client, MosaikError, OutcomeUnknown
+from mosaik._network import find_proxy
 
 OFFLINE = json.dumps({"error": {"code": "group-offline", "message": "try again"}}).encode()
 
@@ -38,6 +41,67 @@ class Proxies(ServerTest):
 
         self.between.respond = drop_then_deny
         self.assertRaises(OutcomeUnknown, self.proxied.increment, "tea")
+
+    def test_which_responses_without_answers_are_proof(self) -> None:
+        # The last two are the outcomes for a new client, and for one that a gateway has served.
+        for status, sent, code, *outcomes in (
+            (413, None, "too-large", "not-applied", "not-applied"),
+            (400, "bad-option", "bad-option", "not-applied", "not-applied"),
+            (400, "definition-conflict", "definition-conflict", "not-applied", "not-applied"),
+            (401, "not-allowed", "not-allowed", "not-applied", "unknown"),
+            (403, "not-allowed", "not-allowed", "not-applied", "unknown"),
+            (401, None, "not-allowed", "unknown", "unknown"),
+            (403, None, "not-allowed", "unknown", "unknown"),
+            (403, "access-denied", "access-denied", "unknown", "unknown"),
+            (400, "bad-request", "bad-request", "unknown", "unknown"),
+            (404, "not-allowed", "not-allowed", "unknown", "unknown"),
+            (422, "schema-rejected", "schema-rejected", "unknown", "unknown"),
+            (200, "too-large", "too-large", "unknown", "unknown"),
+        ):
+            body = json.dumps({"error": {"code": sent, "message": "no"}}).encode() if sent else b"<h1>No</h1>"
+            for has_worked, outcome in enumerate(outcomes):
+                with self.subTest(status=status, sent=sent, has_worked=has_worked):
+                    stock = self.connect(self.between.url).map("stock")
+                    if has_worked:
+                        stock.get("tea")
+                    self.between.once(Mock(return_value=(status, {}, body)))
+                    with self.assertRaises(MosaikError) as raised:
+                        stock.increment("tea")
+                    self.assertEqual((raised.exception.code, raised.exception.outcome), (code, outcome))
+
+    def test_writes_continue_after_a_timeout_with_version_0_4(self) -> None:
+        def deny_close(body: Any) -> Response:
+            return self.between.forward({**body, "calls": [[call[0] or "none", *call[1:]] for call in body["calls"]]})
+
+        for others in ([], [f"http://{free_addresses(1)[0]}"]):
+            shop = self.connect(self.between.url, *others, timeout=1)
+            self.between.respond = lambda _: None
+            self.assertRaises(OutcomeUnknown, shop.map("stock").increment, "tea")
+            self.between.respond, shop._connection.timeout = deny_close, 10
+            self.assertEqual(shop.map("stock").increment("tea"), 1 + len(others))
+
+    def test_a_call_times_out_under_a_frozen_clock(self) -> None:
+        def fail_for_a_while(body: Any) -> Response:
+            return (503, {}, OFFLINE) if len(self.between.paths) < 12 else self.between.forward(body)
+
+        self.between.respond = fail_for_a_while
+        with patch("time.monotonic", lambda: 1.0), patch("time.time", lambda: 1e9):
+            self.assertRaises(OutcomeUnknown, self.connect(self.between.url, timeout=0.2).map("stock").set, "tea", 1)
+            self.assertEqual(self.connect(*self.urls).map("stock").increment("tea"), 1)
+
+    def test_each_address_of_a_host_is_tried(self) -> None:
+        # A listener whose backlog is full drops packets, like a host that is down.
+        down = socket.create_server(("127.0.0.1", 0), backlog=0)
+        self.addCleanup(down.close)
+        for _ in range(4):
+            waiting = socket.socket()
+            self.addCleanup(waiting.close)
+            waiting.setblocking(False)
+            waiting.connect_ex(down.getsockname())
+        ports = [down.getsockname()[1], int(free_addresses(1)[0].split(":")[1]), urlsplit(self.urls[0]).port]
+        found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)) for port in ports]
+        with patch("socket.getaddrinfo", return_value=found):
+            self.assertEqual(self.connect("http://shop.test").map("stock").increment("tea"), 1)
 
     def test_a_refused_connection_is_proof(self) -> None:
         with self.assertRaises(MosaikError) as raised:
@@ -136,6 +200,26 @@ class Proxies(ServerTest):
             with patch.dict(os.environ, http_proxy=self.between.url, no_proxy=no_proxy):
                 self.connect(*self.urls).map("stock").get("tea")
         self.assertEqual(self.between.paths, self.urls)
+
+    def test_proxy_variables_mean_what_they_mean_to_requests(self) -> None:
+        for url, variables, expected in (
+            ("http://10.1.2.3", {"no_proxy": "a.test, 10.0.0.0/8"}, None),
+            ("http://11.1.2.3", {"no_proxy": "10.0.0.0/8,bad/99,"}, "all"),
+            ("http://[::1]:81", {"no_proxy": "::1"}, None),
+            ("http://a.shop.test:81", {"no_proxy": "", "NO_PROXY": ".shop.test:81"}, None),
+            ("http://a.shop.test:82", {"no_proxy": "shop.test:81"}, "all"),
+            ("http://myshop.test", {"no_proxy": "shop.test"}, "all"),
+            ("http://shop.test", {"no_proxy": "*"}, None),
+            ("http://shop.test", {"https_proxy": "tls"}, "all"),
+            ("https://shop.test", {"HTTPS_PROXY": "tls:3128"}, "tls"),
+        ):
+            with self.subTest(url, **variables), patch.dict(os.environ, variables, clear=True, ALL_PROXY="http://all"):
+                proxy = find_proxy(urlsplit(url))
+                self.assertEqual(proxy and proxy.hostname, expected)
+
+    def test_a_socks_proxy_for_all_schemes_is_ignored_with_a_warning(self) -> None:
+        with patch.dict(os.environ, clear=True, all_proxy="socks5://127.0.0.1"), self.assertLogs("mosaik"):
+            self.assertEqual(self.connect(*self.urls).map("stock").increment("tea"), 1)
 
     def test_a_list_watch_resumes_between_writes(self) -> None:
         def respond(body: Any) -> Response:
