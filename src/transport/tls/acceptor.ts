@@ -214,7 +214,8 @@ export class Acceptor {
 
 /** Returns the first buffered byte, and leaves it in the socket. */
 function peekByte(tcp: Socket): number | undefined {
-  const first: Uint8Array = tcp.read(1);
+  // Reading only one byte would split the chunk, and Bun before 1.4.4 passes only the first chunk on to TLS.
+  const first: Uint8Array = tcp.read(tcp.readableLength);
   tcp.unshift(first);
   return first[0];
 }
