@@ -129,6 +129,7 @@ export {
   type SubscribeOptions,
   type Topic,
   type TopicDefinition,
+  type TopicLoss,
   type TopicMessage,
   type TopicOptions,
   type Topics,

@@ -76,6 +76,8 @@ export interface PeerDirectory {
    * relay. Only then may a node form a group by itself.
    */
   readonly isBootstrapped: boolean;
+  /** Whether the first attempt to reach a bootstrap address is still in progress, or the peer there has not sent its entry yet. */
+  readonly isJoining: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
   /** Finds out which bootstrap addresses do not answer about a group. See `BootstrapAddresses.ask`. */
@@ -115,6 +117,12 @@ export class Directory implements PeerDirectory {
   get isBootstrapped(): boolean {
     const { bootstrap, admission } = this.#driver();
     return bootstrap.isBootstrapped && !admission.hasUndecided && !this.#awaitsRelay;
+  }
+
+  get isJoining(): boolean {
+    const { bootstrap, admission } = this.#driver();
+    if (!bootstrap.isBootstrapped) return bootstrap.isTrying;
+    return admission.hasUndecided || (bootstrap.peers.length > 0 && this.peers().length === 0);
   }
 
   get #awaitsRelay(): boolean {

@@ -1,7 +1,6 @@
 import { LIMITS, LinkedList, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { StreamContext } from "../streams/index.ts";
-import type { LinkHistory } from "./link-receiver.ts";
 import type { TopicMesh } from "./mesh.ts";
 
 /** Time for gossip to show which peers have opened the topic at about the same moment as this node. */
@@ -20,6 +19,8 @@ export interface ConfirmationsOptions {
   readonly scope: Scope;
   readonly topic: UniqueId;
   readonly mesh: Pick<TopicMesh, "links" | "pending">;
+  /** Called for a peer whose link has not opened in time. */
+  readonly onLate: (peer: PeerId) => void;
 }
 
 /** Decides which peers `subscribe` and the first `publish` wait for, and holds the waiting calls of `subscribe`. */
@@ -30,7 +31,6 @@ export class Confirmations {
   #timer: Timer | undefined;
   /** The peers that were late or lost their link. They are not waited for, because one dead node would delay every call by a second. */
   readonly #overdue = new Set<PeerId>();
-  /** The highest interest for which `subscribe` has resolved. */
   #startedId = 0;
   #isDiscovering = true;
 
@@ -74,9 +74,18 @@ export class Confirmations {
     };
   }
 
-  /** Called when a link opens. */
-  takeHistory(peer: PeerId): LinkHistory {
-    return { startedId: this.#startedId, wasOverdue: this.#overdue.delete(peer) };
+  /** The highest interest for which `subscribe` has resolved. */
+  get startedId(): number {
+    return this.#startedId;
+  }
+
+  onLinked(peer: PeerId): void {
+    this.#overdue.delete(peer);
+  }
+
+  /** Gossip may still show peers that have opened the topic at about the same moment. */
+  get awaitsGossip(): boolean {
+    return this.#isDiscovering && this.#options.context.directory.isBootstrapped;
   }
 
   onConfirmed(peer: PeerId): void {
@@ -131,7 +140,10 @@ export class Confirmations {
   #onTimeout({ id }: Waiting): void {
     const { links, pending } = this.#options.mesh;
     this.#isDiscovering = false;
-    for (const peer of pending) this.markOverdue(peer);
+    for (const peer of pending) {
+      this.markOverdue(peer);
+      this.#options.onLate(peer);
+    }
     for (const [peer, { receiver }] of links) if (receiver.confirmedId < id) this.markOverdue(peer);
     this.check();
   }

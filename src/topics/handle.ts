@@ -22,6 +22,8 @@ import type { LocalTopic } from "./local-topic.ts";
 import type { LocalSubscription } from "./subscriptions.ts";
 import type { SubscribeOptions, Topic, TopicMessage } from "./types.ts";
 
+type Given = SubscribeOptions & { readonly lossNotices?: boolean | undefined };
+
 const QUEUED_MAX = 1_000_000;
 const STRICT = { elsewhere: {} };
 /** The usual channel, which is valid without the cost of `checkName`. */
@@ -48,10 +50,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
     showAs(this, () => topic.inspect());
   }
 
-  subscribe(
-    channel: string | { readonly prefix: string },
-    options?: SubscribeOptions,
-  ): Promise<Subscription<TopicMessage<Out>>> {
+  subscribe(channel: string | { readonly prefix: string }, options?: Given): Promise<Subscription<TopicMessage<Out>>> {
     const subscribing = this.#subscribe(channel, options) as Promise<Subscription<TopicMessage<Out>>>;
     return allowUnhandled(subscribing, options?.signal, isClosedOrAborted);
   }
@@ -79,14 +78,22 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
     return this.close();
   }
 
-  async #subscribe(channel: unknown, options: SubscribeOptions = {}): Promise<LocalSubscription> {
+  async #subscribe(channel: unknown, options: Given = {}): Promise<LocalSubscription> {
     const selector = selectorOf(channel);
-    checkOptions(options, ["signal", "maxQueued"], STRICT);
-    const { signal } = options;
+    checkOptions(options, ["signal", "maxQueued", "lossNotices"], STRICT);
+    const { signal, lossNotices = false } = options;
+    if (typeof lossNotices !== "boolean")
+      throw badOption("lossNotices", `must be true or false, got ${kindOf(lossNotices)}`);
     const maxQueued = checkCount("maxQueued", options.maxQueued, LIMITS.streamQueuedMax, QUEUED_MAX);
     this.#assertUsable(signal);
     this.#warnOfWildcard(selector);
-    const { subscription, confirmed } = this.#topic.subscribe({ selector, maxQueued, signal, onEnd: this.#forget });
+    const { subscription, confirmed } = this.#topic.subscribe({
+      selector,
+      maxQueued,
+      lossNotices,
+      signal,
+      onEnd: this.#forget,
+    });
     this.#subscriptions.add(subscription);
     await confirmed;
     this.#assertUsable(signal);

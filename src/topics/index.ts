@@ -10,7 +10,8 @@
  * 4. The peer's `TopicLink`: decodes it, and derives `missed` from the numbers.
  * 5. `Mailbox`: the queue of one subscription.
  *
- * `TopicMesh` keeps one link to each peer, and `Confirmations` decides how long `subscribe` and the first `publish` wait.
+ * `TopicMesh` keeps one link to each peer, and `Confirmations` decides how long `subscribe` and the first `publish` wait. `EarlyMessages`
+ * serves the links that open after that, and `BrokenLinks` reports what may be lost between two links.
  * docs/internals/streams.md explains the design.
  *
  * The node with the lower id dials, and the other one tries after half a second, in case it cannot be dialed. Both ends yield to the event loop after
@@ -18,4 +19,12 @@
  */
 export { defineTopic } from "./define.ts";
 export { TopicRegistry } from "./registry.ts";
-export type { SubscribeOptions, Topic, TopicDefinition, TopicMessage, TopicOptions, Topics } from "./types.ts";
+export type {
+  SubscribeOptions,
+  Topic,
+  TopicDefinition,
+  TopicLoss,
+  TopicMessage,
+  TopicOptions,
+  Topics,
+} from "./types.ts";

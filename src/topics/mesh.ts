@@ -22,8 +22,8 @@ export interface TopicMeshOptions {
   readonly require: AdmissionRule;
   /** Called when both ends have admitted each other. */
   readonly open: (link: PeerLink) => TopicLink;
-  /** Called when a link that was opened has ended. */
-  readonly onLost: (id: PeerId) => void;
+  /** Called when a link that was opened has ended. @param isClean - no message of the peer was lost unnoticed, or it no longer matters */
+  readonly onLost: (id: PeerId, isClean: boolean) => void;
   /** Called when `links` or `pending` may have changed. */
   readonly onChange: () => void;
 }
@@ -55,7 +55,7 @@ export class TopicMesh {
       onLink: (dial, link) => this.#onDialed(dial, link),
       onEnded: ({ id, link }, close) => {
         if (close?.code === CLOSE.streamMismatch) this.#warnOfCodec(id);
-        if (link !== undefined) this.#drop(link);
+        if (link !== undefined) this.#drop(link, close);
       },
     });
     this.#acceptor = new AcceptingSide({
@@ -89,8 +89,8 @@ export class TopicMesh {
 
   onIncoming(link: PeerLink): void {
     this.#incoming.add(link);
-    this.#startLink(link, () => {
-      this.#drop(link);
+    this.#startLink(link, (close) => {
+      this.#drop(link, close);
       this.#incoming.delete(link);
       this.#acceptor.leave(link);
       this.#dialer.refresh(link.remoteId);
@@ -141,7 +141,8 @@ export class TopicMesh {
     link.start({
       onFrame: (kind, payload) => {
         const open = opened();
-        if (kind >= TOPIC_FRAME.skippable || (open === undefined && !link.isOpen)) return;
+        const isUnknown = kind >= TOPIC_FRAME.skippable && (kind !== TOPIC_FRAME.sequences || open === undefined);
+        if (isUnknown || (open === undefined && !link.isOpen)) return;
         if (open !== undefined) open.onFrame(kind, payload);
         else if (kind === TOPIC_FRAME.accept && onAccept !== undefined) onAccept();
         else throw new DecodeError(`a frame of kind ${kind} arrived before the peer was admitted`);
@@ -181,13 +182,16 @@ export class TopicMesh {
     return true;
   }
 
-  #drop(link: PeerLink): void {
+  #drop(link: PeerLink, close?: DialClose): void {
     const id = link.remoteId;
     if (this.#current.get(id) !== link) return;
-    this.links.get(id)?.end();
+    const isRead = this.links.get(id)?.end() === true;
     this.links.delete(id);
     this.#current.delete(id);
-    this.#options.onLost(id);
+    this.#options.onLost(
+      id,
+      this.isClosed || (isRead && close?.by === "peer" && close.code === CLOSE.gracefulShutdown),
+    );
   }
 
   #warnOfCodec(id: PeerId): void {

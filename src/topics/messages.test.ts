@@ -15,7 +15,7 @@ function pin<T>(hex: string, value: T, encode: (value: T) => Uint8Array, decode:
 
 test("the messages of a topic keep the bytes of 0.5.0", () => {
   equal(messages.TOPIC_PROTOCOL, "mosaik/topic/1");
-  deepEqual(messages.TOPIC_FRAME, { accept: 16, values: 17, changes: 18, confirm: 19, skippable: 128 });
+  deepEqual(messages.TOPIC_FRAME, { accept: 16, values: 17, changes: 18, confirm: 19, skippable: 128, sequences: 128 });
   const topic = "ab".repeat(32) as UniqueId;
   pin(`${topic} 016d`, { topic, codec: "m" }, messages.encodeTopicHello, messages.decodeTopicHello);
   pin<messages.Changes>(
@@ -25,6 +25,7 @@ test("the messages of a topic keep the bytes of 0.5.0", () => {
     messages.decodeChanges,
   );
   pin<messages.Confirm>("ac02 01", { id: 300, hasPublished: true }, messages.encodeConfirm, messages.decodeConfirm);
+  pin("01 ac0205", [{ id: 300, sequence: 5 }], messages.encodeSequences, messages.decodeSequences);
   pin<messages.MessageHeader>(
     "03723a37 01 ac0205",
     { channel: "r:7", targets: [{ id: 300, sequence: 5 }] },

@@ -19,6 +19,8 @@ export const TOPIC_FRAME = {
   confirm: 19,
   /** Frames of this kind and above are skipped by peers that do not know them. */
   skippable: STREAM_FRAME.skippable,
+  /** The last `Sequence` of interests whose messages may have been dropped. Since 0.6.0. */
+  sequences: STREAM_FRAME.skippable,
 } as const;
 
 export interface TopicHello {
@@ -88,10 +90,26 @@ export function decodeConfirm(bytes: Uint8Array): Confirm {
   return { id: reader.varint(), hasPublished: reader.bool() };
 }
 
+/** `sequence` counts the messages for an interest on this link, from 1. */
+export type Sequence = Readonly<{ id: number; sequence: number }>;
+
+export function encodeSequences(sequences: readonly Sequence[]): Uint8Array {
+  const writer = new ByteWriter().varint(sequences.length);
+  for (const { id, sequence } of sequences) writer.varint(id).varint(sequence);
+  return writer.finish();
+}
+
+/** @throws DecodeError */
+export function decodeSequences(bytes: Uint8Array): readonly Sequence[] {
+  const reader = new ByteReader(bytes);
+  const length = reader.count(LIMITS.topicChangesMax);
+  return Array.from({ length }, () => ({ id: reader.varint(), sequence: reader.varint() }));
+}
+
 export interface MessageHeader {
   readonly channel: string;
-  /** The receiver's interests that match. `sequence` counts the messages for an interest on this link, from 1. */
-  readonly targets: readonly { readonly id: number; readonly sequence: number }[];
+  /** The receiver's interests that match. */
+  readonly targets: readonly Sequence[];
 }
 
 export function writeHeader(writer: ByteWriter, { channel, targets }: MessageHeader): ByteWriter {

@@ -3,7 +3,15 @@ import type { PeerLink } from "../matching/index.ts";
 import { DecodeError } from "../wire/index.ts";
 import type { LinkReceiver } from "./link-receiver.ts";
 import type { LinkSender } from "./link-sender.ts";
-import { decodeChanges, decodeConfirm, encodeChanges, encodeConfirm, type Interest, TOPIC_FRAME } from "./messages.ts";
+import {
+  decodeChanges,
+  decodeConfirm,
+  decodeSequences,
+  encodeChanges,
+  encodeConfirm,
+  type Interest,
+  TOPIC_FRAME,
+} from "./messages.ts";
 
 export interface TopicLinkOptions {
   readonly link: PeerLink;
@@ -61,6 +69,7 @@ export class TopicLink {
   onFrame(kind: number, payload: Uint8Array): void {
     if (kind === TOPIC_FRAME.values) this.receiver.onValues(payload);
     else if (kind === TOPIC_FRAME.changes) this.#onChanges(payload);
+    else if (kind === TOPIC_FRAME.sequences) this.receiver.onSkipped(decodeSequences(payload));
     else if (kind === TOPIC_FRAME.confirm) {
       this.receiver.onConfirm(decodeConfirm(payload));
       this.#options.onConfirmed();
@@ -74,9 +83,10 @@ export class TopicLink {
     this.#options.onProgress();
   }
 
-  end(): void {
+  /** @returns whether all messages that it received were delivered */
+  end(): boolean {
     this.sender.end();
-    this.receiver.end();
+    return this.receiver.end();
   }
 
   #onChanges(payload: Uint8Array): void {

@@ -34,8 +34,8 @@ export interface Topics {
 }
 
 /**
- * A handle to a topic. `close` ends its subscriptions, and discards their unread messages.
- * The last handle also sends the queued messages, for up to 5 seconds.
+ * A handle to a topic. `close` ends its subscriptions, whose loops still get the unread messages. The last handle also sends the queued messages for
+ * up to 5 seconds, even to nodes that it is still connecting to, and logs a warning if it could not.
  *
  * `publish` waits in three cases, and later calls on that topic wait behind it:
  *
@@ -44,8 +44,7 @@ export interface Topics {
  * - While the queue for a receiving node is half full, it waits for room, so a loop that awaits each call runs at the speed of the connection. A node
  *   that is paused, dead or slower than about 8 MiB per second costs one wait of half a second, and then loses messages until it keeps up again.
  *
- * After a late confirmation or a broken connection, a publisher's next message has a `missed` of at least 1. That includes a publisher that restarts
- * with the same id or reopens the topic, even if nothing was lost.
+ * When a connection breaks, and again when that node returns or is given up, the next message has a `missed` of at least 1, even if nothing was lost.
  */
 export interface Topic<In, Out = In> extends Handle {
   /**
@@ -58,8 +57,13 @@ export interface Topic<In, Out = In> extends Handle {
    */
   subscribe(
     channel: string | { readonly prefix: string },
-    options?: SubscribeOptions,
+    options?: SubscribeOptions & Options<{ lossNotices: false }>,
   ): Promise<Subscription<TopicMessage<Out>>>;
+  /** With `lossNotices`, it also yields a `TopicLoss` when messages may have been lost, instead of waiting for the next message to say so. */
+  subscribe(
+    channel: string | { readonly prefix: string },
+    options: SubscribeOptions & { readonly lossNotices: boolean },
+  ): Promise<Subscription<TopicMessage<Out> | TopicLoss>>;
   /**
    * Sends a value to the current subscribers of a channel, if there are any. Resolves when it is queued, not when it has arrived. The first call
    * waits up to a second for the subscriptions of the known peers. The value is copied at the call.
@@ -81,8 +85,11 @@ export type TopicMessage<Out> = Readonly<{
   value: Out;
   from: PeerId;
   /**
-   * The number of messages from that publisher that this subscription missed just before this one. After a late confirmation or a broken link the
-   * number is unknown, and counts as 1. If a full queue dropped the last messages of a different publisher, the last queued message reports them.
+   * The number of messages from that publisher that this subscription missed just before this one. It also includes the losses of other publishers that
+   * have sent nothing since. After a late confirmation or a broken link the number is unknown, and counts as 1.
    */
   missed: number;
 }>;
+
+/** A notice of lost messages, for a subscription with `lossNotices`. Unlike a message, it has no `channel`. */
+export type TopicLoss = Readonly<{ channel: undefined; value: undefined; from: undefined; missed: number }>;

@@ -121,6 +121,12 @@ export class BootstrapAddresses {
     return hasAnswered || this.#all.every(isOurselves);
   }
 
+  /** Whether a lookup or a dial is in flight that has not failed before. */
+  get isTrying(): boolean {
+    if (this.#all.some(({ isLookingUp, failures }) => isLookingUp && failures === 0)) return true;
+    return this.#sources().some(({ isDialling, failures }) => isDialling && failures === 0);
+  }
+
   /** The peers that answered last at each source. */
   get peers(): readonly PeerId[] {
     return [...new Set(this.#sources().flatMap(({ peer }) => (peer === undefined ? [] : [peer])))];

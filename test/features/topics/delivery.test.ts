@@ -110,8 +110,9 @@ describe("a topic", () => {
       const [atA] = openOn(a);
       const publish = (value: number) => durationOf(a, () => atA.publish("news", value));
       deepEqual([await publish(1), await publish(2)], [1_000, 0]);
+      await sim.sleep(5_000);
       sim.heal();
-      await sim.sleep(3_000);
+      await sim.sleep(10_000);
       await publish(3);
       await sim.sleep(10);
       deepEqual([pairsOf(got), linksOf(a), linksOf(b)], [[[3, 1]], 1, 1]);

@@ -23,6 +23,11 @@ export const topicTargets: readonly FuzzTarget[] = [
     decode: messages.decodeConfirm,
   },
   {
+    name: "topic-sequences",
+    make: (chance) => messages.encodeSequences([{ id: chance.below(1_000), sequence: chance.below(100_000) }]),
+    decode: messages.decodeSequences,
+  },
+  {
     name: "topic-header",
     make: (chance) => {
       const targets = [{ id: chance.below(1_000), sequence: chance.below(100_000) }];
