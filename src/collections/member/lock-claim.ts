@@ -31,6 +31,8 @@ export class Claim {
   isKnown = false;
   /** The number of the process's last claim when the application got this lease. Only later claims can be nested in it. */
   heldAfter = Number.POSITIVE_INFINITY;
+  /** The number of the process's last write when the application got this lease. Its release follows the later ones. */
+  writtenBefore: number | undefined;
   /** Set while it waits for a lock that this process holds. */
   deadlockWatch: Timer | undefined;
   /** Created on first use, because few applications read the signal, and it costs as much as a command. */

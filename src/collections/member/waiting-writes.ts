@@ -29,7 +29,7 @@ import {
 const CALL_BYTES = 1_024;
 /** The commands of gateways free room too, but do not report that here. */
 const RECHECK_MS = 20;
-/** How long a release waits for earlier writes. That outlasts the place of a dead process in the line. */
+/** How long a release waits for the writes under its lock. That outlasts the place of a dead process in the line. */
 const RELEASE_MS = 5_000;
 
 export interface WriteQueueOptions {
@@ -228,14 +228,19 @@ export class WaitingWrites {
     for (const resolve of call.onEnd) resolve();
   }
 
-  /** Resolves when a release may follow the calls that were made before it. Undefined if none waits. */
-  beforeRelease(): Promise<unknown> | undefined {
-    return this.#whenEnded(RELEASE_MS);
+  /** Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if none of them waits, or can conflict. */
+  beforeRelease(heldAfter: number): Promise<unknown> | undefined {
+    const calls = [...this.#calls.values()].filter(({ number }) => number > heldAfter);
+    return calls.every(({ isSent, canConflict }) => isSent && !canConflict)
+      ? undefined
+      : this.#whenEnded(calls, RELEASE_MS);
   }
 
   /** Gives the waiting calls a second to finish, and then fails them. Undefined if none waits. */
   flush(): Promise<void> | undefined {
-    return this.#whenEnded(SHUTDOWN.release.writesMs)?.then(() => this.close());
+    const calls = [...this.#calls.values()];
+    if (calls.every(({ isSent }) => isSent)) return undefined;
+    return this.#whenEnded(calls, SHUTDOWN.release.writesMs).then(() => this.close());
   }
 
   close(): void {
@@ -244,10 +249,7 @@ export class WaitingWrites {
     for (const { attempt } of this.#calls.values()) attempt?.fail(closedBeforeSending());
   }
 
-  /** Waits for the present calls, but not beyond the timeout. Undefined if all of them are in flight. */
-  #whenEnded(timeoutMs: number): Promise<unknown> | undefined {
-    const calls = [...this.#calls.values()];
-    if (calls.every(({ isSent }) => isSent)) return undefined;
+  #whenEnded(calls: readonly Call[], timeoutMs: number): Promise<unknown> {
     const ended = Promise.all(calls.map(({ onEnd }) => new Promise<void>((resolve) => onEnd.push(resolve))));
     return tryWithin(this.#options.env, { timeoutMs }, (signal) => orAborted(ended, signal));
   }
