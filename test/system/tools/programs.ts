@@ -40,6 +40,7 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/system/tools/python-worker.tools.ts",
     find: () => findOrInstall("python3", "python3"),
   },
+  { name: "python", tests: "test/system/tools/both-clients.tools.ts", find: () => findOrInstall("python3", "python3") },
   {
     name: "ruff and mypy",
     tests: "test/system/tools/python-client.tools.ts",
