@@ -19,7 +19,7 @@ export const LEASE_MS = 5_000;
 /** A cache's name with this prefix names the map of its recent failures. It is no longer than `COMPUTATION_PREFIX`. */
 const FAILURE_PREFIX = "mosaik:error:";
 /** A group that has confirmed nothing for this long cannot write. That outlasts an election. */
-const PATIENCE_MS = 3_000;
+const STALLED_AFTER_MS = 3_000;
 const CHECK_EVERY_MS = 250;
 const GAVE_UP = Symbol("gave up");
 
@@ -47,7 +47,7 @@ export class CacheLocks {
 
   /** Waits briefly for a write, and never rejects, because the caller has its value whether or not the group stores it. */
   async store(write: () => Promise<unknown>): Promise<void> {
-    await this.#whileWritable((either) => orAborted(write(), either), undefined, PATIENCE_MS).catch(() => {});
+    await this.#whileWritable((either) => orAborted(write(), either), undefined, STALLED_AFTER_MS).catch(() => {});
   }
 
   /** It moves when the lock changes hands, and when the key is written while the lock is held. */
@@ -105,7 +105,7 @@ export class CacheLocks {
     const state = this.#group.state();
     if (state === "closed") return false;
     if (state === "online") OFFLINE.delete(owner);
-    return state === "no-quorum" || OFFLINE.has(owner) || leases.unconfirmedMs >= PATIENCE_MS;
+    return state === "no-quorum" || OFFLINE.has(owner) || leases.unconfirmedMs >= STALLED_AFTER_MS;
   }
 
   /** Runs a task that waits for the group. It lasts through an election, but ends with undefined once the group cannot write, or after `timeoutMs`. */
@@ -123,7 +123,7 @@ export class CacheLocks {
       waitedMs += CHECK_EVERY_MS;
       // A member that is joining, or was silently partitioned, does not know yet that it has no quorum.
       offlineMs = this.#group.state() === "online" ? 0 : offlineMs + CHECK_EVERY_MS;
-      if (offlineMs >= PATIENCE_MS) OFFLINE.add(owner);
+      if (offlineMs >= STALLED_AFTER_MS) OFFLINE.add(owner);
       if (this.#isStalled || waitedMs >= timeoutMs) ending.abort(GAVE_UP);
       else timer = env.after(CHECK_EVERY_MS, check);
     };
