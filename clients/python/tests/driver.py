@@ -131,7 +131,7 @@ def main() -> None:
         try:
             answer(id, None, getattr(driver, re.sub("([A-Z])", r"_\1", method).lower())(*arguments))
         except mosaik.MosaikError as error:
-            answer(id, {"code": error.code, "outcome": error.outcome}, None)
+            answer(id, {"code": error.code, "outcome": error.outcome, "message": str(error)}, None)
         except Exception as error:
             if str(error) != "no stock":
                 logging.exception("%s failed", method)
@@ -142,7 +142,8 @@ def main() -> None:
     for line in sys.stdin:
         id, settings, method, arguments = json.loads(line)
         driver = drivers[settings["id"]] = drivers.get(settings["id"]) or Driver(settings)
-        driver.thread.submit(call, id, driver, method, arguments)
+        thread = ThreadPoolExecutor(1) if method == "close" else driver.thread
+        thread.submit(call, id, driver, method, arguments)
 
 
 if __name__ == "__main__":

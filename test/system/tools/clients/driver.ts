@@ -3,6 +3,8 @@ export interface Failed {
   readonly code: string;
   /** `null` if the error makes no claim about writes. */
   readonly outcome: string | null;
+  /** Its wording differs between the clients. */
+  readonly message?: string;
 }
 
 export interface Settings {
@@ -25,7 +27,7 @@ export type Ending = "return" | "count" | "throw" | "reject" | "postpone" | "une
 /** The shortest lease that a gateway accepts. All locks and workers use it. */
 export const LEASE_MS = 5_000;
 
-/** One client, in either language. Await each call before the next, because Python runs them in one thread. A call rejects with `Failed`. */
+/** One client, in either language. Python runs all calls but `close` in one thread, so await each before the next. A call rejects with `Failed`. */
 export interface Driver {
   get(): Promise<number | null>;
   set(value: unknown): Promise<void>;

@@ -22,7 +22,7 @@ function aborted(signal: AbortSignal): Promise<void> {
 function fail(error: unknown): never {
   throw (
     error instanceof MosaikError
-      ? { code: error.code, outcome: error.outcome ?? null }
+      ? { code: error.code, outcome: error.outcome ?? null, message: error.message }
       : { code: "other", outcome: null }
   ) satisfies Failed;
 }

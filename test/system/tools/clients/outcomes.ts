@@ -106,6 +106,14 @@ const others: Scenarios = {
     const urls = [`http://127.0.0.1:${await freePortRange(1)}/`];
     await rejects(connect({ ...SHORT, urls }).increment(), notApplied("group-offline"));
   },
+  async "an error shows the URL without its query, which may hold a secret"({ proxy, connect }) {
+    proxy.rule = answer(page(413));
+    const client = connect({ urls: [`${proxy.url}?key=secret`] });
+    await rejects(
+      client.increment(),
+      ({ message = "" }: Failed) => message.includes(proxy.url) && !/secret/.test(message),
+    );
+  },
   async "a client fails over to the URL that works"({ proxy, gatewayUrl, connect }) {
     proxy.rule = replaceReply(page(502));
     // Each client starts at a random URL.
