@@ -26,6 +26,16 @@ export const LOCKS: Scenarios = {
     await client.close();
     equal(await other.tryAcquire(), true);
   },
+  async "closing a client takes its waiters out of the line"({ proxy, client, other, until }) {
+    await other.enter();
+    const waiting = onFirst("renew", pass);
+    proxy.rule = waiting;
+    const failed = rejects(client.enter(), { code: "closed" });
+    await until(waiting.isUsed);
+    await Promise.all([client.close(), failed]);
+    await other.leave("return");
+    equal(await other.tryAcquire(), true);
+  },
   async "a lost reply to `acquire` leaves one claim, and a lost `release` is resent"({ proxy, client, other }) {
     const release = onFirst("release", dropRequest);
     proxy.rule = onFirst("acquire", loseReply, release);
