@@ -3,6 +3,7 @@ import os
 import socket
 import threading
 import time
+from contextlib import AbstractContextManager
 from typing import Any
 from unittest.mock import Mock, patch
 from urllib.parse import urlsplit
@@ -13,6 +14,11 @@ from mosaik import Client, MosaikError, OutcomeUnknown
 from mosaik._network import find_proxy
 
 OFFLINE = json.dumps({"error": {"code": "group-offline", "message": "try again"}}).encode()
+
+
+def wrong_clock(skew: float) -> AbstractContextManager[object]:
+    read = time.clock_gettime
+    return patch("time.clock_gettime", lambda clock: read(clock) + (skew if clock == time.CLOCK_REALTIME else 0))
 
 
 class Proxies(ServerTest):
@@ -84,8 +90,12 @@ class Proxies(ServerTest):
         def fail_for_a_while(body: Any) -> Response:
             return (503, {}, OFFLINE) if len(self.between.paths) < 12 else self.between.forward(body)
 
+        def frozen_time() -> float:
+            """Like freezegun's, it is the real time near the start of a thread."""
+            return 1e9 if threading.current_thread() is threading.main_thread() else time.time_ns() / 1e9
+
         self.between.respond = fail_for_a_while
-        with patch("time.monotonic", lambda: 1.0), patch("time.time", lambda: 1e9):
+        with patch("time.monotonic", lambda: 1.0), patch("time.time", frozen_time):
             self.assertRaises(OutcomeUnknown, self.connect(self.between.url, timeout=0.2).map("stock").set, "tea", 1)
             self.assertEqual(self.connect(*self.urls).map("stock").increment("tea"), 1)
 
@@ -159,7 +169,7 @@ class Proxies(ServerTest):
 
         self.between.respond = replace_date
         for count, skew in enumerate((-600, 600), 1):
-            with patch("time.time", lambda skew=skew: time.time_ns() / 1e9 + skew):
+            with wrong_clock(skew):
                 self.assertEqual(self.connect(self.between.url).map("stock").increment("tea"), count)
 
     def test_the_date_header_is_the_clock_of_version_0_4(self) -> None:
@@ -169,7 +179,7 @@ class Proxies(ServerTest):
             return status, headers, json.dumps({name: reply[name] for name in ("history", "answers")}).encode()
 
         self.between.respond = remove_time
-        with patch("time.time", lambda: time.time_ns() / 1e9 - 600):
+        with wrong_clock(-600):
             self.assertEqual(self.proxied.increment("tea"), 1)
 
     def test_closing_frees_the_last_answer(self) -> None:

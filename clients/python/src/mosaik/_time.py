@@ -6,7 +6,7 @@ import sys
 import time
 
 # freezegun also replaces a module's variables, but not what they contain.
-_ORIGINALS = {"monotonic": time.monotonic}
+_ORIGINALS = {"monotonic": time.monotonic, "time": time.time}
 
 
 def monotonic() -> float:
@@ -16,15 +16,22 @@ def monotonic() -> float:
     return time.clock_gettime(time.CLOCK_MONOTONIC)
 
 
+def wall_time() -> float:
+    """freezegun's `time.time` depends on the call stack, so two threads would disagree about it."""
+    if sys.platform == "win32":
+        return _ORIGINALS["time"]()
+    return time.clock_gettime(time.CLOCK_REALTIME)
+
+
 class Stopwatch:
     """Reads both clocks, because the monotonic one stops while the host sleeps, and the other can be set back."""
 
     def __init__(self) -> None:
-        self._monotonic, self._wall = monotonic(), time.time()
+        self._monotonic, self._wall = monotonic(), wall_time()
 
     @property
     def elapsed(self) -> float:
-        return max(monotonic() - self._monotonic, time.time() - self._wall)
+        return max(monotonic() - self._monotonic, wall_time() - self._wall)
 
     def lease_left(self, lease: float) -> float:
         """How long a lease that was requested at the start is safe. The margin is for a leader with a faster clock."""
