@@ -76,7 +76,7 @@ export interface PeerDirectory {
    * relay. Only then may a node form a group by itself.
    */
   readonly isBootstrapped: boolean;
-  /** Whether the first attempt to reach a bootstrap address is still in progress, or the peer there has not sent its entry yet. */
+  /** Whether the first attempt to reach a bootstrap address is still in progress, or the entries that its peer knows may still be on their way. */
   readonly isJoining: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
@@ -121,8 +121,7 @@ export class Directory implements PeerDirectory {
 
   get isJoining(): boolean {
     const { bootstrap, admission } = this.#driver();
-    if (!bootstrap.isBootstrapped) return bootstrap.isTrying;
-    return admission.hasUndecided || (bootstrap.peers.length > 0 && this.peers().length === 0);
+    return bootstrap.isJoining || admission.hasUndecided;
   }
 
   get #awaitsRelay(): boolean {

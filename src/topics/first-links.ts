@@ -25,8 +25,7 @@ export class FirstLinks {
     const { links, pending } = this.#mesh;
     if (isJoining) this.#joiningMs = ageMs;
     if (ageMs >= LIMITS.subscribeWaitMs) for (const peer of pending) this.#slow.add(peer);
-    // The first peer sends the entries of the others one round trip after its own.
-    if (isJoining || ageMs < 2 * this.#joiningMs || pending.length > 0) return true;
+    if (isJoining || pending.length > 0) return true;
     if (!isBootstrapped && this.#joiningMs >= LIMITS.subscribeWaitMs) return true;
     if (this.#directory.producing(this.#topic).some(({ id }) => this.#slow.has(id) && !links.has(id))) return true;
     return [...links.values()].some(({ sender }) => !sender.hasInterests);

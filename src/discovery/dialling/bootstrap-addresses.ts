@@ -106,6 +106,8 @@ export class BootstrapAddresses {
   /** Checks for unknown peers since the start, or since this node was last alone. */
   #checks = 0;
   #checking: Timer | undefined;
+  /** When the first peer's catalog will have arrived, which takes fewer round trips than the dial did. */
+  #joinedMs: number | undefined;
   readonly #inquiries = new Set<{ readonly onChange: () => void; readonly startMs: number }>();
   /** Resolves when the searches of replaced items have ended. */
   #ended: Promise<unknown> = Promise.resolve();
@@ -121,8 +123,9 @@ export class BootstrapAddresses {
     return hasAnswered || this.#all.every(isOurselves);
   }
 
-  /** Whether a lookup or a dial is in flight that has not failed before. */
-  get isTrying(): boolean {
+  /** Whether a lookup or a dial is in flight that has not failed before, or the first answer has only just arrived. */
+  get isJoining(): boolean {
+    if (this.isBootstrapped) return this.#init.nowMs() < (this.#joinedMs ?? 0);
     if (this.#all.some(({ isLookingUp, failures }) => isLookingUp && failures === 0)) return true;
     return this.#sources().some(({ isDialling, failures }) => isDialling && failures === 0);
   }
@@ -467,6 +470,7 @@ export class BootstrapAddresses {
     source.hasAnswered = true;
     source.peer = peer;
     source.failures = 0;
+    if (Number.isFinite(source.dialledMs)) this.#joinedMs ??= 2 * this.#init.nowMs() - source.dialledMs;
     source.selfDials = 0;
     source.isSilent = false;
     source.absence = undefined;

@@ -39,6 +39,10 @@ for (const [bad, problem] of [
       await sim.sleep(10);
       for (const messages of got) equal(pairsOf(messages).join(" "), "1,0 2,2 3,0");
       deepEqual(pairsOf(other), [[4, 0]]);
+      await atA.publish("news", bad);
+      await atB.publish("news", 5);
+      await sim.sleep(10);
+      deepEqual(pairsOf(got[0] ?? []).at(-1), [5, 1]);
       equal(warnings.filter((message) => message.includes(problem)).length, 2);
     }, SEEDS));
 }

@@ -92,8 +92,13 @@ describe("a possible loss", () => {
 });
 
 describe("a script that publishes and closes", () => {
-  for (const delayMs of [1, 75, 150])
-    it(`delivers once and in order at a round trip of ${2 * delayMs} ms`, () =>
+  for (const [delayMs, openMs] of [
+    [1, 0],
+    [75, 0],
+    [150, 0],
+    [150, 600],
+  ] as const)
+    it(`delivers once and in order at a round trip of ${2 * delayMs} ms, ${openMs} ms after its start`, () =>
       simulate(
         async (sim) => {
           const beacon = await sim.node("beacon");
@@ -103,6 +108,7 @@ describe("a script that publishes and closes", () => {
           const warnings: string[] = [];
           const bootstrap = beacon.network.status().addresses;
           const script = await sim.node("script", { ...warningsInto(warnings), bootstrap });
+          await sim.sleep(openMs);
           const topic = script.network.topics.open(Numbers);
           for (const value of [1, 2]) await topic.publish("news", value);
           await script.network.close();
