@@ -228,12 +228,10 @@ export class WaitingWrites {
     for (const resolve of call.onEnd) resolve();
   }
 
-  /** Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if none of them waits, or can conflict. */
+  /** Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if it tracks none of them. */
   beforeRelease(heldAfter: number): Promise<unknown> | undefined {
     const calls = [...this.#calls.values()].filter(({ number }) => number > heldAfter);
-    return calls.every(({ isSent, canConflict }) => isSent && !canConflict)
-      ? undefined
-      : this.#whenEnded(calls, RELEASE_MS);
+    return calls.length === 0 ? undefined : this.#whenEnded(calls, RELEASE_MS);
   }
 
   /** Gives the waiting calls a second to finish, and then fails them. Undefined if none waits. */

@@ -23,8 +23,8 @@ const STALLED_AFTER_MS = 3_000;
 const CHECK_EVERY_MS = 250;
 const GAVE_UP = Symbol("gave up");
 
-/** The members that a miss has waited for in vain while they were not online. */
-const OFFLINE = new WeakSet<object>();
+/** When a miss first found a member not online. A member that is joining, or was silently partitioned, does not know yet that it has no quorum. */
+const OFFLINE_SINCE_MS = new WeakMap<object, number>();
 /** The members that have logged that their group is too old. */
 const WARNED = new WeakSet<object>();
 
@@ -101,11 +101,14 @@ export class CacheLocks {
 
   /** An abandoned claim is released again and again until that succeeds, which shows when the group can write again. */
   get #isStalled(): boolean {
-    const { owner, leases } = this.#access;
+    const { env, owner, leases } = this.#access;
     const state = this.#group.state();
     if (state === "closed") return false;
-    if (state === "online") OFFLINE.delete(owner);
-    return state === "no-quorum" || OFFLINE.has(owner) || leases.unconfirmedMs >= STALLED_AFTER_MS;
+    const nowMs = env.clock.monotonicMs();
+    if (state === "online") OFFLINE_SINCE_MS.delete(owner);
+    else if (!OFFLINE_SINCE_MS.has(owner)) OFFLINE_SINCE_MS.set(owner, nowMs);
+    const offlineMs = nowMs - (OFFLINE_SINCE_MS.get(owner) ?? nowMs);
+    return state === "no-quorum" || Math.max(offlineMs, leases.unconfirmedMs) >= STALLED_AFTER_MS;
   }
 
   /** Runs a task that waits for the group. It lasts through an election, but ends with undefined once the group cannot write, or after `timeoutMs`. */
@@ -114,16 +117,13 @@ export class CacheLocks {
     signal: AbortSignal | undefined,
     timeoutMs = Number.POSITIVE_INFINITY,
   ): Promise<T | undefined> {
-    const { env, owner } = this.#access;
+    const { env } = this.#access;
     if (this.#isStalled) return undefined;
     const ending = new AbortController();
     const stopListening = onceAborted(signal, (reason) => ending.abort(reason));
-    let [waitedMs, offlineMs] = [0, 0];
+    let waitedMs = 0;
     const check = (): void => {
       waitedMs += CHECK_EVERY_MS;
-      // A member that is joining, or was silently partitioned, does not know yet that it has no quorum.
-      offlineMs = this.#group.state() === "online" ? 0 : offlineMs + CHECK_EVERY_MS;
-      if (offlineMs >= STALLED_AFTER_MS) OFFLINE.add(owner);
       if (this.#isStalled || waitedMs >= timeoutMs) ending.abort(GAVE_UP);
       else timer = env.after(CHECK_EVERY_MS, check);
     };

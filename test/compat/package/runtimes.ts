@@ -13,7 +13,7 @@ const FILES = ["--allow-fs-read=*", "--allow-fs-write=*"];
 type Program = readonly [npmName: string, version: string, file: string];
 export const BUN: Program = [`@oven/bun-${platform}-${arch === "arm64" ? "aarch64" : arch}`, "1.5.0", "bin/bun"];
 /** On 1.4.3 nodes do not connect to each other, and 1.3.11 lacks `markAsUntransferable`. */
-const OLDEST_BUN = "1.4.4";
+const OLDEST_BUN = "1.4.0";
 const WORKERD: Program = [
   `@cloudflare/workerd-${platform}-${arch === "x64" ? "64" : arch}`,
   "1.20261211.1",

@@ -84,6 +84,20 @@ describe("a cache starts no stampede", () => {
       ok(counts.runs <= 20, `${counts.runs} runs`);
     }, SEEDS));
 
+  it("and a caller without a signal gets its turn among those that time out", () =>
+    simulate(async (sim) => {
+      const { members } = await three(sim);
+      const { cache } = members[0];
+      const impatient = stream(sim, [cache], 3_000, () => {
+        const signal = timeout(sim, 500);
+        const hang = () => new Promise((_, reject) => signal.addEventListener("abort", reject));
+        return cache.getOrCompute("k", hang, { signal }).catch(() => "timed out");
+      });
+      await sim.sleep(100);
+      await cache.getOrCompute("k", origin(sim, 1_000).query);
+      equal((await impatient).at(-1), "report");
+    }, SEEDS));
+
   it("when the key is invalidated often, and still serves no caller a value from before its own delete", () =>
     simulate(async (sim) => {
       const { caches } = await three(sim);
@@ -150,6 +164,15 @@ describe("a miss computes locally", () => {
         await timed("later", query);
         equal(web.cache.get("later"), "report");
       }, SEEDS));
+
+  it("on a node that has never been online, even if each caller gives up early", () =>
+    simulate(async (sim) => {
+      const { cache } = await join(sim, "a");
+      const values: unknown[] = [];
+      for (const key of "abc")
+        values.push(await cache.getOrCompute(key, () => 1, { signal: timeout(sim, 2_000) }).catch(() => 0));
+      deepEqual(values, [0, 1, 1]);
+    }, SEEDS));
 
   it("without another wait on a node that has never been online", () =>
     simulate(async (sim) => {

@@ -47,6 +47,25 @@ describe("the release of a lock", () => {
       await other.locks.run("o-1", () => equal(other.stats.get("visits")?.count, 33));
     }, SLOW));
 
+  it("waits for a plain write in flight, which a contended key rejects at first", () =>
+    simulate(async (sim) => {
+      const { busy, other } = await followers(sim);
+      let isOver = false;
+      const contend = async ({ stats }: typeof busy): Promise<void> => {
+        while (!isOver) await stats.update("hot", (now) => ({ count: (now?.count ?? 0) + 1 }));
+      };
+      const contending = Promise.all([other, other, busy].map(contend));
+      for (let round = 0; round < 15; round++) {
+        const lease = await busy.locks.acquire("o-1");
+        const written = busy.stats.set("hot", { count: 0 }, { lease });
+        void lease.release();
+        equal((await written).result, true);
+        await sim.sleep(7);
+      }
+      isOver = true;
+      await contending;
+    }, SLOW));
+
   it("does not delay a claim to another key", () =>
     simulate(async (sim) => {
       const { busy, count } = await followers(sim);
