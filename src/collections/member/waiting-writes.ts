@@ -228,10 +228,15 @@ export class WaitingWrites {
     for (const resolve of call.onEnd) resolve();
   }
 
-  /** Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if it tracks none of them. */
-  beforeRelease(heldAfter: number): Promise<unknown> | undefined {
+  /**
+   * Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if it may follow them now.
+   *
+   * @param isContended - calls have recently waited in the group's line, so even a plain write in flight may have to be sent again
+   */
+  beforeRelease(heldAfter: number, isContended: boolean): Promise<unknown> | undefined {
     const calls = [...this.#calls.values()].filter(({ number }) => number > heldAfter);
-    return calls.length === 0 ? undefined : this.#whenEnded(calls, RELEASE_MS);
+    const isFinal = ({ isSent, canConflict }: Call): boolean => isSent && !canConflict && !isContended;
+    return calls.every(isFinal) ? undefined : this.#whenEnded(calls, RELEASE_MS);
   }
 
   /** Gives the waiting calls a second to finish, and then fails them. Undefined if none waits. */

@@ -55,6 +55,7 @@ describe("the release of a lock", () => {
         while (!isOver) await stats.update("hot", (now) => ({ count: (now?.count ?? 0) + 1 }));
       };
       const contending = Promise.all([other, other, busy].map(contend));
+      await sim.sleep(100);
       for (let round = 0; round < 15; round++) {
         const lease = await busy.locks.acquire("o-1");
         const written = busy.stats.set("hot", { count: 0 }, { lease });
