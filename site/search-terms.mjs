@@ -22,7 +22,7 @@ const TERMS = {
   "guides/locks#fencing-tokens": "fencing, fencing token",
   "guides/collections": "kv, key value, key value store, counter",
   "guides/collections#leaderboards": "leaderboard, sorted set, zset, ranking, high score",
-  "guides/collections#read-consistency": "linearizable, stale read, consistency, read your writes",
+  "guides/collections#read-consistency": "linearizable, stale read, old value, consistency, read your writes",
   "guides/collections#concurrent-writes": "cas, compare and swap, compare and set, optimistic locking",
   "guides/collections#transactions": "transaction, txn, atomic, atomically",
   "guides/collections#expiry-ttl": "ttl, time to live, expiry, expiration",
