@@ -45,10 +45,7 @@ export interface TakeRanked extends Operation {
   readonly code: 24;
   readonly isLowest: boolean;
 }
-/**
- * Adds to a priority, which is 0 if the key is absent, and then evicts like `Rank`. The answer is the sum. Since version 4. From version 5, the answer is
- * `false` if it evicts its own key.
- */
+/** Adds to a priority, which is 0 if the key is absent, and then evicts like `Rank`. The answer is the sum. Since version 4. */
 export interface AddToPriority extends Operation {
   readonly code: 83;
   readonly key: Key;
@@ -246,8 +243,7 @@ const add = operationType<AddToPriority>({
   apply(store, operation) {
     const ranked = rankAfter(store, operation);
     rank.apply(store, ranked);
-    const isEvicted = rankingIn(store, ranked.collection)?.get(ranked.key) === undefined;
-    return isEvicted && store.version >= 5 ? false : ranked.priority;
+    return ranked.priority;
   },
 });
 
