@@ -133,8 +133,14 @@ export class Drill {
     const filler = join(member.options.dataDir, "filler");
     const sinceMs = Date.now();
     fill(filler);
-    await this.#isTold("storage-full", member, sinceMs, DEADLINE_MS);
-    await this.#alert("MosaikDiskFull", sinceMs, 60_000);
+    // The member frees space by compacting its log, and would then recover by itself.
+    const refilling = setInterval(fill, POLL_MS, filler);
+    try {
+      await this.#isTold("storage-full", member, sinceMs, DEADLINE_MS);
+      await this.#alert("MosaikDiskFull", sinceMs, 60_000);
+    } finally {
+      clearInterval(refilling);
+    }
     rmSync(filler);
     await this.#isOver("storage-full", member);
   }
@@ -288,7 +294,7 @@ export class Drill {
 
 /** Writes a file until the disk has no room. */
 function fill(path: string): void {
-  const file = openSync(path, "w");
+  const file = openSync(path, "a");
   const bytes = Buffer.alloc(64 * 1_024);
   try {
     for (;;) writeSync(file, bytes);
