@@ -243,6 +243,7 @@ const add = operationType<AddToPriority>({
   apply(store, operation) {
     const ranked = rankAfter(store, operation);
     rank.apply(store, ranked);
+    if (rankingIn(store, ranked.collection)?.get(ranked.key) === undefined) store.onSumEvicted();
     return ranked.priority;
   },
 });

@@ -180,6 +180,9 @@ export abstract class Store {
   /** Makes room for an entry that a cache has just written. A trial evicts nothing, so it never underestimates the memory. */
   evictFor(_put: { readonly collection: string; readonly key: Key; readonly budgetBytes: number }): void {}
 
+  /** Called when an increment has evicted its own key. */
+  onSumEvicted(): void {}
+
   /** Called when entries of a map got a `usedAt`. */
   onUsed(_map: Collection): void {}
 

@@ -38,6 +38,15 @@ parity(
       Array.from(await top.range(), ({ key }) => key),
       ["ada", "cyd"],
     );
+    const sums = await Promise.all(
+      [top.increment("dan", 1), top.increment("eve", 4), top.increment("fay", 5)].map(resultOf),
+    );
+    deepEqual(sums, [Number.NaN, 4, 5]);
+    // The sum of `gil` is kept at first, and a later call evicts it.
+    const later = await Promise.all(
+      [top.increment("gil", 6), top.increment("hal", 7), top.increment("ian", 8)].map(resultOf),
+    );
+    deepEqual(later, [6, 7, 8]);
     await rejects(named.increment("ada"), { code: "bad-option", message: /needs a value/ });
     await named.increment("ada", 1, { value: "Ada" });
     equal(await resultOf(named.increment("ada")), 2);

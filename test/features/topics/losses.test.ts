@@ -1,5 +1,5 @@
 // A subscriber learns of every loss, even if the publisher sends nothing more.
-import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineTopic, type Topic } from "../../../src/index.ts";
 import { type Sim, simulate } from "../../../src/sim/index.ts";
@@ -36,7 +36,7 @@ describe("a possible loss", () => {
       simulate(async (sim) => {
         const { others, first, atFirst, atSecond, got, notices } = await setUp(sim);
         sim.cut(first, others);
-        await sim.until(() => notices.length > 0, { withinMs: 20_000 });
+        await doesNotReject(sim.until(() => notices.length > 0, { withinMs: 20_000 }));
         await atSecond.publish("news", 1);
         await atFirst.publish("news", 2);
         await sim.sleep(100);

@@ -38,7 +38,7 @@ function increment(model: Model, key: Key, by: number): number {
   if (!Number.isFinite(sum) || (old === undefined && codec && given === undefined)) model.reject("bad-option");
   put(model, key, old === undefined ? value : old.value, sum);
   evict(model);
-  return sum;
+  return model.find(key) === undefined ? Number.NaN : sum;
 }
 
 function within(model: Model, { from = Number.NEGATIVE_INFINITY, below = Number.POSITIVE_INFINITY }: Range): Item[] {
