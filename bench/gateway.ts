@@ -1,6 +1,6 @@
-/** Compares a client of three gateways with a member, replicated Redis, etcd's JSON API and a new observer. */
+/** Compares a client of three gateways with a member, replicated Redis, etcd's JSON API and a new observer, or with another build. */
 import { startEtcd } from "./etcd.ts";
-import { type Case, isChosen, type Meter, measure, type Plan, type Row, WrongResult, warmUpMs } from "./harness.ts";
+import { type Case, caseName, isChosen, loneCounts, type Meter, measure, type Plan, type Row, UNTIMED_MS, WARMTHS, type Warmth, WrongResult, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedGroup, keyedGroup } from "./keyed-sides.ts";
 import { ETCD, ifAvailable, isWanted, REDIS_REPLICATED } from "./peers.ts";
@@ -58,37 +58,53 @@ interface Side {
 
 export async function* gateway(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
-  for (const persistence of ["memory", "disk"] as const) yield* compare(plan, hosts, persistence);
-  if (isChosen(plan, "cold-start") && isWanted(plan, OBSERVER)) yield await coldStart(plan, hosts);
+  const { otherBuild } = plan;
+  for (const persistence of ["memory", "disk"] as const) {
+    const names = otherBuild === undefined ? PEERS[persistence].filter((name) => isWanted(plan, name)) : [otherBuild.name];
+    for (const name of names) yield* compare(plan, hosts, persistence, name);
+  }
+  if (otherBuild === undefined && isChosen(plan, "cold-start") && isWanted(plan, OBSERVER)) yield await coldStart(plan, hosts);
 }
 
-async function* compare(plan: Plan, hosts: Hosts, persistence: Persistence): AsyncGenerator<Row> {
-  const operationsOf = (peer: string) => OPERATIONS.filter((one) => isChosen(plan, one.case) && peer in one.floors);
-  const names = PEERS[persistence].filter((name) => isWanted(plan, name) && operationsOf(name).length > 0);
-  if (names.length === 0) return;
-  const group = await keyedGroup(hosts, persistence);
+/** Each peer gets a new group to compare with, so that the cold cases can come first. */
+async function* compare(plan: Plan, hosts: Hosts, persistence: Persistence, name: string): AsyncGenerator<Row> {
+  const { otherBuild } = plan;
+  const casesOf = (warmth: Warmth): Operation[] =>
+    OPERATIONS.filter(
+      (one) =>
+        (warmth === "warm" || one.inFlight === 1) &&
+        isChosen(plan, caseName(one.case, warmth)) &&
+        (otherBuild !== undefined || name in one.floors),
+    );
+  if (WARMTHS.flatMap(casesOf).length === 0) return;
+  const ours = await startGateways(hosts, persistence);
+  let peer: Side | undefined;
   try {
-    const client = await hosts.start().make("gateway", "GatewayClients", { urls: await serve(group), token: TOKEN });
-    const ours = { name: group.name, client, meter: meterOf([client, ...group.cluster.members]), isHttp: true };
-    await warmUp(ours, plan);
-    for (const name of names) {
-      const peer = await ifAvailable(plan, name, () => startPeer(name, hosts, group));
-      if (peer === undefined) continue;
-      try {
-        await warmUp(peer, plan);
-        for (const operation of operationsOf(name)) {
-          const [metric, ratio] = [`${operation.metric}, ${persistence}`, operation.floors[name]];
-          const target = ratio === undefined ? undefined : { ratio };
-          yield await measure({ ...(await caseOf(operation, ours, peer, plan)), metric, target }, plan.repeats);
-        }
-      } finally {
-        await peer.stop?.();
+    peer =
+      otherBuild === undefined
+        ? await ifAvailable(plan, name, () => startPeer(name, hosts, ours.group))
+        : { ...(await startGateways(otherBuild.hosts, persistence)), name };
+    if (peer === undefined) return;
+    for (const warmth of WARMTHS) {
+      if (warmth === "warm" && casesOf(warmth).length > 0) for (const side of [ours, peer]) await warmUp(side, plan);
+      for (const operation of casesOf(warmth)) {
+        const [metric, ratio] = [`${operation.metric}, ${persistence}`, operation.floors[name]];
+        const target = ratio === undefined || warmth === "cold" ? undefined : { ratio };
+        yield await measure({ ...(await caseOf(operation, warmth, [ours, peer], plan)), metric, target }, plan.repeats);
       }
     }
   } finally {
-    await group.close();
-    await hosts.stop();
+    await peer?.stop?.();
+    await ours.group.close();
+    await Promise.all([hosts.stop(), otherBuild?.hosts.stop()]);
   }
+}
+
+async function startGateways(hosts: Hosts, persistence: Persistence): Promise<Side & { readonly group: KeyedGroup }> {
+  const group = await keyedGroup(hosts, persistence);
+  const client = await hosts.start().make("gateway", "GatewayClients", { urls: await serve(group), token: TOKEN });
+  const meter = meterOf([client, ...group.cluster.members]);
+  return { name: group.name, group, client, meter, isHttp: true, stop: () => group.close() };
 }
 
 /** Opens a gateway on each member. @returns their URLs, the leader's first */
@@ -118,18 +134,23 @@ async function warmUp({ client, isHttp }: Side, plan: Plan): Promise<void> {
 /** Warms up both sides for the operation. */
 async function caseOf(
   operation: Operation,
-  ours: Side,
-  peer: Side,
+  warmth: Warmth,
+  [ours, peer]: readonly [Side, Side],
   plan: Plan,
 ): Promise<Omit<Case, "metric" | "target">> {
   const { call, inFlight, clients = 1 } = operation;
-  for (const { client, isHttp } of [ours, peer]) {
-    if (isHttp) await client.call("use", clients);
-    await client.call(call, inFlight, warmUpMs(plan) / 4);
+  const counts = loneCounts(plan, warmth);
+  const run = ({ client }: Side, durationMs: number, count: number): Promise<number> =>
+    inFlight === 1 ? client.call(call, 1, UNTIMED_MS, count) : client.call(call, inFlight, durationMs);
+  for (const side of [ours, peer]) {
+    if (side.isHttp) await side.client.call("use", clients);
+    // This only writes the keys.
+    if (call === "gets" && warmth === "cold") await side.client.call("warmUp", 1, 0);
+    await run(side, warmUpMs(plan) / 4, counts.warmUp);
   }
-  const figureOf = ({ client }: Side) => client.call<number>(call, inFlight, plan.isQuick ? 200 : 800);
+  const figureOf = (side: Side) => run(side, plan.isQuick ? 200 : 800, counts.sample);
   return {
-    ...{ bench: "gateway", case: operation.case, peerName: peer.name, layout: "processes" },
+    ...{ bench: "gateway", case: caseName(operation.case, warmth), peerName: peer.name, layout: "processes" },
     ...(inFlight === 1 ? { unit: "us", better: "lower" } : { unit: "1/s", better: "higher" }),
     meters: { ours: ours.meter, peer: peer.meter },
     ours: () => figureOf(ours),

@@ -140,10 +140,11 @@ async function warmUp(side: JobSide, plan: Plan): Promise<void> {
   }
 }
 
-/** Returns a function that works off a backlog at concurrency 1 for about so long, and returns the microseconds per job. */
-export async function loneJobSampler(side: JobSide, sampleMs: number): Promise<() => Promise<number>> {
-  const perSecond = await samplerOf(side, work(1), sampleMs);
-  return async () => 1_000_000 / (await perSecond());
+/** Works off a backlog at concurrency 1. @returns the microseconds per job */
+export async function timeLoneJobs(side: JobSide, count: number): Promise<number> {
+  const { perSecond } = await work(1).sample(side, count);
+  await side.check();
+  return 1_000_000 / perSecond;
 }
 
 /** Returns a function that takes one sample, sized by the rate of the previous one. Two short samples are discarded first. */

@@ -1,9 +1,9 @@
 /** Measures one operation at a time on a follower, as most requests of an application run: over loopback, and with a delay on every link. */
 import { type DelayedLinks, type Route, startDelayedLinks } from "./delay.ts";
-import { isChosen, type Meter, measure, type Plan, type Row, warmUpMs } from "./harness.ts";
+import { caseName, isChosen, loneCounts, type Meter, measure, type Plan, type Row, UNTIMED_MS, type Warmth } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { type JobSide, startBullmq, startJobGroup } from "./job-sides.ts";
-import { KEPT_JOBS, loneJobSampler, MAX_BYTES } from "./jobs.ts";
+import { KEPT_JOBS, MAX_BYTES, timeLoneJobs } from "./jobs.ts";
 import { type KeyedSide, keyedGroup, serverSide } from "./keyed-sides.ts";
 import { BULLMQ, ifAvailable, REDIS_REPLICATED, REDLOCK, rawPair, rawPingPong } from "./peers.ts";
 import { startRedlock, startReplicatedRedis } from "./redis.ts";
@@ -14,10 +14,8 @@ const DELAY_US = 1_000;
 interface Side {
   readonly name: string;
   readonly meter: Meter;
-  /** An earlier operation has warmed up the code that all of them share. */
-  isWarm?: boolean;
-  /** Returns a function that repeats the operation for about so long, and returns the microseconds that one takes. */
-  sampler(operation: Operation, durationMs: number): Promise<() => Promise<number>>;
+  /** Repeats the operation. @returns the microseconds that one takes */
+  time(operation: Operation, count: number): Promise<number>;
   close(): Promise<void>;
 }
 
@@ -67,11 +65,13 @@ const OPERATIONS: readonly Operation[] = [
 export async function* lone(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
   const chosen = (suffix: string): Operation[] => OPERATIONS.filter(({ name }) => isChosen(plan, name + suffix));
-  yield* compare(plan, hosts, chosen(""));
+  // Operations share code, so each cold one needs new processes.
+  for (const operation of chosen("-cold")) yield* compare(plan, hosts, [operation], "cold");
+  yield* compare(plan, hosts, chosen(""), "warm");
   if (chosen("-delay").length === 0) return;
   const links = await startDelayedLinks(hosts);
   await printRoundTrip(hosts, links);
-  yield* compare(plan, hosts, chosen("-delay"), links);
+  yield* compare(plan, hosts, chosen("-delay"), "warm", links);
 }
 
 async function printRoundTrip(hosts: Hosts, links: DelayedLinks): Promise<void> {
@@ -86,6 +86,7 @@ async function* compare(
   plan: Plan,
   hosts: Hosts,
   operations: readonly Operation[],
+  warmth: Warmth,
   links?: DelayedLinks,
 ): AsyncGenerator<Row> {
   const { otherBuild } = plan;
@@ -107,7 +108,7 @@ async function* compare(
         otherBuild === undefined
           ? await ifAvailable(plan, operation.peer, () => peerSide(PEERS[operation.peer]))
           : { ...(await peerSide(startGroup)), name: otherBuild.name };
-      if (peer !== undefined) yield await measureOne(plan, operation, await ourSide(startGroup), peer, links);
+      if (peer !== undefined) yield await measureOne(plan, operation, [await ourSide(startGroup), peer], warmth, links);
     }
   } finally {
     for (const side of started) await side.close();
@@ -118,30 +119,29 @@ async function* compare(
 async function measureOne(
   plan: Plan,
   operation: Operation,
-  ours: Side,
-  peer: Side,
+  [ours, peer]: readonly [Side, Side],
+  warmth: Warmth,
   links?: DelayedLinks,
 ): Promise<Row> {
-  // V8 optimizes by the number of calls, so the warm-up runs without the delay.
-  const warmMs = warmUpMs(plan) / (ours.isWarm === true ? 4 : 2);
-  for (const side of [ours, peer]) await (await side.sampler(operation, warmMs))();
-  ours.isWarm = true;
+  const counts = loneCounts(plan, warmth);
+  for (const side of [ours, peer]) await side.time(operation, counts.warmUp);
   await links?.setDelay(DELAY_US);
-  const sampleMs = plan.isQuick ? 100 : 300;
+  const count = links === undefined ? counts.sample : Math.ceil(counts.sample / 4);
+  const hasGoal = plan.otherBuild === undefined && warmth === "warm";
   const row = await measure(
     {
       bench: "lone",
-      case: links === undefined ? operation.name : `${operation.name}-delay`,
+      case: links === undefined ? caseName(operation.name, warmth) : `${operation.name}-delay`,
       metric: `${operation.metric}, follower`,
       unit: "us",
       better: "lower",
       peerName: peer.name,
       layout: "processes",
       target: undefined,
-      goal: plan.otherBuild === undefined ? operation.goals?.[links === undefined ? "loopback" : "delay"] : undefined,
+      goal: hasGoal ? operation.goals?.[links === undefined ? "loopback" : "delay"] : undefined,
       meters: { ours: ours.meter, peer: peer.meter },
-      ours: await ours.sampler(operation, sampleMs),
-      peer: await peer.sampler(operation, sampleMs),
+      ours: () => ours.time(operation, count),
+      peer: () => peer.time(operation, count),
     },
     plan.repeats,
   );
@@ -155,12 +155,11 @@ async function measureOne(
 }
 
 function keyed({ name, meter, clients, close }: KeyedSide): Side {
-  const sampler: Side["sampler"] = async (operation, durationMs) => () =>
-    clients.follower.call(operation.call as string, 1, durationMs);
-  return { name, meter, sampler, close };
+  const time: Side["time"] = ({ call }, count) => clients.follower.call(call as string, 1, UNTIMED_MS, count);
+  return { name, meter, time, close };
 }
 
 function queued(side: JobSide): Side {
   const { name, close } = side.processes;
-  return { name, meter: side.meter, sampler: (_, durationMs) => loneJobSampler(side, durationMs), close };
+  return { name, meter: side.meter, time: (_, count) => timeLoneJobs(side, count), close };
 }

@@ -1,12 +1,12 @@
-/** A database of three members on disk, compared with PostgreSQL and two replicas. The workloads are in `nodes/sql.mjs`. */
+/** A database of three members on disk, compared with PostgreSQL and two replicas, or with another build. The workloads are in `nodes/sql.mjs`. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { closeCluster, makeCluster, rolesOf } from "./cluster.ts";
-import { type Case, isChosen, measure, type Plan, type Row, WrongResult, warmUpMs } from "./harness.ts";
+import { type Case, caseName, isChosen, loneCounts, type Meter, measure, type Plan, type Row, UNTIMED_MS, WARMTHS, type Warmth, WrongResult, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { ifAvailable, POSTGRES } from "./peers.ts";
-import { type Postgres, startPostgres } from "./postgres.ts";
+import { startPostgres } from "./postgres.ts";
 import { meterOf } from "./processor.ts";
 
 const MEMBERS = 3;
@@ -14,67 +14,97 @@ const MEMBERS = 3;
 interface Workload {
   readonly case: string;
   readonly metric: string;
-  readonly operation: "insert" | "read" | "weakRead" | "transfer";
+  readonly operation: "insert" | "read" | "weakRead" | "mixed" | "transfer" | "importRows";
   readonly inFlight: number;
+  /** One short call at a time, which is measured both cold and warm. */
+  readonly isLone?: true;
   /** The ratio to reach. */
   readonly target?: number;
 }
 
 const WORKLOADS: readonly Workload[] = [
-  { case: "insert-1", metric: "inserts", operation: "insert", inFlight: 1, target: 0.7 },
+  { case: "insert-1", metric: "inserts", operation: "insert", inFlight: 1, isLone: true, target: 0.7 },
   { case: "insert-64", metric: "inserts", operation: "insert", inFlight: 64, target: 2 },
-  { case: "read-1", metric: "strong reads by key", operation: "read", inFlight: 1 },
+  { case: "read-1", metric: "strong reads by key", operation: "read", inFlight: 1, isLone: true },
   { case: "read-64", metric: "strong reads by key", operation: "read", inFlight: 64, target: 3 },
   { case: "weak-read-64", metric: "weak reads by key", operation: "weakRead", inFlight: 64, target: 6 },
   { case: "transaction-16", metric: "transactions of four statements", operation: "transfer", inFlight: 16 },
+  { case: "mixed-16", metric: "90% strong reads and 10% inserts", operation: "mixed", inFlight: 16 },
+  { case: "transaction-1000", metric: "transactions of 1,000 inserts", operation: "importRows", inFlight: 1 },
 ];
 
+/** A database, and the process that calls it. */
+interface Side {
+  readonly name: string;
+  readonly client: Part;
+  readonly meter: Meter;
+  stop(): Promise<void>;
+}
+
 export async function* sqlite(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
-  const workloads = WORKLOADS.filter((workload) => isChosen(plan, workload.case));
-  if (workloads.length === 0 || !plan.layouts.includes("processes")) return;
-  const postgres = await ifAvailable(plan, POSTGRES, () => startPostgres(hosts));
-  if (postgres === undefined) return;
+  // The cold cases come first, while the processes are new.
+  const cases = WARMTHS.flatMap((warmth) =>
+    WORKLOADS.filter((one) => (warmth === "warm" || one.isLone) && isChosen(plan, caseName(one.case, warmth))).map(
+      (workload) => ({ workload, warmth }),
+    ),
+  );
+  if (cases.length === 0 || !plan.layouts.includes("processes")) return;
+  const { otherBuild } = plan;
+  const peer =
+    otherBuild === undefined
+      ? await ifAvailable(plan, POSTGRES, () => startPostgres(hosts))
+      : await startMembers(otherBuild.hosts, otherBuild.name);
+  if (peer === undefined) return;
+  let ours: Side | undefined;
+  try {
+    ours = await startMembers(hosts, "mosaik");
+    for (const { client } of [ours, peer]) await client.call("fill");
+    for (const { workload, warmth } of cases) yield await compare(plan, workload, warmth, ours, peer);
+    for (const { client } of [ours, peer])
+      if (!(await client.call<boolean>("isCorrect"))) throw new WrongResult("rows or money were lost or invented");
+  } finally {
+    await Promise.allSettled([ours?.stop(), peer.stop()]);
+  }
+}
+
+async function startMembers(hosts: Hosts, name: string): Promise<Side> {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
+  const removeFolder = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
   try {
     const cluster = await makeCluster(hosts.places(MEMBERS, "processes"), (number) => ({
       module: "sqlite",
       part: "DatabaseMember",
       options: { dataDir: join(folder, `member-${number}`) },
     }));
-    const { leader } = await rolesOf(cluster);
-    for (const side of [leader, postgres.client]) await side.call("fill");
-    for (const workload of workloads) yield await compare(plan, workload, leader, cluster.members, postgres);
-    for (const side of [leader, postgres.client])
-      if (!(await side.call<boolean>("isCorrect"))) throw new WrongResult("rows or money were lost or invented");
-    await closeCluster(cluster);
-  } finally {
-    await postgres.stop();
-    rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
+    const stop = (): Promise<void> => closeCluster(cluster).finally(removeFolder);
+    return { name, client: (await rolesOf(cluster)).leader, meter: meterOf(cluster.members), stop };
+  } catch (error) {
+    removeFolder();
+    throw error;
   }
 }
 
-async function compare(
-  plan: Plan,
-  { operation, inFlight, target, ...row }: Workload,
-  leader: Part,
-  members: readonly Part[],
-  { name, client, meter }: Postgres,
-): Promise<Row> {
+async function compare(plan: Plan, workload: Workload, warmth: Warmth, ours: Side, peer: Side): Promise<Row> {
+  const { operation, inFlight, isLone, target, metric } = workload;
+  const counts = loneCounts(plan, warmth);
+  const lone = (countMax: number) => ({ inFlight, durationMs: UNTIMED_MS, countMax });
   // This also opens PostgreSQL's connections, and prepares its statements on each.
-  const warmUp = { inFlight: Math.max(16, inFlight), durationMs: warmUpMs(plan) / 2 };
-  for (const side of [leader, client]) await side.call("rate", operation, warmUp);
-  const shape = { inFlight, durationMs: plan.isQuick ? 300 : 1_500 };
+  const warmUp = isLone ? lone(counts.warmUp) : { inFlight, durationMs: warmUpMs(plan) / 2 };
+  for (const { client } of [ours, peer]) await client.call("rate", operation, warmUp);
+  const shape = isLone ? lone(counts.sample) : { inFlight, durationMs: plan.isQuick ? 300 : 1_500 };
+  const hasTarget = target !== undefined && warmth === "warm" && plan.otherBuild === undefined;
   const what: Case = {
-    ...row,
     bench: "sqlite",
+    case: caseName(workload.case, warmth),
+    metric,
     unit: "1/s",
     better: "higher",
     layout: "processes",
-    peerName: name,
-    target: target === undefined ? undefined : { ratio: target },
-    meters: { ours: meterOf(members), peer: meter },
-    ours: () => leader.call("rate", operation, shape),
-    peer: () => client.call("rate", operation, shape),
+    peerName: peer.name,
+    target: hasTarget ? { ratio: target } : undefined,
+    meters: { ours: ours.meter, peer: peer.meter },
+    ours: () => ours.client.call("rate", operation, shape),
+    peer: () => peer.client.call("rate", operation, shape),
   };
   return measure(what, plan.repeats);
 }

@@ -25,12 +25,12 @@ export class Keyed extends Steady {
     for (let key = 0; key < KEYS; key++) await this.#set();
   }
 
-  gets(inFlight, durationMs) {
-    return figureOf(() => this.#get(), inFlight, durationMs);
+  gets(inFlight, durationMs, count) {
+    return figureOf(() => this.#get(), inFlight, durationMs, count);
   }
 
-  sets(inFlight, durationMs) {
-    return figureOf(() => this.#set(), inFlight, durationMs);
+  sets(inFlight, durationMs, count) {
+    return figureOf(() => this.#set(), inFlight, durationMs, count);
   }
 
   /** Writes sessions of about 130 bytes as JSON. Each side encodes them in its usual way. */
@@ -69,12 +69,12 @@ export class Keyed extends Steady {
     return figureOf(transfer, inFlight, durationMs);
   }
 
-  locks(inFlight, durationMs) {
-    return figureOf(() => this.lock(`lock-${this.#next++}`), inFlight, durationMs);
+  locks(inFlight, durationMs, count) {
+    return figureOf(() => this.lock(`lock-${this.#next++}`), inFlight, durationMs, count);
   }
 
   /** Loads a session, counts a page view in it, and saves it. */
-  sessionUpdates(inFlight, durationMs) {
+  sessionUpdates(inFlight, durationMs, count) {
     const countView = (stored) => {
       const session = stored ?? {
         cookie: { originalMaxAge: TTL_MS, expires: new Date(Date.now() + TTL_MS) },
@@ -83,7 +83,7 @@ export class Keyed extends Steady {
       session.views++;
       return session;
     };
-    return figureOf(() => this.updateSession(`visitor-${this.#next++ % SESSIONS}`, countView), inFlight, durationMs);
+    return figureOf(() => this.updateSession(`visitor-${this.#next++ % SESSIONS}`, countView), inFlight, durationMs, count);
   }
 
   /** Publishes the time, over and over. @returns the last one */
@@ -124,8 +124,8 @@ export class Keyed extends Steady {
   }
 }
 
-/** One operation at a time: the median, in microseconds. Several: operations per second. */
-async function figureOf(operation, inFlight, durationMs) {
-  if (inFlight === 1) return medianOf(operation, { durationMs });
+/** One operation at a time: the median, in microseconds. Several: operations per second. Only the first ends after `count`. */
+async function figureOf(operation, inFlight, durationMs, count) {
+  if (inFlight === 1) return medianOf(operation, { durationMs, count });
   return (await rateOf(operation, { inFlight, durationMs })).perSecond;
 }

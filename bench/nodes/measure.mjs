@@ -204,14 +204,14 @@ export function middleOf(times) {
   return times.sort((a, b) => a - b)[times.length >> 1];
 }
 
-/** Keeps so many operations under way for so long. @returns operations per second, and their number */
-export async function rateOf(operation, { durationMs, inFlight }) {
+/** Keeps so many operations under way for so long, or until `countMax` are done. @returns operations per second, and their number */
+export async function rateOf(operation, { durationMs, inFlight, countMax = Number.POSITIVE_INFINITY }) {
   let count = 0;
   const begin = performance.now();
   const end = begin + durationMs;
   const worker = async () => {
     // One clock reading per call serves as the end of this call, the start of the next, and the check of the deadline.
-    for (let now = performance.now(); now < end; count++) {
+    for (let now = performance.now(); now < end && count < countMax; count++) {
       await operation();
       const after = performance.now();
       countLatency(after - now);

@@ -3,6 +3,7 @@ import { rateOf } from "./measure.mjs";
 
 const ACCOUNTS = 100_000;
 const BALANCE = 1_000;
+const IMPORTED_ROWS = 1_000;
 const TEXT = "x".repeat(100);
 
 export const SCHEMA = `
@@ -43,6 +44,19 @@ export class SqlWorkloads {
 
   weakRead() {
     return this.read(true);
+  }
+
+  /** Nine strong reads for each insert. */
+  mixed() {
+    return Math.random() < 0.1 ? this.insert() : this.read();
+  }
+
+  importRows() {
+    const first = this.#events;
+    this.#events += IMPORTED_ROWS;
+    return this.transaction(async (query) => {
+      for (let row = 0; row < IMPORTED_ROWS; row++) await query(INSERT, [first + row, TEXT]);
+    });
   }
 
   transfer() {

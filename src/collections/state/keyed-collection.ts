@@ -28,15 +28,18 @@ export class KeyedCollection implements Collection {
   /** No entry has an earlier `expiresAt`. A hint for local readers, not part of the replicated state. */
   earliestExpiresAt = Number.POSITIVE_INFINITY;
   readonly entries: ItemMap<Key, StoredEntry>;
+  /** The collection that this is a fork of. */
+  readonly original: KeyedCollection | undefined;
   /** The entries that a cache has written or read, and their memory. A fork does not count those of its original. */
   readonly evictable = { count: 0, bytes: 0 };
   #evictionOrder: EvictionOrder | undefined;
   #sortedKeys: SortedKeys | undefined;
 
-  constructor(name: string, kind: Kind, entries: ItemMap<Key, StoredEntry> = new KeyMap<StoredEntry>()) {
+  constructor(name: string, kind: Kind, original?: KeyedCollection) {
     this.name = name;
     this.kind = kind;
-    this.entries = entries;
+    this.original = original;
+    this.entries = original === undefined ? new KeyMap<StoredEntry>() : new LayeredMap(original.entries);
   }
 
   get size(): number {
@@ -49,10 +52,14 @@ export class KeyedCollection implements Collection {
     return this.#evictionOrder;
   }
 
-  /** Built on first use, so only collections that are scanned pay for it. */
+  /** Built on first use, so only collections that are scanned or cleared by prefix pay for it. */
   get sortedKeys(): SortedKeys {
-    this.#sortedKeys ??= new SortedKeys(this.entries.keys());
+    this.#sortedKeys ??= new SortedKeys(() => this.entries.keys());
     return this.#sortedKeys;
+  }
+
+  dropSortedKeys(): void {
+    this.#sortedKeys = undefined;
   }
 
   recordChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
@@ -116,7 +123,7 @@ export class KeyedCollection implements Collection {
   }
 
   fork(): KeyedCollection {
-    const copy = new KeyedCollection(this.name, this.kind, new LayeredMap(this.entries));
+    const copy = new KeyedCollection(this.name, this.kind, this);
     copy.changedAt = this.changedAt;
     copy.earliestExpiresAt = this.earliestExpiresAt;
     return copy;

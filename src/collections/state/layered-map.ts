@@ -46,6 +46,11 @@ export class LayeredMap<K, V> implements ItemMap<K, V> {
     return true;
   }
 
+  /** The keys that the base lacks, or that were deleted and set again. */
+  addedKeys(): Iterable<K> {
+    return this.#added.keys();
+  }
+
   *keys(): Generator<K, void, void> {
     for (const key of this.#base.keys()) if (!this.#deleted.has(key)) yield key;
     yield* this.#added.keys();

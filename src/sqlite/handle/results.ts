@@ -1,10 +1,12 @@
 /** Turns what the engine reports into the application's results and errors. */
 import { types } from "node:util";
-import { MosaikError, mosaikError } from "../../env/index.ts";
+import { type Env, MosaikError, mosaikError } from "../../env/index.ts";
 import type { Rowid, SqlRefusal, Table } from "../sql/outcome.ts";
 import { NO_SPACE } from "../sql/space-limit.ts";
 import type { Result, Value } from "../types.ts";
 
+/** Creating the rows of so many values takes about 10 ms. */
+const STEP_VALUES = 65_536;
 /** Errors whose stack already leads to the application's call. */
 const ATTRIBUTED = new WeakSet<object>();
 /** Of each result with `arrays`. Reading the `lastRowid` of a transaction's statement has an effect, so it is not part of the result. */
@@ -35,9 +37,32 @@ export function databaseFull({ message }: SqlRefusal, maxBytes: number, bytesMax
   return mosaikError("group-full", text, { outcome: "not-applied", details: { bytesMax }, hidden: { rejected: [] } });
 }
 
-export function resultOf<Row>(table: Table, position: number, isArrays = false): Result<Row> {
+/** Yields to the event loop while it creates the rows of large results. */
+export async function resultsOf<Row>(
+  env: Env,
+  { tables, position }: { readonly tables: readonly Table[]; readonly position: number },
+  isArrays = false,
+): Promise<Result<Row>[]> {
+  if (isArrays) return tables.map((table) => arraysOf(table, position));
+  const results: Result<Row>[] = [];
+  let values = 0;
+  for (const { columns, rows, changes } of tables) {
+    const objects: Row[] = [];
+    const objectOf = objectMakerOf(columns);
+    for (const row of rows) {
+      objects.push(objectOf(row) as Row);
+      values += row.length;
+      if (values < STEP_VALUES) continue;
+      values = 0;
+      await new Promise<void>((resolve) => env.after(0, resolve));
+    }
+    results.push({ rows: objects, changes, position });
+  }
+  return results;
+}
+
+function arraysOf<Row>(table: Table, position: number): Result<Row> {
   const { columns, rows, changes } = table;
-  if (!isArrays) return { rows: objectsOf(columns, rows) as Row[], changes, position };
   const result = { rows: rows as Row[], columns, changes, position };
   TABLES.set(result, table);
   return result;
@@ -50,18 +75,25 @@ export function lastRowidOf(result: Result): Rowid {
 
 /** Turns the blobs of a row into Buffers, which ORMs expect from a driver. */
 export function convertBlobs(row: object): void {
+  if (!(Array.isArray(row) ? row : Object.values(row)).some(isBlob)) return;
   for (const [key, value] of Object.entries(row))
-    if (types.isUint8Array(value)) Reflect.set(row, key, Buffer.from(value.buffer, value.byteOffset, value.length));
+    if (isBlob(value)) Reflect.set(row, key, Buffer.from(value.buffer, value.byteOffset, value.length));
 }
 
+const isBlob = (value: unknown): value is Uint8Array => typeof value === "object" && types.isUint8Array(value);
+
 export function objectsOf(columns: readonly string[], rows: readonly Value[][]): object[] {
+  return rows.map(objectMakerOf(columns));
+}
+
+function objectMakerOf(columns: readonly string[]): (values: readonly Value[]) => object {
   // Each row starts with all its properties, so that assigning a column named `__proto__` does not set the prototype.
   const blank: Record<string, Value> = Object.fromEntries(columns.map((name) => [name, null]));
-  return rows.map((values) => {
+  return (values) => {
     const row = { ...blank };
     for (let at = 0; at < columns.length; at++) row[columns[at] as string] = values[at] as Value;
     return row;
-  });
+  };
 }
 
 /**

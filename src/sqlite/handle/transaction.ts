@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { atEndOfTurn, LIMITS, MosaikError, mosaikError, wrongCall } from "../../env/index.ts";
 import { encodeMessagePack } from "../../wire/index.ts";
+import { ThreadUser } from "../member/request-queue.ts";
 import { CONFLICT } from "../sql/commands.ts";
 import type { Table } from "../sql/outcome.ts";
 import type { BoundStatement } from "./arguments.ts";
@@ -38,6 +39,7 @@ export class Transaction {
   readonly #call: OpenCall;
   readonly #draft: CommandDraft;
   readonly #ids = new InsertedIds();
+  readonly #user = new ThreadUser();
   #statements = 0;
   #bytes: number = OVERHEAD_BYTES.command;
   #mayHaveWritten = false;
@@ -111,7 +113,7 @@ export class Transaction {
     let canContinue = false;
     try {
       const index = this.#draft.statements.length;
-      const { outcome, seen, rowids } = await this.#runner.rehearse(this.#call, this.#draft, statement);
+      const { outcome, seen, rowids } = await this.#runner.rehearse(this.#call, this.#draft, statement, this.#user);
       this.#call.activity = waitingForCallback;
       if (rowids !== undefined && !this.#ids.update(rowids)) throw rejectionOf(CONFLICT);
       canContinue = seen !== undefined;

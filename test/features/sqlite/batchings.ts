@@ -143,7 +143,7 @@ function generateLog(random: SeededRandom, count: number): { log: SqlCommand[]; 
 function rehearsed({ engine }: Member, command: SqlCommand): SqlCommand {
   const statements: SqlCommand["statements"][number][] = [];
   for (const statement of command.statements) {
-    const { seen } = engine.call("rehearse", { ...command, statements: [...statements, statement] });
+    const seen = engine.call("rehearse", { ...command, statements: [...statements, statement] })?.seen;
     if (seen === undefined) return command;
     statements.push({ ...statement, seen });
   }

@@ -1,5 +1,6 @@
-import { deepEqual, equal, match, rejects, throws } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { atEndOfTurn } from "../../../src/env/index.ts";
 import { defineStream, defineTopic, Network, type Schema } from "../../../src/index.ts";
 import { simulate } from "../../../src/sim/index.ts";
 import { SEEDS } from "../streams/scenario-kit.ts";
@@ -113,3 +114,30 @@ describe("a topic's handle", () => {
       { seeds: 1 },
     ));
 });
+
+it("a burst to many subscriptions is spread over ticks by its deliveries, on the publisher's node too", () =>
+  simulate(
+    async (sim) => {
+      const nodes = [await sim.node("source"), await sim.node("edge")] as const;
+      const topics = openOn(...nodes);
+      await sim.sleep(1_000);
+      const got = await Promise.all(
+        topics.map((topic) => Promise.all(Array.from({ length: 400 }, () => topic.subscribe("news").then(collect)))),
+      );
+      const most = [0, 0];
+      for (const [at, topic] of topics.entries())
+        void (async () => {
+          let count = 0;
+          for await (const _ of await topic.subscribe("news")) {
+            if (count++ === 0) atEndOfTurn(() => void (count = 0));
+            most[at] = Math.max(most[at] as number, count);
+          }
+        })();
+      await sim.sleep(100);
+      await Promise.all(Array.from({ length: 200 }, (_, value) => topics[0].publish("news", value)));
+      await sim.sleep(1_000);
+      ok(Math.max(...most) < 50, `${most} messages in one tick`);
+      deepEqual(new Set(got.flat().map(({ length }) => length)), new Set([200]));
+    },
+    { seeds: 1 },
+  ));

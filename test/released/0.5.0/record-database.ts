@@ -38,7 +38,7 @@ class LogWriter {
     const command = this.#nextCommand();
     const statements: Statement[] = [];
     for (const statement of sqls.map(statementOf)) {
-      const { seen } = this.engine.call("rehearse", { ...command, statements: [...statements, statement] });
+      const seen = this.engine.call("rehearse", { ...command, statements: [...statements, statement] })?.seen;
       if (seen === undefined) throw new Error(`the transaction cannot continue after ${statement.sql}`);
       statements.push({ ...statement, seen });
     }

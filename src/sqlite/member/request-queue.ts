@@ -1,0 +1,139 @@
+/** Decides when the host's requests go to the engine. They keep their order, except that a transaction's next statement may go ahead. */
+import { atEndOfTurn, type Env, type Timer } from "../../env/index.ts";
+import { type CallRequest, type EngineRequest, type FileStep, weightOf } from "../file/messages.ts";
+import type { SqlCommand } from "../sql/command-format.ts";
+
+/** Commands that no caller on this member awaits are collected, so that they share a wake-up and a commit. Any call takes them along. */
+const COLLECTED_MAX = { ms: 20, bytes: 16 * 1_024 } as const;
+/**
+ * Any other request undoes a transaction's statements, which must then run again. So a long transaction keeps the thread for a while, as long as its
+ * callback awaits nothing else. Short ones are faster if they share wake-ups.
+ */
+const TURN = { statementsMin: 8, ms: 100 } as const;
+
+/** What the queue knows about one run of a transaction. */
+export class ThreadUser {
+  turnEndMs = Number.NEGATIVE_INFINITY;
+}
+
+interface Waiting {
+  readonly request: FileStep | CallRequest;
+  /** Set for a rehearsal. */
+  readonly user?: ThreadUser | undefined;
+}
+
+export interface RequestQueueOptions {
+  readonly env: Pick<Env, "clock" | "after">;
+  /** Whether a caller still waits for this call. */
+  readonly isOpen: (id: number) => boolean;
+  /** Whether the engine waits for its disk. It then gets every request, because some can overtake. */
+  readonly isBlocked: () => boolean;
+}
+
+export class RequestQueue {
+  readonly #options: RequestQueueOptions;
+  #send: ((requests: EngineRequest[]) => void) | undefined;
+  #waiting: Waiting[] = [];
+  #abandoned: EngineRequest[] = [];
+  #collectedBytes = 0;
+  #collecting: Timer | undefined;
+  #isPostDue = false;
+  /** The transaction that sent the last request, so that its statements are still applied. */
+  #lastUser: ThreadUser | undefined;
+  /** The rehearsal for which all other requests wait, until the end of the tick in which it is answered. */
+  #turn: { readonly id: number; readonly user: ThreadUser; readonly isReplay: boolean } | undefined;
+
+  constructor(options: RequestQueueOptions) {
+    this.#options = options;
+  }
+
+  connect(send: (requests: EngineRequest[]) => void): void {
+    this.#send = send;
+    this.post();
+  }
+
+  /** @param steps - replace all that waits */
+  disconnect(steps: readonly FileStep[]): void {
+    this.#send = this.#lastUser = this.#turn = undefined;
+    this.#waiting = steps.map((request) => ({ request }));
+    this.#abandoned = [];
+    this.#collecting?.cancel();
+    this.#collecting = undefined;
+  }
+
+  push(request: FileStep | CallRequest, user?: ThreadUser): void {
+    const hasTurn = user !== undefined && user === this.#lastUser && this.#nowMs < user.turnEndMs;
+    if (hasTurn) this.#waiting.unshift({ request, user });
+    else this.#waiting.push({ request, user });
+    this.#postSoon();
+  }
+
+  /** Like `push`, for a command that no caller on this member awaits. */
+  collect(request: FileStep): void {
+    this.#waiting.push({ request });
+    this.#collectedBytes += weightOf(request);
+    if (this.#collectedBytes > COLLECTED_MAX.bytes) return this.#postSoon();
+    this.#collecting ??= this.#options.env.after(COLLECTED_MAX.ms, () => {
+      this.#collecting = undefined;
+      this.post();
+    });
+  }
+
+  abandon(id: number): void {
+    this.#abandoned.push({ type: "abandon", id });
+    this.#postSoon();
+  }
+
+  /** The engine no longer has the statements of the last transaction. */
+  forgetStatements(): void {
+    this.#lastUser = undefined;
+  }
+
+  onReplies(): void {
+    const turn = this.#turn;
+    if (turn === undefined) return;
+    if (turn.isReplay) turn.user.turnEndMs = this.#nowMs + TURN.ms;
+    this.#postSoon();
+  }
+
+  post(): void {
+    if (this.#send === undefined) return;
+    const { isOpen, isBlocked } = this.#options;
+    const due: EngineRequest[] = [];
+    let taken = 0;
+    if (this.#turn !== undefined && !isOpen(this.#turn.id)) this.#turn = undefined;
+    for (const { request, user } of this.#waiting) {
+      if (this.#turn !== undefined && !isBlocked()) break;
+      taken++;
+      if (request.type === "call" && !isOpen(request.id)) continue;
+      due.push(user === undefined ? request : this.#startRehearsal(request as CallRequest, user));
+      this.#lastUser = user;
+    }
+    this.#waiting.splice(0, taken);
+    this.#collectedBytes = 0;
+    for (const request of this.#abandoned.splice(0)) due.push(request);
+    if (due.length > 0) this.#send(due);
+  }
+
+  #startRehearsal(request: CallRequest, user: ThreadUser): CallRequest {
+    const [command] = request.args as [SqlCommand];
+    const { statements } = command;
+    const isReplay = user !== this.#lastUser;
+    if (statements.length > TURN.statementsMin) this.#turn = { id: request.id, user, isReplay };
+    if (isReplay) return request;
+    return { ...request, args: [{ ...command, statements: statements.slice(-1) }, statements.length - 1] };
+  }
+
+  #postSoon(): void {
+    if (this.#isPostDue) return;
+    this.#isPostDue = true;
+    atEndOfTurn(() => {
+      this.#isPostDue = false;
+      this.post();
+    });
+  }
+
+  get #nowMs(): number {
+    return this.#options.env.clock.monotonicMs();
+  }
+}
