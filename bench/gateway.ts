@@ -1,6 +1,20 @@
 /** Compares a client of three gateways with a member, replicated Redis, etcd's JSON API and a new observer, or with another build. */
 import { startEtcd } from "./etcd.ts";
-import { type Case, caseName, isChosen, loneCounts, type Meter, measure, type Plan, type Row, UNTIMED_MS, WARMTHS, type Warmth, WrongResult, warmUpMs } from "./harness.ts";
+import {
+  type Case,
+  caseName,
+  isChosen,
+  loneCounts,
+  type Meter,
+  measure,
+  type Plan,
+  type Row,
+  UNTIMED_MS,
+  WARMTHS,
+  type Warmth,
+  WrongResult,
+  warmUpMs,
+} from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedGroup, keyedGroup } from "./keyed-sides.ts";
 import { ETCD, ifAvailable, isWanted, REDIS_REPLICATED } from "./peers.ts";
@@ -60,10 +74,12 @@ export async function* gateway(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
   const { otherBuild } = plan;
   for (const persistence of ["memory", "disk"] as const) {
-    const names = otherBuild === undefined ? PEERS[persistence].filter((name) => isWanted(plan, name)) : [otherBuild.name];
+    const names =
+      otherBuild === undefined ? PEERS[persistence].filter((name) => isWanted(plan, name)) : [otherBuild.name];
     for (const name of names) yield* compare(plan, hosts, persistence, name);
   }
-  if (otherBuild === undefined && isChosen(plan, "cold-start") && isWanted(plan, OBSERVER)) yield await coldStart(plan, hosts);
+  if (otherBuild === undefined && isChosen(plan, "cold-start") && isWanted(plan, OBSERVER))
+    yield await coldStart(plan, hosts);
 }
 
 /** Each peer gets a new group to compare with, so that the cold cases can come first. */

@@ -1,6 +1,16 @@
 /** Measures one operation at a time on a follower, as most requests of an application run: over loopback, and with a delay on every link. */
 import { type DelayedLinks, type Route, startDelayedLinks } from "./delay.ts";
-import { caseName, isChosen, loneCounts, type Meter, measure, type Plan, type Row, UNTIMED_MS, type Warmth } from "./harness.ts";
+import {
+  caseName,
+  isChosen,
+  loneCounts,
+  type Meter,
+  measure,
+  type Plan,
+  type Row,
+  UNTIMED_MS,
+  type Warmth,
+} from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { type JobSide, startBullmq, startJobGroup } from "./job-sides.ts";
 import { KEPT_JOBS, MAX_BYTES, timeLoneJobs } from "./jobs.ts";

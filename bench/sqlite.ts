@@ -3,7 +3,21 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { closeCluster, makeCluster, rolesOf } from "./cluster.ts";
-import { type Case, caseName, isChosen, loneCounts, type Meter, measure, type Plan, type Row, UNTIMED_MS, WARMTHS, type Warmth, WrongResult, warmUpMs } from "./harness.ts";
+import {
+  type Case,
+  caseName,
+  isChosen,
+  loneCounts,
+  type Meter,
+  measure,
+  type Plan,
+  type Row,
+  UNTIMED_MS,
+  WARMTHS,
+  type Warmth,
+  WrongResult,
+  warmUpMs,
+} from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { ifAvailable, POSTGRES } from "./peers.ts";
 import { startPostgres } from "./postgres.ts";

@@ -83,7 +83,12 @@ export class Keyed extends Steady {
       session.views++;
       return session;
     };
-    return figureOf(() => this.updateSession(`visitor-${this.#next++ % SESSIONS}`, countView), inFlight, durationMs, count);
+    return figureOf(
+      () => this.updateSession(`visitor-${this.#next++ % SESSIONS}`, countView),
+      inFlight,
+      durationMs,
+      count,
+    );
   }
 
   /** Publishes the time, over and over. @returns the last one */

@@ -55,7 +55,7 @@ function exitCodeOf(code: string, outcome: string | undefined): number {
 
 /** For a command on collections that was given the name of a database. */
 export function databaseFailure(group: string): CliFailure {
-  const fix = "query it from the application, or open a copy from `mosaik backup` in `sqlite3`";
+  const fix = "use `mosaik sql`";
   return new CliFailure(
     EXIT.no,
     "no-collections",

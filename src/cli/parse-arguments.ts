@@ -31,7 +31,13 @@ export function ownArguments(args: readonly string[]): readonly string[] {
 export function refuseSecrets(args: readonly string[]): void {
   const option = ownArguments(args).find((argument) => /^--?(group-?)?(secret|password|token)(=|$)/i.test(argument));
   if (option === undefined) return;
-  const variable = args[0] === "serve" && /^-+token/i.test(option) ? "MOSAIK_HTTP_TOKEN" : "MOSAIK_SECRET";
+  const token =
+    /^-+token/i.test(option) &&
+    new Map([
+      ["serve", "MOSAIK_HTTP_TOKEN"],
+      ["sql", "MOSAIK_SQL_TOKEN"],
+    ]).get(args[0] ?? "");
+  const variable = token || "MOSAIK_SECRET";
   throw wrongUsage(
     `other users on this host could see a secret passed as an argument: use ${variable}_FILE or ${variable}`,
   );

@@ -1,3 +1,5 @@
+import { isUtf8 } from "node:buffer";
+import type { CollectionGroup } from "../collections/index.ts";
 import {
   type Caller,
   checkAllowed,
@@ -12,12 +14,15 @@ import {
   type ErrorCode,
   type Handle,
   LIMITS,
+  type Logger,
   MosaikError,
   mosaikError,
   onceAborted,
   Throttle,
   type Wait,
+  wrongCall,
 } from "../env/index.ts";
+import type { SqlEndpoint } from "../operate/index.ts";
 import { CallRunner, type GatewayParts } from "./call-runner.ts";
 import { RemoteMachines } from "./machines.ts";
 import { type Exchange, gatewayFull, OpenRequest } from "./open-request.ts";
@@ -25,6 +30,7 @@ import { type Authorize, authorizerOf, type GatewayOptions, type Grant } from ".
 import { Pacer } from "./pacer.ts";
 import { failureText, forClient, ReplyBuilder } from "./reply.ts";
 import { parsedBytesOf, parseRequest, type RemoteRequest } from "./request.ts";
+import { type SqlRoute, SqlRoutes, sqlFailureText } from "./sql-routes.ts";
 import { bearerTokenOf } from "./tokens/index.ts";
 import { WatchStream } from "./watch-stream.ts";
 
@@ -32,6 +38,8 @@ import { WatchStream } from "./watch-stream.ts";
 const SENT_AT_MS = { behindMax: 70_000, aheadMax: 10_000 } as const;
 const DELIVERY_MS_MAX = 30_000;
 const LOG_EVERY_MS = 10_000;
+/** The size of a SQL reply is unknown until it has run, so it starts only while the gateway has this much room. */
+const SQL_REPLY_BYTES = 64 * 1_024;
 
 /** The status of a request that fails as a whole. Default: 503. */
 const STATUS: Partial<Record<ErrorCode, number>> = {
@@ -45,7 +53,10 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 /** Takes each request from its token to its reply. It keeps nothing between requests, so a client may use any gateway for the next one. */
 export class GatewayCore {
   readonly env: Env;
-  readonly #options: GatewayParts;
+  readonly sqlRoutes: SqlRoutes;
+  /** Undefined if it serves only databases. */
+  readonly #parts: GatewayParts | undefined;
+  readonly #logger: Logger;
   readonly #authorize: Authorize;
   readonly #closer: Closer;
   readonly #requests = new Set<OpenRequest>();
@@ -57,15 +68,19 @@ export class GatewayCore {
   /** @throws `bad-option`, `definition-conflict` */
   constructor(options: GatewayOptions) {
     this.#authorize = authorizerOf(options);
-    const host = new RemoteHost(options.group);
-    const sender = new RemoteSender(host);
-    const collections = new RemoteCollections(host, sender, options.collections);
-    const machines = new RemoteMachines(host, sender, options.machines ?? [], (name) => collections.has(name));
-    this.env = host.env;
-    this.#warnings = new Throttle(host.env.clock, LOG_EVERY_MS);
-    this.#options = { host, sender, collections, machines, pacer: new Pacer(host.env) };
-    this.#closer = new Closer({ method: "gateway.close", logger: host.access.logger });
-    void options.group.closed.then((cause) => this.#closer.start(() => this.#drain(), cause));
+    this.sqlRoutes = new SqlRoutes(options.databases);
+    const [database] = this.sqlRoutes.endpoints.values();
+    const { group, collections = [], machines = [] } = options;
+    const isOnlySql = database !== undefined && group === undefined && collections.length + machines.length === 0;
+    this.#parts = isOnlySql ? undefined : partsOf(group as CollectionGroup, collections, machines);
+    const { env, logger } = this.#parts?.host.access ?? (database as SqlEndpoint);
+    this.env = env;
+    this.#logger = logger;
+    this.#warnings = new Throttle(env.clock, LOG_EVERY_MS);
+    this.#closer = new Closer({ method: "gateway.close", logger });
+    void (group ?? database)?.closed.then((cause) =>
+      this.#closer.start(() => this.#drain(), cause as MosaikError | undefined),
+    );
   }
 
   get closed(): Handle["closed"] {
@@ -80,7 +95,7 @@ export class GatewayCore {
   async handle(exchange: Exchange): Promise<void> {
     if (this.#closer.isClosing) return this.#refuse(exchange, closing());
     if (this.#requests.size >= LIMITS.remoteRequestsMax) return this.#refuse(exchange, gatewayFull());
-    const { stats } = this.#options.host;
+    const stats = this.#parts?.host.stats ?? { openRequests: 0 };
     const open = new OpenRequest(this.env, exchange, this.#buffered);
     this.#requests.add(open);
     stats.openRequests++;
@@ -100,14 +115,15 @@ export class GatewayCore {
   }
 
   async #serve(open: OpenRequest): Promise<void> {
-    const { host } = this.#options;
     const { exchange } = open;
     const grant = await open.whileArriving(this.#grantOf(exchange));
     if (grant === undefined) {
       const text = "the token is missing or wrong: send the header `Authorization: Bearer TOKEN`";
       return this.#refuse(exchange, mosaikError("not-allowed", text), 401);
     }
-    const request = await this.#readRequest(open);
+    if (exchange.sql !== undefined) return this.#serveSql(open, exchange.sql, grant);
+    const { host } = this.#options;
+    const request = parseRequest(await this.#readBody(open));
     if (host.isStarting) await host.untilStarted();
     const caller = this.#callerOf(request, grant, open);
     const { history } = host;
@@ -123,31 +139,55 @@ export class GatewayCore {
     this.#send(exchange, 200, reply.text(history, this.env.clock.wallMs()));
   }
 
+  async #serveSql(open: OpenRequest, route: SqlRoute, grant: Grant): Promise<void> {
+    const { exchange } = open;
+    const serve = this.sqlRoutes.open(route, grant, bearerTokenOf(exchange.authorization) ?? "");
+    if (serve === undefined)
+      throw mosaikError(
+        "not-allowed",
+        "this token has no access to a database at this path, which must end with the database's name and a slash",
+      );
+    const body = await this.#readBody(open);
+    if (!open.tryHold(SQL_REPLY_BYTES)) throw gatewayFull();
+    if (!isUtf8(body)) throw wrongCall("body", "the body must be JSON in UTF-8, without compression");
+    const { status, contentType, text } = await serve(body.toString());
+    open.hold(text.length);
+    this.#send(exchange, status, text, contentType);
+  }
+
+  get #options(): GatewayParts {
+    if (this.#parts !== undefined) return this.#parts;
+    throw wrongCall(
+      "path",
+      "this gateway serves only SQL: use a client of libsql, with a URL that ends with the database's name and a slash",
+    );
+  }
+
   async #grantOf({ authorization }: Exchange): Promise<Grant | undefined> {
     const token = bearerTokenOf(authorization);
     try {
       return token === undefined ? undefined : await this.#authorize(token);
     } catch (cause) {
-      const { host } = this.#options;
       if (this.#warnings.pass("authorize") !== undefined) {
-        host.access.logger.warn(
+        this.#logger.warn(
           { cause },
           "`authorize` has failed, so the gateway answers with 503: return `undefined` to deny a token",
         );
       }
-      throw host.offline("this gateway could not check the token, and has logged why");
+      const text = "this gateway could not check the token, and has logged why";
+      throw this.#parts?.host.offline(text) ?? mosaikError("overloaded", text, { outcome: "not-applied" });
     }
   }
 
-  async #readRequest(open: OpenRequest): Promise<RemoteRequest> {
+  async #readBody(open: OpenRequest): Promise<Buffer> {
     const body = await open.readBody();
     open.stopTimeLimit();
-    await this.#options.pacer.pause();
+    await this.#parts?.pacer.pause();
     const bytes = parsedBytesOf(body);
     if (bytes > LIMITS.remoteBufferedBytesMax / 2)
       throw mosaikError("too-large", "the body has too many objects and arrays: split it");
     if (!open.tryHold(bytes)) throw gatewayFull();
-    return parseRequest(body);
+    return body;
   }
 
   /** @throws `group-offline` unless this member can serve the request */
@@ -206,20 +246,24 @@ export class GatewayCore {
   }
 
   #refuse(exchange: Exchange, error: MosaikError, status = STATUS[error.code] ?? 503): void {
-    this.#send(exchange, status, failureText(error));
+    this.#send(
+      exchange,
+      status,
+      exchange.sql === undefined ? failureText(error) : sqlFailureText(status, error.message),
+    );
   }
 
-  #send(exchange: Exchange, status: number, text: string): void {
+  #send(exchange: Exchange, status: number, text: string, contentType = "application/json"): void {
     this.#start(exchange, status, {
-      "content-type": "application/json",
+      "content-type": contentType,
       "content-length": `${Buffer.byteLength(text)}`,
     });
     exchange.end(text);
   }
 
   #start(exchange: Exchange, status: number, headers: Record<string, string>): void {
-    const { requests } = this.#options.host.stats;
-    requests.set(status, (requests.get(status) ?? 0) + 1);
+    const requests = this.#parts?.host.stats.requests;
+    requests?.set(status, (requests.get(status) ?? 0) + 1);
     // `no-transform` keeps compression middleware from holding back a watch's events.
     headers["cache-control"] = "no-store, no-transform";
     headers["x-content-type-options"] = "nosniff";
@@ -240,6 +284,18 @@ export class GatewayCore {
     });
     await idle;
   }
+}
+
+function partsOf(
+  group: CollectionGroup,
+  definitions: NonNullable<GatewayOptions["collections"]>,
+  groups: NonNullable<GatewayOptions["machines"]>,
+): GatewayParts {
+  const host = new RemoteHost(group);
+  const sender = new RemoteSender(host);
+  const collections = new RemoteCollections(host, sender, definitions);
+  const machines = new RemoteMachines(host, sender, groups, (name) => collections.has(name));
+  return { host, sender, collections, machines, pacer: new Pacer(host.env) };
 }
 
 function closing(): MosaikError {

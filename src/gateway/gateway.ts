@@ -5,6 +5,7 @@ import { FetchExchange } from "./fetch-exchange.ts";
 import { NodeExchange } from "./node-http.ts";
 import type { GatewayOptions } from "./options.ts";
 import { failureText } from "./reply.ts";
+import { READ_ONLY_HEADER, type SqlRoute } from "./sql-routes.ts";
 
 /**
  * Answers `POST` at any path, and passes other requests to `next`. `close` ends waits and watches, so that clients move on. Closing a Node server
@@ -24,7 +25,7 @@ const ONLY_POST = { allow: "POST", "content-type": "application/json" };
 
 /**
  * Creates a request handler that serves collections to `mosaik/client` and to any HTTP client: `createServer(gateway({ group, collections, token }))`.
- * It closes with its group.
+ * With `databases`, it also serves SQL to libsql's clients. It closes with its group, or without one, with its first database.
  *
  * In an application, give it a path, ahead of any body parser: `app.use("/mosaik", handler)` in Express,
  * `app.post("/mosaik", { onRequest: handler }, () => {})` in Fastify, and `app.post("/mosaik", (c) => handler.fetch(c.req.raw, c.env))` in Hono.
@@ -45,10 +46,14 @@ function nodeHandlerOf(core: GatewayCore): HttpHandler {
     if (typeof incoming.on !== "function")
       throw wrongCall("request", "a gateway expects the arguments of `node:http`; for a `Request`, call its `fetch`");
     const outgoing = "raw" in response ? response.raw : response;
-    if (incoming.method !== "POST" && next !== undefined) return next();
+    const sql = core.sqlRoutes.routeOf(incoming.url, READ_ONLY_HEADER in incoming.headers);
+    if (incoming.method !== "POST" && next !== undefined && !isVersionCheck(incoming.method, sql)) return next();
     if ("hijack" in response) response.hijack();
+    if (isVersionCheck(incoming.method, sql)) return void outgoing.end();
     if (incoming.method === "POST")
-      return void core.handle(new NodeExchange(core.env, incoming, outgoing, Reflect.get(request, "body")));
+      return void core.handle(
+        Object.assign(new NodeExchange(core.env, incoming, outgoing, Reflect.get(request, "body")), { sql }),
+      );
     outgoing.writeHead(405, ONLY_POST);
     outgoing.end(onlyPostText());
   };
@@ -60,9 +65,18 @@ function fetchHandlerOf(core: GatewayCore): Gateway["fetch"] {
       const fix = "in Hono, pass `c.req.raw`; for `node:http`, Express and Fastify, use the gateway itself";
       throw wrongCall("request", `a gateway's \`fetch\` expects a \`Request\`: ${fix}`);
     }
+    const sql = core.sqlRoutes.routeOf(request.url, request.headers.get(READ_ONLY_HEADER) !== null);
+    if (isVersionCheck(request.method, sql)) return new Response(null);
     if (request.method !== "POST") return new Response(onlyPostText(), { status: 405, headers: ONLY_POST });
-    return new Promise((resolve) => void core.handle(new FetchExchange(request, context, resolve)));
+    return new Promise(
+      (resolve) => void core.handle(Object.assign(new FetchExchange(request, context, resolve), { sql })),
+    );
   };
+}
+
+/** libsql's clients ask without a token whether a version of the protocol is supported. */
+function isVersionCheck(method: string | undefined, sql: SqlRoute | undefined): boolean {
+  return method === "GET" && sql?.name !== undefined && sql.path === undefined;
 }
 
 function onlyPostText(): string {

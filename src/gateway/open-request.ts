@@ -1,4 +1,5 @@
 import { type Env, LIMITS, type MosaikError, mosaikError, type Timer } from "../env/index.ts";
+import type { SqlRoute } from "./sql-routes.ts";
 
 /** A chunk of a body costs this much besides its bytes. */
 const CHUNK_BYTES = 256;
@@ -9,6 +10,8 @@ const SERVER_CHECK_MS = 1_000;
 /** One HTTP request and its response, without the socket. */
 export interface Exchange {
   readonly authorization: string | undefined;
+  /** Set for a request to a database. */
+  readonly sql?: SqlRoute | undefined;
   /** The announced size of the body, or 0. */
   readonly contentLength: number;
   /** True while the HTTP server waits for its last requests. Absent if the server is unknown. */

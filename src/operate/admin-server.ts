@@ -20,7 +20,7 @@ const CHECK_EVERY_MS = 5_000;
 const ALIVE_PER_IDLE = 6;
 const LINE_END = 0x0a;
 /** Tasks that may have taken effect, unless their error states otherwise. */
-const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "recover", "remove"]);
+const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "recover", "remove", "write-sql"]);
 
 export interface AdminServerOptions {
   /** The data directory. This process has locked it. */
@@ -174,7 +174,9 @@ export class AdminServer {
         throw new OperatorError("busy", "the node is busy with other operator commands: try again later");
       const request = decodeRequest(line);
       mayChange = CHANGING.has(request.task);
-      logger.info({ ...request }, `an operator on this host requested: ${request.task}`);
+      // Statements may contain personal data.
+      const { body: _body, ...logged } = request;
+      logger.info(logged, `an operator on this host requested: ${request.task}`);
       end = encodeDone(await this.#performAndSendAnswer(socket, request, signal));
     } catch (cause) {
       if (signal.aborted) return;

@@ -5,7 +5,17 @@ import { DecodeError } from "../wire/index.ts";
 // `{"done": ...}` or `{"error": ...}`: without it, the response is incomplete.
 
 const VERSION = 1;
-const TASKS = ["backup", "find-for-restore", "lead", "plan-recovery", "recover", "plan-removal", "remove"] as const;
+const TASKS = [
+  "backup",
+  "find-for-restore",
+  "lead",
+  "plan-recovery",
+  "recover",
+  "plan-removal",
+  "remove",
+  "read-sql",
+  "write-sql",
+] as const;
 const LINE_END = 0x0a;
 
 /** The folder in a data directory, for its owner only, and the socket in it. */
@@ -22,6 +32,8 @@ export interface OperatorRequest {
   readonly isForced?: boolean;
   /** How long the operator waits for a response. `lead` and `remove` give the group at least this long. Since 0.4.0. */
   readonly timeoutMs?: number | undefined;
+  /** For the SQL tasks: a pipeline request of libsql's protocol. The answer's bytes are its response. Since 0.6.0. */
+  readonly body?: string;
 }
 
 /** What ends a task that waits for other nodes. */
@@ -50,7 +62,7 @@ export function encodeRequest(request: OperatorRequest): string {
 
 /** @throws OperatorError */
 export function decodeRequest(line: string): OperatorRequest {
-  const { version, task, group, node, isForced, timeoutMs } = fieldsOf(line);
+  const { version, task, group, node, isForced, timeoutMs, body } = fieldsOf(line);
   const known = TASKS.find((one) => one === task);
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
@@ -64,6 +76,7 @@ export function decodeRequest(line: string): OperatorRequest {
     node: node === undefined ? undefined : textOf(node),
     isForced: isForced === true,
     ...(Number.isSafeInteger(timeoutMs) && { timeoutMs: timeoutMs as number }),
+    ...(typeof body === "string" && { body }),
   };
 }
 

@@ -4,6 +4,7 @@ import { OperatorError, type OperatorRequest } from "./messages.ts";
 import { planRecovery, recover } from "./recover.ts";
 import { planRemoval, remove } from "./remove-voter.ts";
 import { findForRestore } from "./restore.ts";
+import { sqlEndpointOf } from "./sql-endpoint.ts";
 import { lead } from "./transfer-leadership.ts";
 import type { Voters } from "./voter-lookup.ts";
 
@@ -16,7 +17,7 @@ export interface OperatedNode extends Voters {
 /** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
 export async function* performTask(
   node: OperatedNode,
-  { task, group, node: voter, isForced = false, timeoutMs = 0 }: OperatorRequest,
+  { task, group, node: voter, isForced = false, timeoutMs = 0, body = "" }: OperatorRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, object, void> {
   if (task === "find-for-restore") return findForRestore(node, group);
@@ -24,6 +25,9 @@ export async function* performTask(
   switch (task) {
     case "backup":
       return yield* backUp(joined, signal);
+    case "read-sql":
+    case "write-sql":
+      return yield* runSql(joined, body, task === "read-sql");
     case "lead":
       return lead(node, joined, voter, { timeoutMs, signal });
     case "plan-recovery":
@@ -45,6 +49,18 @@ function findGroup({ groups }: OperatedNode, name: string): JoinedMember {
   const names = members.map((one) => `\`${one.name}\``).join(", ");
   const those = names === "" ? "it has joined none" : `it has joined ${names}`;
   throw new OperatorError("no-group", `this node is not a member of group \`${name}\`: ${those}`);
+}
+
+async function* runSql(
+  { name, member }: JoinedMember,
+  body: string,
+  isReadOnly: boolean,
+): AsyncGenerator<Uint8Array, object, void> {
+  const endpoint = sqlEndpointOf(member);
+  if (endpoint === undefined) throw new OperatorError("no-database", `group \`${name}\` is not a SQLite database`);
+  const { status, text } = await endpoint.serve({ path: "pipeline", body, caller: "operator", isReadOnly });
+  yield Buffer.from(text);
+  return { status };
 }
 
 async function* backUp({ name, member }: JoinedMember, signal: AbortSignal): AsyncGenerator<Uint8Array, object, void> {

@@ -129,7 +129,7 @@ export class NodeSettings {
 
   #checkQuotes(variable: string, text: string): string {
     // A token is a secret, which has its own rules.
-    if (!/^(["']).*\1$/s.test(text) || variable === "MOSAIK_HTTP_TOKEN") return text;
+    if (!/^(["']).*\1$/s.test(text) || /^MOSAIK_(HTTP|SQL|SQL_READ)_TOKEN$/.test(variable)) return text;
     const inner = hasInvalidQuotes(variable, text) ? QUOTED.exec(text)?.[2]?.trim() : undefined;
     // Empty claims and paths stay an error, because a missing rule or secret would admit more peers.
     const isStripped = inner !== undefined && (inner !== "" || !/_(CLAIMS|FILE|PROGRAM|DIR)$/.test(variable));

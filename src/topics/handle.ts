@@ -7,6 +7,7 @@ import {
   checkName,
   checkOptions,
   isClosedOrAborted,
+  isInSqlTransaction,
   kindOf,
   LIMITS,
   type Logger,
@@ -15,6 +16,7 @@ import {
   type Subscription,
   showAs,
   type Wait,
+  warnOfWriteInTransaction,
 } from "../env/index.ts";
 import { checkCount } from "../matching/index.ts";
 import type { Selector } from "./channel-index.ts";
@@ -60,6 +62,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
       checkChannel("channel", channel);
       if (options !== undefined) checkOptions(options, ["signal"], STRICT);
       this.#assertUsable(options?.signal);
+      if (isInSqlTransaction()) warnOfWriteInTransaction(this.#logger, channel);
       const waiting = this.#topic.publish(channel, value, options?.signal);
       return waiting === undefined ? Promise.resolve() : allowUnhandled(waiting, options?.signal);
     } catch (cause) {

@@ -36,8 +36,11 @@ const KINDS = new Map<string, (name: string) => CollectionDefinition<unknown>>([
   ["queue", defineQueue],
 ]);
 
+const DATABASE = "database";
+const KIND_NAMES = [...KINDS.keys(), DATABASE];
+
 /** A name may contain separators, so they count only before the next `KIND:`, and at either end of an argument. */
-const SEPARATOR = new RegExp(`^[\\s,;]+|[\\s,;]+(?=$|(?:${[...KINDS.keys()].join("|")}):)`);
+const SEPARATOR = new RegExp(`^[\\s,;]+|[\\s,;]+(?=$|(?:${KIND_NAMES.join("|")}):)`);
 
 function splitList(argument: string, index: number): readonly string[] {
   // A shell passes the CR of a continued line as an argument, and drops the options on the following lines.
@@ -52,10 +55,10 @@ export function definitionsOf(
   group: string,
   lists: readonly string[],
   settings: Settings,
-): readonly CollectionDefinition<unknown>[] {
+): { readonly collections: readonly CollectionDefinition<unknown>[]; readonly databases: readonly string[] } {
   const split = (text: string) => {
     const [, kind = "", name = ""] = /^([^:]+):(.+)$/s.exec(text) ?? [];
-    return { define: KINDS.get(kind), name };
+    return { define: kind === DATABASE ? DATABASE : KINDS.get(kind), name } as const;
   };
   if (group === "" || split(group).define !== undefined)
     throw wrongUsage("GROUP is missing: name it before the collections, as in `mosaik serve shop map:stock`");
@@ -63,15 +66,20 @@ export function definitionsOf(
   if (named.length === 0)
     throw wrongUsage("KIND:NAME is missing: name a collection, as in `mosaik serve shop map:stock`");
   const names = new Set<string>();
-  return named.map(split).map(({ define, name }, index) => {
+  const databases: string[] = [];
+  const collections = named.map(split).flatMap(({ define, name }, index) => {
     if (define === undefined)
-      throw wrongUsage(`collection ${index + 1} must be KIND:NAME, and KIND one of ${[...KINDS.keys()].join(", ")}`);
+      throw wrongUsage(`collection ${index + 1} must be KIND:NAME, and KIND one of ${KIND_NAMES.join(", ")}`);
     if (names.has(name)) throw wrongUsage(`two collections are named \`${name}\`: rename or remove one`);
     if (SUSPECT_NAME.test(name))
       settings.warnings.add(`collection ${index + 1} ${SUSPECT_NAME_TEXT}; write a list as \`map:stock,map:sent\``);
     names.add(name);
-    return define(name);
+    if (define === DATABASE) databases.push(name);
+    return define === DATABASE ? [] : [define(name)];
   });
+  if (collections.length > 0 && databases.includes(group))
+    throw wrongUsage("a database is a separate group, so it cannot have the name of GROUP next to collections");
+  return { collections, databases };
 }
 
 export function expectOf(settings: Settings): string | undefined {
@@ -108,12 +116,12 @@ export function endpointOf(values: CliValues<ServeOptions>): HttpEndpoint {
 }
 
 /** Reads tokens that are separated by line ends or commas. A line that starts with `#` is a comment, and must never count as a token. */
-export function tokensOf(settings: Settings): readonly string[] {
-  const [file, inline] = [settings.given("MOSAIK_HTTP_TOKEN_FILE"), settings.given("MOSAIK_HTTP_TOKEN")];
+export function tokensOf(settings: Settings, variable: string): readonly string[] {
+  const [file, inline] = [settings.given(`${variable}_FILE`), settings.given(variable)];
   const generate = "generate one with `mosaik secret`";
   const { name, text } = file ?? inline ?? {};
   if (name === undefined || text === undefined)
-    throw wrongUsage(`clients need a token: ${generate}, and set MOSAIK_HTTP_TOKEN_FILE or MOSAIK_HTTP_TOKEN`);
+    throw wrongUsage(`clients need a token: ${generate}, and set ${variable}_FILE or ${variable}`);
   if (file && inline) settings.warnings.add(`${inline.name} is ignored, because ${name} is set; set only one of them`);
   const tokens = (file ? readText(name, text) : text)
     .split(/[\r\n]/)
@@ -125,8 +133,7 @@ export function tokensOf(settings: Settings): readonly string[] {
   const secrets = [settings.secret, settings.groupSecret].map((secret) => plainSecret(secret ?? ""));
   for (const token of tokens) {
     const subject = `a token in ${name}`;
-    if (token.includes("MOSAIK_HTTP_TOKEN"))
-      throw wrongUsage(`${subject} contains the variable's name: keep only the value`);
+    if (token.includes(variable)) throw wrongUsage(`${subject} contains the variable's name: keep only the value`);
     if (token.includes(" ")) throw wrongUsage(`${subject} contains a space: give each token and comment its own line`);
     orUsage(() => tokenCheck(token), `${subject} must have at least 16 characters, all of them ASCII: ${generate}`);
     if (secrets.includes(token))
@@ -135,6 +142,11 @@ export function tokensOf(settings: Settings): readonly string[] {
     if (problem !== undefined) settings.warnings.add(`${subject} ${problem}`);
   }
   return tokens;
+}
+
+/** Like `tokensOf`, but undefined if neither variable is set. */
+export function optionalTokensOf(settings: Settings, variable: string): readonly string[] | undefined {
+  return (settings.given(`${variable}_FILE`) ?? settings.given(variable)) && tokensOf(settings, variable);
 }
 
 /** Also reads UTF-16, which Windows PowerShell writes. */

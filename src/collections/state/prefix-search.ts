@@ -18,7 +18,9 @@ export function keysWithPrefix(collection: KeyedCollection, prefix: string): rea
   // A transaction's copy does not live long enough to repay an index, and has no watchers that could see the order.
   if (original !== undefined) {
     const added = [...(entries as LayeredMap<Key, unknown>).addedKeys()].filter(isWanted);
-    return [...new Set([...keysWithPrefix(original, prefix), ...added])].filter((key) => entries.get(key) !== undefined);
+    return [...new Set([...keysWithPrefix(original, prefix), ...added])].filter(
+      (key) => entries.get(key) !== undefined,
+    );
   }
   const max = Math.floor(Math.max(FEW_KEYS, MANY_SHARE * entries.size));
   const few = collection.sortedKeys.range((key) => isKeyBefore(key, prefix), isWanted, max + 1);

@@ -12,7 +12,7 @@ const BYTES = { default: 8 * GiB, min: 64 * 1_024, max: 15 * GiB } as const;
 
 const GROUP_OPTIONS =
   "expect formation leadership timeoutMs secret require maxVoters autoRecover discard from tuning".split(" ");
-const OPEN_OPTIONS = [...GROUP_OPTIONS, "migrations", "baseline", "maxBytes", "maxSteps"];
+const OPEN_OPTIONS = [...GROUP_OPTIONS, "migrations", "baseline", "maxBytes", "maxSteps", "joinTransactions"];
 const NOT_IN_OPEN = {
   storage: "a database is on disk if `Network.create` has a `dataDir`, and otherwise in memory",
   dataDir: "pass it to `Network.create(name, options)`",
@@ -20,7 +20,7 @@ const NOT_IN_OPEN = {
 };
 const DEADLINE = ["signal", "timeoutMs"];
 const CALL_OPTIONS = {
-  query: [...DEADLINE, "maxSteps", "consistency", "arrays"],
+  query: [...DEADLINE, "maxSteps", "consistency", "arrays", "types"],
   transaction: [...DEADLINE, "maxSteps"],
   backup: [...DEADLINE, "consistency"],
   outcomeOf: DEADLINE,
@@ -43,6 +43,7 @@ export interface DatabaseSettings {
   readonly maxBytes: number;
   readonly migrations: readonly string[];
   readonly baseline: number | undefined;
+  readonly joinTransactions: boolean;
 }
 
 /** A statement with a copy of its parameters, because the caller may change them while the call waits. */
@@ -60,6 +61,7 @@ export function settingsOf(options: DatabaseOptions): DatabaseSettings {
   if (!Array.isArray(migrations))
     throw badOption("migrations", `must be an array of SQL scripts, got ${kindOf(migrations)}`);
   return {
+    joinTransactions: booleanOf("joinTransactions", options.joinTransactions) ?? true,
     timeoutMs: checkTimeout(timeoutMs),
     maxSteps: integerOf("maxSteps", maxSteps, STEPS),
     maxBytes: integerOf("maxBytes", maxBytes, BYTES),
@@ -79,21 +81,24 @@ export function settingsOf(options: DatabaseOptions): DatabaseSettings {
 export function callOptionsOf(method: keyof typeof CALL_OPTIONS, options: QueryOptions): QueryOptions {
   if (options === NO_OPTIONS) return options;
   checkOptions(options, CALL_OPTIONS[method], CALL_POLICY);
-  const { signal, timeoutMs, maxSteps, consistency, arrays } = options;
+  const { signal, timeoutMs, maxSteps, consistency } = options;
   checkConsistency(consistency);
-  if (arrays !== undefined && typeof arrays !== "boolean")
-    throw badOption("arrays", `must be true or false, got ${kindOf(arrays)}`);
   return {
     signal,
     consistency,
-    arrays,
+    arrays: booleanOf("arrays", options.arrays),
+    types: booleanOf("types", options.types),
     timeoutMs: timeoutMs === undefined ? undefined : checkTimeout(timeoutMs),
     maxSteps: maxSteps === undefined ? undefined : integerOf("maxSteps", maxSteps, STEPS),
   };
 }
 
 /** @throws `bad-option` */
-export function statementOf(sql: unknown, params: unknown, isInTransaction: boolean): BoundStatement {
+export function statementOf(
+  sql: unknown,
+  params: unknown,
+  place: "database" | "transaction" | "connection",
+): BoundStatement {
   if (typeof sql !== "string")
     throw wrongCall("sql", `the statement must be a string, got ${kindOf(sql)}: write \`query("SELECT ?", [value])\``);
   if (params !== undefined && !Array.isArray(params))
@@ -103,22 +108,22 @@ export function statementOf(sql: unknown, params: unknown, isInTransaction: bool
     );
   const word = firstWordOf(sql);
   const isSavepoint = SAVEPOINT_WORDS.has(word) || (word === "rollback" && ROLLBACK_TO.test(sql));
-  if (isSavepoint ? !isInTransaction : TRANSACTION_WORDS.has(word))
+  if (place !== "connection" && (isSavepoint ? place === "database" : TRANSACTION_WORDS.has(word)))
     throw wrongCall(
       "sql",
-      `\`${word.toUpperCase()}\` is not supported: wrap the work in \`db.transaction(async () => { ... })\``,
+      `\`${word.toUpperCase()}\` is not supported: wrap the work in \`db.transaction(async (tx) => { ... })\`, or use \`db.connect()\``,
     );
   return { sql, params: Array.from(params ?? [], parameterOf) };
 }
 
 /** @throws `bad-option` */
-export function statementsOf(statements: unknown, isInTransaction: boolean): BoundStatement[] {
+export function pairsOf(statements: unknown): readonly (readonly unknown[])[] {
   const mistake = (got: unknown): Error =>
     wrongCall("statements", `\`batch\` needs an array of \`[sql, params]\` pairs, got ${kindOf(got)}`);
   if (!Array.isArray(statements)) throw mistake(statements);
   return Array.from(statements, (pair: unknown) => {
     if (!Array.isArray(pair) || pair.length > 2) throw mistake(pair);
-    return statementOf(pair[0], pair[1], isInTransaction);
+    return pair;
   });
 }
 
@@ -145,6 +150,11 @@ function parameterOf(value: unknown, at: number): Value {
   }
   const got = types.isDate(value) ? "a Date: pass its `toISOString()` or `getTime()`" : kindOf(value);
   throw badOption(`params[${at}]`, `must be null, a number, a bigint, a string, a boolean or bytes, got ${got}`);
+}
+
+function booleanOf(option: string, given: unknown): boolean | undefined {
+  if (given === undefined || typeof given === "boolean") return given;
+  throw badOption(option, `must be true or false, got ${kindOf(given)}`);
 }
 
 function integerOf(option: string, given: unknown, { min, max }: { min: number; max: number }): number {

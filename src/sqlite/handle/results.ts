@@ -1,21 +1,19 @@
 /** Turns what the engine reports into the application's results and errors. */
 import { types } from "node:util";
 import { type Env, MosaikError, mosaikError } from "../../env/index.ts";
-import type { Rowid, SqlRefusal, Table } from "../sql/outcome.ts";
+import type { SqlRefusal, Table } from "../sql/outcome.ts";
 import { NO_SPACE } from "../sql/space-limit.ts";
-import type { Result, Value } from "../types.ts";
+import type { QueryOptions, Result, Value } from "../types.ts";
 
 /** Creating the rows of so many values takes about 10 ms. */
 const STEP_VALUES = 65_536;
 /** Errors whose stack already leads to the application's call. */
 const ATTRIBUTED = new WeakSet<object>();
-/** Of each result with `arrays`. Reading the `lastRowid` of a transaction's statement has an effect, so it is not part of the result. */
-const TABLES = new WeakMap<object, Table>();
 
-export function rejection(reason: string, message: string, sqliteCode?: string): MosaikError {
+export function rejection(reason: string, message: string, sqliteCode?: string, statement?: number): MosaikError {
   return mosaikError("command-rejected", message, {
     outcome: "not-applied",
-    details: sqliteCode === undefined ? { reason } : { reason, sqliteCode },
+    details: { reason, ...(sqliteCode !== undefined && { sqliteCode }), ...(statement !== undefined && { statement }) },
     hidden: { data: undefined },
   });
 }
@@ -24,8 +22,18 @@ export function isConflict(error: unknown): boolean {
   return MosaikError.is(error, "command-rejected") && error.details.reason === "conflict";
 }
 
-export function rejectionOf({ reason, message, code }: SqlRefusal): MosaikError {
-  return rejection(reason, message, code);
+export function rejectionOf({ reason, message, code, statement }: SqlRefusal): MosaikError {
+  return rejection(reason, message, code, statement);
+}
+
+/** Adds the index of a batch's statement to its rejection. */
+export function atStatement(statement: number, error: unknown): unknown {
+  if (MosaikError.is(error, "command-rejected")) Object.assign(error.details, { statement });
+  return error;
+}
+
+export function readOnlyError(): MosaikError {
+  return rejection("not-allowed", "attempt to write a readonly database", "SQLITE_READONLY");
 }
 
 /** @param bytesMax - below this member's `maxBytes` if its volume is the limit */
@@ -41,36 +49,40 @@ export function databaseFull({ message }: SqlRefusal, maxBytes: number, bytesMax
 export async function resultsOf<Row>(
   env: Env,
   { tables, position }: { readonly tables: readonly Table[]; readonly position: number },
-  isArrays = false,
+  { arrays, types }: QueryOptions,
 ): Promise<Result<Row>[]> {
-  if (isArrays) return tables.map((table) => arraysOf(table, position));
   const results: Result<Row>[] = [];
   let values = 0;
-  for (const { columns, rows, changes } of tables) {
-    const objects: Row[] = [];
-    const objectOf = objectMakerOf(columns);
-    for (const row of rows) {
-      objects.push(objectOf(row) as Row);
+  for (const table of tables) {
+    const { columns, changes, declaredTypes = columns.map(() => null) } = table;
+    const rows: unknown[] = arrays ? table.rows : [];
+    const objectOf = arrays ? undefined : objectMakerOf(columns);
+    const convertIntegers = types ? integerConverterOf(table) : undefined;
+    for (const row of arrays && !types ? [] : table.rows) {
+      convertIntegers?.(row);
+      if (objectOf !== undefined) rows.push(objectOf(row));
       values += row.length;
       if (values < STEP_VALUES) continue;
       values = 0;
       await new Promise<void>((resolve) => env.after(0, resolve));
     }
-    results.push({ rows: objects, changes, position });
+    const result = arrays || types ? { rows, columns, changes, position } : { rows, changes, position };
+    if (types) Object.assign(result, { declaredTypes });
+    // Reading the id of a transaction's statement has an effect, so copying or printing the result must not.
+    results.push(Object.defineProperty(result, "lastInsertRowid", { get: () => table.lastRowid ?? 0 }) as Result<Row>);
   }
   return results;
 }
 
-function arraysOf<Row>(table: Table, position: number): Result<Row> {
-  const { columns, rows, changes } = table;
-  const result = { rows: rows as Row[], columns, changes, position };
-  TABLES.set(result, table);
-  return result;
-}
-
-/** For a result with `arrays`. 0 if its call or transaction has inserted nothing. */
-export function lastRowidOf(result: Result): Rowid {
-  return TABLES.get(result)?.lastRowid ?? 0;
+/** Returns a function that makes bigints of the integers in each row of the table, in turn. */
+function integerConverterOf({ wholeReals = [] }: Table): (row: Value[]) => void {
+  let [index, next] = [0, 0];
+  return (row) => {
+    for (let at = 0; at < row.length; at++, index++) {
+      if (wholeReals[next] === index) next++;
+      else if (Number.isSafeInteger(row[at])) row[at] = BigInt(row[at] as number);
+    }
+  };
 }
 
 /** Turns the blobs of a row into Buffers, which ORMs expect from a driver. */

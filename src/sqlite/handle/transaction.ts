@@ -5,14 +5,15 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { atEndOfTurn, LIMITS, MosaikError, mosaikError, wrongCall } from "../../env/index.ts";
 import { encodeMessagePack } from "../../wire/index.ts";
+import type { Claim } from "../lock/lock-claims.ts";
 import { ThreadUser } from "../member/request-queue.ts";
 import { CONFLICT } from "../sql/commands.ts";
 import type { Table } from "../sql/outcome.ts";
 import type { BoundStatement } from "./arguments.ts";
-import type { CommandDraft } from "./file-client.ts";
+import type { CommandDraft, CommandSettings } from "./file-client.ts";
 import { InsertedIds } from "./inserted-ids.ts";
 import type { OpenCall } from "./open-calls.ts";
-import { isConflict, keepStack, rejection, rejectionOf } from "./results.ts";
+import { atStatement, isConflict, keepStack, rejection, rejectionOf } from "./results.ts";
 import type { StatementRunner } from "./statement-runner.ts";
 
 const STATEMENTS_MAX = 1_000;
@@ -32,30 +33,55 @@ export function createLevelContext(): LevelContext {
   return new AsyncLocalStorage();
 }
 
+export type TransactionSettings = Omit<CommandSettings, "migration">;
+type StatementOptions = Pick<CommandSettings, "types">;
+
 export class Transaction {
   /** Another write has changed a result that the callback has seen. */
   hasConflict = false;
+  /** One of its statements has written, whether or not that was undone. */
+  hasWritten = false;
+  /** What ended it, even if the callback has caught or wrapped that error. */
+  failure: { readonly cause: unknown } | undefined;
   readonly #runner: StatementRunner;
-  readonly #call: OpenCall;
-  readonly #draft: CommandDraft;
+  readonly #settings: TransactionSettings;
+  /** Both exist from `run` on. */
+  #call!: OpenCall;
+  #draft!: CommandDraft;
+  #claim: Claim | undefined;
   readonly #ids = new InsertedIds();
   readonly #user = new ThreadUser();
   #statements = 0;
   #bytes: number = OVERHEAD_BYTES.command;
   #mayHaveWritten = false;
-  /** What ended it, even if the callback has caught or wrapped that error. */
-  #failure: { readonly cause: unknown } | undefined;
   #rejectRun: (cause: unknown) => void = () => {};
 
-  constructor(runner: StatementRunner, call: OpenCall, maxSteps: number | undefined) {
+  /** Call `end` in any case. */
+  constructor(runner: StatementRunner, settings: TransactionSettings) {
     this.#runner = runner;
-    this.#call = call;
-    this.#draft = runner.draft([], maxSteps);
+    this.#settings = settings;
+  }
+
+  /** Waits for the writer lock. @returns false if it cannot be had */
+  async lock(call: OpenCall, patienceMs: number): Promise<boolean> {
+    this.#claim = await this.#runner.lock(call, { user: this.#user, patienceMs });
+    return this.#claim !== undefined;
+  }
+
+  /** Holds back this member's copy for a while, so that all statements see one state. */
+  pin(): void {
+    this.#user.isPinning = true;
+  }
+
+  end(): void {
+    this.#runner.release(this.#user, this.#claim);
   }
 
   /** Runs the callback. It rejects as soon as the transaction fails, because the callback may never return. */
-  run<T>(context: LevelContext, work: () => Promise<T>): Promise<T> {
+  run<T>(call: OpenCall, context: LevelContext | undefined, work: (level: Level) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
+      this.#call = call;
+      this.#draft = this.#runner.draft([], this.#settings);
       this.#rejectRun = reject;
       this.#call.onEnd((cause) => this.fail(cause));
       this.#call.activity = waitingForCallback;
@@ -65,10 +91,17 @@ export class Transaction {
   }
 
   async commit(): Promise<void> {
-    if (!this.#mayHaveWritten) return;
+    this.#runner.release(this.#user);
+    if (!this.#mayHaveWritten || this.#settings.isReadOnly === true) return;
+    // The lock must not be given up while the commit is in flight.
+    this.#user.idleSinceMs = Number.POSITIVE_INFINITY;
     const statements = this.#ids.startCommit(this.#draft.statements, this.#draft.version);
     try {
-      const { rowids = [] } = await this.#runner.write(this.#call, { ...this.#draft, statements });
+      const { rowids = [] } = await this.#runner.write(
+        this.#call,
+        { ...this.#draft, statements, types: false },
+        this.#claim,
+      );
       this.#ids.onCommitted(rowids);
     } catch (cause) {
       // The callback has seen all results already.
@@ -79,16 +112,16 @@ export class Transaction {
   }
 
   fail(cause: unknown): void {
-    this.#failure ??= { cause };
-    this.#rejectRun(this.#failure.cause);
+    this.failure ??= { cause };
+    this.#rejectRun(this.failure.cause);
   }
 
   hasFailedWith(error: unknown): boolean {
-    return this.#failure !== undefined && this.#failure.cause === error;
+    return this.failure !== undefined && this.failure.cause === error;
   }
 
   #assertAlive(): void {
-    if (this.#failure !== undefined) throw this.#failure.cause;
+    if (this.failure !== undefined) throw this.failure.cause;
   }
 
   /** Counts statements when the application passes them, so that the call which crosses a limit fails, and not the commit. */
@@ -108,8 +141,9 @@ export class Transaction {
   }
 
   /** @throws SQLite's rejection of the statement, after which the transaction may continue */
-  async rehearse(statement: BoundStatement): Promise<Table> {
+  async rehearse(statement: BoundStatement, { types = this.#settings.types }: StatementOptions = {}): Promise<Table> {
     this.#assertAlive();
+    this.#draft.types = types;
     let canContinue = false;
     try {
       const index = this.#draft.statements.length;
@@ -120,9 +154,10 @@ export class Transaction {
       // `INSERT OR FAIL` keeps the rows before the one that fails.
       this.#mayHaveWritten ||= "reason" in outcome || outcome.tables[0]?.isRead !== true;
       const table = this.#runner.tablesOf(outcome)[0] as Table;
+      this.hasWritten ||= !table.isRead;
       return Object.defineProperty(table, "lastRowid", { get: this.#ids.add(index, table.lastRowid ?? 0) });
     } catch (cause) {
-      this.hasConflict ||= this.#failure === undefined && isConflict(cause);
+      this.hasConflict ||= this.failure === undefined && isConflict(cause);
       if (!canContinue) this.fail(cause);
       throw cause;
     }
@@ -132,7 +167,11 @@ export class Transaction {
 /** The outermost callback of a transaction, or a nested one. Its calls run one at a time, and a nested level counts as one call. */
 export class Level {
   readonly transaction: Transaction;
-  readonly #context: LevelContext;
+  /** Its callback, or an outer one, takes a handle. */
+  hasHandle: boolean;
+  /** Undefined for a connection, whose calls name their transaction. */
+  readonly #context: LevelContext | undefined;
+  readonly #parent: Level | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
   #isOpen = true;
   #hasReturned = false;
@@ -143,17 +182,30 @@ export class Level {
   /** The first one that failed after the callback had returned, so that the callback cannot have handled it. */
   #lateFailure: { readonly cause: unknown } | undefined;
 
-  constructor(transaction: Transaction, context: LevelContext) {
+  constructor(transaction: Transaction, context: LevelContext | undefined, parent?: Level) {
     this.transaction = transaction;
+    this.hasHandle = parent?.hasHandle ?? false;
     this.#context = context;
+    this.#parent = parent;
+  }
+
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
+  /** The level for a call on this one's handle. Inside the callback of a nested level, that is the nested one, because this one waits for it. */
+  orInner(current: Level | undefined): Level {
+    for (let outer = current; outer !== undefined && current?.isOpen === true; outer = outer.#parent)
+      if (outer === this) return current;
+    return this;
   }
 
   /** Runs the callback, and waits for the calls that it has started. It fails if one of those fails after the callback has returned. */
-  async run<T>(work: () => Promise<T>): Promise<T> {
+  async run<T>(work: (level: Level) => Promise<T>): Promise<T> {
     let value: T;
     try {
       // An ORM's query starts only when it is awaited, which must happen in the context too.
-      value = await this.#context.run(this, async () => await work());
+      value = await (this.#context?.run(this, async () => await work(this)) ?? work(this));
     } catch (cause) {
       throw keepStack(cause);
     } finally {
@@ -201,25 +253,31 @@ export class Level {
     );
   }
 
-  query(statement: BoundStatement): Promise<Table> {
+  query(statement: BoundStatement, options?: StatementOptions): Promise<Table> {
     this.#assertOpen();
     this.transaction.reserve([statement]);
-    return this.#enqueue(() => this.transaction.rehearse(statement));
+    return this.#enqueue(() => this.transaction.rehearse(statement, options));
   }
 
-  batch(statements: readonly BoundStatement[]): Promise<Table[]> {
+  batch(statements: readonly BoundStatement[], options?: StatementOptions): Promise<Table[]> {
     this.#assertOpen();
     this.transaction.reserve(statements);
     return this.#inSavepoint(async () => {
       const tables: Table[] = [];
-      for (const statement of statements) tables.push(await this.transaction.rehearse(statement));
+      const onFailed = (cause: unknown): never => {
+        throw statements.length > 1 && this.transaction.failure === undefined
+          ? atStatement(tables.length, cause)
+          : cause;
+      };
+      for (const statement of statements)
+        tables.push(await this.transaction.rehearse(statement, options).catch(onFailed));
       return tables;
     });
   }
 
-  nest<T>(work: () => Promise<T>): Promise<T> {
+  nest<T>(work: (level: Level) => Promise<T>): Promise<T> {
     this.#assertOpen();
-    return this.#inSavepoint(() => new Level(this.transaction, this.#context).run(work));
+    return this.#inSavepoint(() => new Level(this.transaction, this.#context, this).run(work));
   }
 
   #inSavepoint<T>(work: () => Promise<T>): Promise<T> {
@@ -262,7 +320,7 @@ export class Level {
 }
 
 function waitingForCallback(): string {
-  return "the transaction's callback was still running, so nothing was written";
+  return "the transaction was still running, so nothing was written";
 }
 
 function tooLarge(): MosaikError {

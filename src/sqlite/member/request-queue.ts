@@ -10,10 +10,17 @@ const COLLECTED_MAX = { ms: 20, bytes: 16 * 1_024 } as const;
  * callback awaits nothing else. Short ones are faster if they share wake-ups.
  */
 const TURN = { statementsMin: 8, ms: 100 } as const;
+/** Commands wait for transactions that have pinned the file's state for at most this long, and not for one that has been idle for `idleMs`. */
+const PIN_MAX = { ms: 4_000, idleMs: 1_000 } as const;
+const PIN_CHECK_MS = 100;
 
 /** What the queue knows about one run of a transaction. */
 export class ThreadUser {
   turnEndMs = Number.NEGATIVE_INFINITY;
+  /** Infinite while a statement runs. */
+  idleSinceMs = 0;
+  /** From its first statement on, later commands wait, so that all its statements see one state. */
+  isPinning = false;
 }
 
 interface Waiting {
@@ -43,6 +50,10 @@ export class RequestQueue {
   /** The rehearsal for which all other requests wait, until the end of the tick in which it is answered. */
   #turn: { readonly id: number; readonly user: ThreadUser; readonly isReplay: boolean } | undefined;
 
+  readonly #pins = new Set<ThreadUser>();
+  /** Set while a command waits for them. */
+  #pinned: { readonly sinceMs: number; timer: Timer } | undefined;
+
   constructor(options: RequestQueueOptions) {
     this.#options = options;
   }
@@ -52,18 +63,26 @@ export class RequestQueue {
     this.post();
   }
 
+  /** Sends all that waits, whatever transactions are open. */
+  flush(): void {
+    this.#dropPins(() => true);
+    this.post();
+  }
+
   /** @param steps - replace all that waits */
   disconnect(steps: readonly FileStep[]): void {
     this.#send = this.#lastUser = this.#turn = undefined;
     this.#waiting = steps.map((request) => ({ request }));
     this.#abandoned = [];
+    this.#dropPins(() => true);
     this.#collecting?.cancel();
     this.#collecting = undefined;
   }
 
   push(request: FileStep | CallRequest, user?: ThreadUser): void {
     const hasTurn = user !== undefined && user === this.#lastUser && this.#nowMs < user.turnEndMs;
-    if (hasTurn) this.#waiting.unshift({ request, user });
+    const firstStep = user && this.#pins.has(user) ? this.#waiting.findIndex((one) => one.request.type !== "call") : -1;
+    if (hasTurn || firstStep >= 0) this.#waiting.splice(hasTurn ? 0 : firstStep, 0, { request, user });
     else this.#waiting.push({ request, user });
     this.#postSoon();
   }
@@ -81,6 +100,13 @@ export class RequestQueue {
 
   abandon(id: number): void {
     this.#abandoned.push({ type: "abandon", id });
+    this.#postSoon();
+  }
+
+  unpin(user: ThreadUser): void {
+    user.isPinning = false;
+    if (!this.#pins.has(user)) return;
+    this.#dropPins((other) => other === user);
     this.#postSoon();
   }
 
@@ -103,7 +129,7 @@ export class RequestQueue {
     let taken = 0;
     if (this.#turn !== undefined && !isOpen(this.#turn.id)) this.#turn = undefined;
     for (const { request, user } of this.#waiting) {
-      if (this.#turn !== undefined && !isBlocked()) break;
+      if (!isBlocked() && (this.#turn !== undefined || this.#waitsForPins(request))) break;
       taken++;
       if (request.type === "call" && !isOpen(request.id)) continue;
       due.push(user === undefined ? request : this.#startRehearsal(request as CallRequest, user));
@@ -115,7 +141,29 @@ export class RequestQueue {
     if (due.length > 0) this.#send(due);
   }
 
+  #waitsForPins({ type }: Waiting["request"]): boolean {
+    if (type === "call" || this.#pins.size === 0) return false;
+    this.#pinned ??= { sinceMs: this.#nowMs, timer: this.#options.env.after(PIN_CHECK_MS, () => this.#checkPins()) };
+    return true;
+  }
+
+  #checkPins(): void {
+    const nowMs = this.#nowMs;
+    const isOver = nowMs - (this.#pinned?.sinceMs ?? 0) >= PIN_MAX.ms;
+    this.#dropPins(({ idleSinceMs }) => isOver || nowMs - idleSinceMs >= PIN_MAX.idleMs);
+    if (this.#pinned === undefined) this.post();
+    else this.#pinned.timer = this.#options.env.after(PIN_CHECK_MS, () => this.#checkPins());
+  }
+
+  #dropPins(isDropped: (user: ThreadUser) => boolean): void {
+    for (const user of this.#pins) if (isDropped(user)) user.isPinning = !this.#pins.delete(user);
+    if (this.#pins.size > 0) return;
+    this.#pinned?.timer.cancel();
+    this.#pinned = undefined;
+  }
+
   #startRehearsal(request: CallRequest, user: ThreadUser): CallRequest {
+    if (user.isPinning) this.#pins.add(user);
     const [command] = request.args as [SqlCommand];
     const { statements } = command;
     const isReplay = user !== this.#lastUser;

@@ -11,6 +11,10 @@ export interface Table {
   readonly isRead: boolean;
   /** What `last_insert_rowid()` returned afterwards, unless that was 0. No digest covers it. */
   readonly lastRowid?: Rowid | undefined;
+  /** Only with `types`, and no digest covers these either. */
+  readonly declaredTypes?: readonly (string | null)[] | undefined;
+  /** Which of the whole numbers are of the type REAL, in ascending order. Values are counted row by row. */
+  readonly wholeReals?: readonly number[] | undefined;
 }
 
 export type Rowid = number | bigint;
@@ -29,11 +33,17 @@ export class SqlRefusal {
   readonly message: string;
   /** The name of SQLite's extended result code, unless the rejection is mosaik's. */
   declare readonly code?: string;
+  /** The index of the statement that failed, if the command has several. */
+  declare readonly statement?: number;
 
   constructor(reason: string, message: string, code?: string) {
     this.reason = reason;
     this.message = message;
     if (code !== undefined) this.code = code;
+  }
+
+  static at(statement: number, { reason, message, code }: SqlRefusal): SqlRefusal {
+    return Object.assign(new SqlRefusal(reason, message, code), { statement });
   }
 }
 

@@ -23,6 +23,14 @@ export function bindValue(box: Sandbox, statement: number, index: number, value:
   return code;
 }
 
+/** The type that the table declares for each column of a statement, or `null` for an expression. */
+export function declaredTypesOf(box: Sandbox, statement: number): (string | null)[] {
+  return Array.from({ length: box.c.sqlite3_column_count(statement) }, (_, column) => {
+    const type = box.c.sqlite3_column_decltype(statement, column);
+    return type === 0 ? null : box.text(type);
+  });
+}
+
 /** @param value - the address of a `sqlite3_value` */
 export function readValue(box: Sandbox, value: number): Value {
   const { c } = box;

@@ -47,7 +47,7 @@ test("a file that a member of 0.5.0 sends is installed", () => {
 test("a snapshot of 0.5.0 names the file's position, and carries the later commands", () => {
   const steps: FileStep[] = [];
   const bytes = Uint8Array.of(1, 2);
-  new CommandFeed("new", (step) => steps.push(step)).restore([
+  new CommandFeed("new", { send: (step) => void steps.push(step), onLock() {} }).restore([
     ["old", 7],
     [8, bytes],
   ]);

@@ -1,0 +1,27 @@
+import { defineCommand } from "../cli-command.ts";
+import { OPERATOR_OPTIONS } from "../settings.ts";
+
+const OPTIONS = {
+  file: { type: "string", value: "FILE", help: "run the statements in this file" },
+  write: { type: "boolean", help: "allow statements that write" },
+  url: { type: "string", value: "URL", help: "use this gateway, with MOSAIK_SQL_TOKEN" },
+  ...OPERATOR_OPTIONS,
+} as const;
+
+export type SqlOptions = typeof OPTIONS;
+
+export const sql = defineCommand({
+  name: "sql",
+  parameters: "DATABASE [SQL]",
+  summary: "runs SQL in a running database",
+  details: `
+Run it on a node's host, as the service's user, or anywhere with --url. Without
+SQL or --file, it reads standard input, and shows a prompt in a terminal. It
+stops at the first error, except at the prompt. It is read-only without --write.
+A transaction may stay open for 30 seconds, and is rolled back unless it ends
+with COMMIT.`,
+  example: 'mosaik sql orders "SELECT count(*) FROM orders" --data-dir data',
+  usesNetwork: false,
+  options: OPTIONS,
+  run: async (call) => (await import("../sql/run-shell.ts")).runShell(call),
+});

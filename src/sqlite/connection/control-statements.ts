@@ -1,0 +1,49 @@
+/** Recognizes the statements that a connection handles itself, because they concern it and not the data. */
+import { firstWordsOf, splitScript } from "../text/index.ts";
+
+export type Control =
+  | { readonly type: "begin"; readonly isReadOnly: boolean }
+  | { readonly type: "commit" | "rollback" | "tuning" }
+  | { readonly type: "savepoint" | "release" | "rollback-to"; readonly name: string }
+  /** Without a value, it is a question. */
+  | { readonly type: "foreign-keys"; readonly isOn: boolean | undefined }
+  | { readonly type: "journal-mode" };
+
+const BEGIN = /^begin( deferred| immediate| exclusive)?( transaction)?( readonly)?$/;
+const END = /^(commit|end|rollback)( transaction)?$/;
+const SAVEPOINT = /^(?:(savepoint)|(release)(?: savepoint)?|rollback(?: transaction)? to(?: savepoint)?) (.+)$/s;
+const PRAGMA = /^pragma (?:main \. )?(\w+)(?: = (.+)| \( (.+) \))?$/s;
+/** They tune a file that the connection does not own. `defer_foreign_keys` would outlast its command, and without it a violation only fails earlier. */
+const TUNING: ReadonlySet<string> = new Set([
+  ...["analysis_limit", "auto_vacuum", "busy_timeout", "cache_size", "cache_spill", "defer_foreign_keys"],
+  ...["journal_size_limit", "locking_mode", "mmap_size", "optimize", "read_uncommitted", "synchronous"],
+  ...["temp_store", "threads", "wal_autocheckpoint", "wal_checkpoint"],
+]);
+const FIRST_WORD = /^(begin|commit|end|rollback|savepoint|release|pragma)$/;
+const WORDS_MAX = 10;
+
+/** Undefined for an ordinary statement, and for anything malformed, which SQLite then rejects. */
+export function controlOf(sql: string): Control | undefined {
+  if (!FIRST_WORD.test(firstWordsOf(sql, 1)[0] ?? "")) return undefined;
+  const words = firstWordsOf(sql, WORDS_MAX);
+  const { statements, rest } = splitScript(sql);
+  if (words.length === WORDS_MAX || statements.length + Number(rest !== "") > 1) return undefined;
+  const text = words.join(" ");
+  if (BEGIN.test(text)) return { type: "begin", isReadOnly: text.endsWith("readonly") };
+  if (END.test(text)) return { type: words[0] === "rollback" ? "rollback" : "commit" };
+  const [, savepoint, release, name] = SAVEPOINT.exec(text) ?? [];
+  if (name !== undefined)
+    return { type: savepoint ? "savepoint" : release ? "release" : "rollback-to", name: unquoted(name) };
+  const [, pragma = "", assigned, value = assigned] = PRAGMA.exec(text) ?? [];
+  if (pragma === "foreign_keys")
+    return {
+      type: "foreign-keys",
+      isOn: value === undefined ? undefined : /^(on|true|yes|0*[1-9]\d*)$/.test(unquoted(value)),
+    };
+  if (pragma === "journal_mode") return { type: "journal-mode" };
+  return TUNING.has(pragma) ? { type: "tuning" } : undefined;
+}
+
+function unquoted(name: string): string {
+  return name.replace(/^["'`[](.*).$/s, "$1");
+}

@@ -1,0 +1,121 @@
+/** `query`, `batch` and `transaction`, for a database and for the handle of a transaction. They differ only in which transaction a call belongs to. */
+import { allowUnhandled, badOption, bindMethods, type Deadline, type Env, kindOf, type Wait } from "../../env/index.ts";
+import type { Table } from "../sql/outcome.ts";
+import type { CallOptions, Parameter, Queryable, QueryOptions, Result, Value } from "../types.ts";
+import { callOptionsOf, mayBeRead, NO_OPTIONS, pairsOf, statementOf } from "./arguments.ts";
+import type { OpenCall, OpenCalls } from "./open-calls.ts";
+import { attributeToCaller, resultsOf } from "./results.ts";
+import type { StatementRunner } from "./statement-runner.ts";
+import type { Level } from "./transaction.ts";
+import type { Transactions } from "./transaction-retries.ts";
+
+/** What the calls of one handle share. */
+export interface HandleParts {
+  readonly env: Env;
+  readonly runner: StatementRunner;
+  readonly calls: OpenCalls;
+  readonly transactions: Transactions;
+  /** Runs a call once the migrations are done. @throws `closed` */
+  runMigrated<T>(options: Deadline, work: (call: OpenCall) => Promise<T>): Promise<T>;
+  runInside<T>(level: Level, options: CallOptions, work: () => Promise<T>): Promise<T>;
+  /** Counts the error of a call for the metrics. */
+  onFailed(cause: unknown): void;
+  onRetry(): void;
+  allowUnhandled<T>(call: Promise<T>, wait: Wait): Promise<T>;
+}
+
+export interface Routing {
+  /** The transaction that a call belongs to, if it is made now. */
+  levelOf(): Level | undefined;
+  /** Called when a call has written in that transaction. */
+  onWrite?(level: Level): void;
+}
+
+export class CallScope implements Queryable {
+  readonly #parts: HandleParts;
+  readonly #routing: Routing;
+
+  constructor(parts: HandleParts, routing: Routing) {
+    this.#parts = parts;
+    this.#routing = routing;
+  }
+
+  query<Row = Record<string, Value>>(
+    sql: string,
+    params?: readonly Parameter[],
+    given: QueryOptions = NO_OPTIONS,
+  ): Promise<Result<Row>> {
+    return this.serve(given, async (level) => {
+      const statement = statementOf(sql, params, level === undefined ? "database" : "transaction");
+      const options = callOptionsOf("query", given);
+      const { env, runner } = this.#parts;
+      const executed =
+        level === undefined
+          ? await this.#parts.runMigrated(options, async (call) => {
+              const read = mayBeRead(statement) ? await runner.read(call, statement, options) : undefined;
+              return read ?? (await runner.write(call, runner.draft([statement], options)));
+            })
+          : await this.#runInside(level, options, async () => [await level.query(statement, options)]);
+      return (await resultsOf<Row>(env, executed, options))[0] as Result<Row>;
+    });
+  }
+
+  batch(pairs: Parameters<Queryable["batch"]>[0], given: QueryOptions = NO_OPTIONS): Promise<Result[]> {
+    return this.serve(given, async (level) => {
+      const place = level === undefined ? "database" : "transaction";
+      const statements = pairsOf(pairs).map(([sql, params]) => statementOf(sql, params, place));
+      const options = callOptionsOf("query", given);
+      const { env, runner } = this.#parts;
+      const executed =
+        level === undefined
+          ? await this.#parts.runMigrated(options, async (call) =>
+              statements.length === 0
+                ? { tables: [], position: 0 }
+                : await runner.write(call, runner.draft(statements, options)),
+            )
+          : await this.#runInside(level, options, () => level.batch(statements, options));
+      return await resultsOf(env, executed, options);
+    });
+  }
+
+  transaction<T>(work: (tx: Queryable) => Promise<T>, given: CallOptions = NO_OPTIONS): Promise<T> {
+    return this.serve(given, async (level) => {
+      if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
+      const options = callOptionsOf("transaction", given);
+      const parts = this.#parts;
+      const { runner, transactions, onRetry } = parts;
+      const run = (own: Level): Promise<T> => {
+        own.hasHandle ||= work.length > 0;
+        const tx = new CallScope(parts, { levelOf: () => own.orInner(transactions.current) });
+        bindMethods(tx);
+        return work(tx);
+      };
+      if (level !== undefined) return await parts.runInside(level, options, () => level.nest(run));
+      return await parts.runMigrated(options, (call) =>
+        transactions.run({ runner, call, work: run, maxSteps: options.maxSteps, onRetry }),
+      );
+    });
+  }
+
+  /** What all calls share. @param work - gets the transaction that the call belongs to */
+  serve<T>(wait: Wait, work: (level: Level | undefined) => Promise<T>): Promise<T> {
+    const level = this.#routing.levelOf();
+    const serve = async (): Promise<T> => {
+      try {
+        return await (level === undefined ? work(level) : level.track(() => work(level)));
+      } catch (cause) {
+        this.#parts.onFailed(cause);
+        throw attributeToCaller(cause);
+      }
+    };
+    if (level === undefined) return this.#parts.allowUnhandled(serve(), wait);
+    // A conflict fails all waiting statements, and the callback stops at the first. The transaction reports that error, or runs again.
+    return allowUnhandled(serve(), undefined, (error) => level.reports(error));
+  }
+
+  async #runInside(level: Level, options: CallOptions, work: () => Promise<Table[]>) {
+    const tables = await this.#parts.runInside(level, options, work);
+    if (tables.some(({ isRead }) => !isRead)) this.#routing.onWrite?.(level);
+    return { tables, position: 0 };
+  }
+}

@@ -1,0 +1,106 @@
+/** Runs the steps of a batch, each if its condition holds. */
+import { MosaikError } from "../../env/index.ts";
+import { controlOf } from "../connection/control-statements.ts";
+import { type Condition, EMPTY_RESULT, type EncodedResult, type Statement, type Step } from "./messages.ts";
+
+/** Undefined for a step that was skipped. */
+export type StepOutcome = { readonly result: EncodedResult } | { readonly error: unknown } | undefined;
+
+export interface StepRunner {
+  readonly isInTransaction: boolean;
+  execute(statement: Statement): Promise<EncodedResult>;
+  executeAll(statements: readonly Statement[]): Promise<EncodedResult[]>;
+}
+
+export async function runSteps(runner: StepRunner, steps: readonly Step[]): Promise<StepOutcome[]> {
+  const outcomes: StepOutcome[] = [];
+  let mayCombine = true;
+  while (outcomes.length < steps.length) {
+    const { condition, statement } = steps[outcomes.length] as Step;
+    if (condition !== undefined && !holds(condition, outcomes, runner)) {
+      outcomes.push(undefined);
+      continue;
+    }
+    const isBegin = !runner.isInTransaction && isWritingBegin(statement);
+    const inner = isBegin && mayCombine ? wholeTransactionAt(steps, outcomes.length) : undefined;
+    mayCombine &&= !isBegin;
+    if (inner !== undefined) for (const outcome of await runAtomically(runner, inner)) outcomes.push(outcome);
+    else
+      outcomes.push(
+        await runner.execute(statement).then(
+          (result) => ({ result }),
+          (error: unknown) => ({ error }),
+        ),
+      );
+  }
+  return outcomes;
+}
+
+function holds(condition: Condition, outcomes: readonly StepOutcome[], runner: StepRunner): boolean {
+  const inner = (one: Condition): boolean => holds(one, outcomes, runner);
+  switch (condition.type) {
+    case "ok":
+      return "result" in (outcomes[condition.step] ?? {});
+    case "error":
+      return "error" in (outcomes[condition.step] ?? {});
+    case "not":
+      return !inner(condition.cond);
+    case "and":
+      return condition.conds.every(inner);
+    case "or":
+      return condition.conds.some(inner);
+    case "is_autocommit":
+      return !runner.isInTransaction;
+  }
+}
+
+function isWritingBegin({ sql }: Statement): boolean {
+  const control = controlOf(sql);
+  return control?.type === "begin" && !control.isReadOnly;
+}
+
+/**
+ * Recognizes the batch of libsql's clients: `BEGIN`, statements that each need the one before, `COMMIT`, and `ROLLBACK` unless that succeeded. As one
+ * command, it needs no lock, and may have more than 1,000 statements.
+ *
+ * @returns the statements between `BEGIN` and `COMMIT`
+ */
+function wholeTransactionAt(steps: readonly Step[], begin: number): Statement[] | undefined {
+  for (let at = begin + 1; at < steps.length; at++) {
+    const { condition, statement } = steps[at] as Step;
+    const type = controlOf(statement.sql)?.type;
+    if (!needsSuccessOf(at - 1, condition) || type === "begin" || type === "rollback") return undefined;
+    if (type !== "commit") continue;
+    const last = steps[at + 1];
+    const isFallback = last?.condition?.type === "not" && needsSuccessOf(at, last.condition.cond);
+    if (!isFallback || controlOf(last.statement.sql)?.type !== "rollback") return undefined;
+    return steps.slice(begin + 1, at).map((step) => step.statement);
+  }
+  return undefined;
+}
+
+function needsSuccessOf(step: number, condition: Condition | undefined): boolean {
+  if (condition?.type !== "and") return condition?.type === "ok" && condition.step === step;
+  const [first, second, ...others] = condition.conds;
+  const isStillOpen = second?.type === "not" && second.cond.type === "is_autocommit";
+  return needsSuccessOf(step, first) && isStillOpen && others.length === 0;
+}
+
+/** @returns the outcomes from `BEGIN` to `ROLLBACK`. The statements before one that fails were undone, and have empty results */
+async function runAtomically(runner: StepRunner, statements: readonly Statement[]): Promise<StepOutcome[]> {
+  const done = { result: EMPTY_RESULT };
+  try {
+    return [done, ...(await runner.executeAll(statements)).map((result) => ({ result })), done, undefined];
+  } catch (error) {
+    const isOfStatement = MosaikError.is(error, "command-rejected");
+    const failed =
+      (isOfStatement ? error.details.statement : undefined) ??
+      (isOfStatement && statements.length === 1 ? 0 : statements.length);
+    const upToCommit = [...statements, "COMMIT"].map((_, at) =>
+      at < failed ? done : at === failed ? { error } : undefined,
+    );
+    // `ROLLBACK` must not claim to have undone a commit that may have been applied.
+    const isUndone = MosaikError.is(error) && error.outcome !== "unknown" && error.outcome !== "applied";
+    return [done, ...upToCommit, isUndone ? done : { error }];
+  }
+}

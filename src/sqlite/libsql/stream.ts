@@ -1,0 +1,194 @@
+/** What libsql calls a stream: a connection, and the texts that its client has stored. */
+import { type Env, mosaikError } from "../../env/index.ts";
+import type { DatabaseConnection } from "../connection/connection.ts";
+import { controlOf } from "../connection/control-statements.ts";
+import { rejection } from "../handle/results.ts";
+
+import { firstWordsOf, parameterNamesOf } from "../text/index.ts";
+import { runSteps, type StepOutcome, type StepRunner } from "./batch.ts";
+import {
+  columnsText,
+  type EncodedResult,
+  encodeResult,
+  errorText,
+  type Fields,
+  malformed,
+  resultText,
+  type Statement,
+  sqlOf,
+  statementOf,
+  stepsOf,
+} from "./messages.ts";
+
+const OPTIONS = { arrays: true, types: true } as const;
+/** No further statement of a request runs once its results have this size. */
+const REPLY_CHARACTERS_MAX = 32 * 1_024 * 1_024;
+/** Of all streams of a server. Each text counts at least `each`. */
+const STORED_CHARACTERS = { max: 16 * 1_024 * 1_024, each: 128 } as const;
+
+export class Stream implements StepRunner {
+  isClosed = false;
+  readonly #env: Env;
+  readonly #connection: DatabaseConnection;
+  readonly #texts = new Map<unknown, string>();
+  readonly #stored: { characters: number };
+  #replyCharacters = 0;
+  /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
+  #failedBegin: { readonly cause: unknown } | undefined;
+
+  /** @param stored - the size of the texts of all streams */
+  constructor(env: Env, connection: DatabaseConnection, stored: { characters: number }) {
+    this.#env = env;
+    this.#connection = connection;
+    this.#stored = stored;
+  }
+
+  get isInTransaction(): boolean {
+    return this.#connection.isInTransaction;
+  }
+
+  /** Runs all requests, even after an error. @returns the JSON of each result */
+  async pipeline(requests: readonly Fields[]): Promise<string[]> {
+    this.#startRequest();
+    const results: string[] = [];
+    for (const request of requests) {
+      try {
+        const fields = await this.#answer(request);
+        results.push(`{"type":"ok","response":{"type":"${request["type"]}"${fields && `,${fields}`}}}`);
+      } catch (error) {
+        results.push(`{"type":"error","error":${errorText(error)}}`);
+      }
+    }
+    return results;
+  }
+
+  /** @returns the lines of JSON */
+  async cursor(batch: unknown): Promise<string[]> {
+    this.#startRequest();
+    try {
+      return (await runSteps(this, stepsOf(batch, this.#texts))).flatMap(entriesOf);
+    } catch (error) {
+      return [`{"type":"error","error":${errorText(error)}}`];
+    }
+  }
+
+  async execute({ sql, params, wantsRows }: Statement): Promise<EncodedResult> {
+    const type = controlOf(sql)?.type;
+    const isOutside = !this.isInTransaction;
+    this.#checkMayRun(type);
+    try {
+      return this.#count(await encodeResult(this.#env, await this.#connection.query(sql, params, OPTIONS), wantsRows));
+    } catch (cause) {
+      if (isOutside && (type === "begin" || type === "savepoint")) this.#failedBegin = { cause };
+      throw cause;
+    }
+  }
+
+  async executeAll(statements: readonly Statement[]): Promise<EncodedResult[]> {
+    this.#checkMayRun(undefined);
+    const pairs = statements.map(({ sql, params }) => [sql, params] as const);
+    const encoded: EncodedResult[] = [];
+    for (const [at, result] of (await this.#connection.batch(pairs, OPTIONS)).entries())
+      encoded.push(this.#count(await encodeResult(this.#env, result, statements[at]?.wantsRows === true)));
+    return encoded;
+  }
+
+  close(): Promise<void> {
+    this.isClosed = true;
+    for (const id of this.#texts.keys()) this.#forget(id);
+    return this.#connection.close();
+  }
+
+  #startRequest(): void {
+    this.#replyCharacters = 0;
+    this.#failedBegin = undefined;
+  }
+
+  /** @returns the fields of the response */
+  async #answer(request: Fields): Promise<string> {
+    if (this.isClosed) throw malformed("the stream was closed earlier in this request");
+    switch (request["type"]) {
+      case "execute":
+        return `"result":${resultText(await this.execute(statementOf(request["stmt"], this.#texts)))}`;
+      case "batch":
+        return `"result":${batchText(await runSteps(this, stepsOf(request["batch"], this.#texts)))}`;
+      case "sequence":
+        this.#checkMayRun(undefined);
+        return this.#connection.exec(sqlOf(request, this.#texts)).then(() => "");
+      case "describe":
+        return `"result":${await this.#describe(sqlOf(request, this.#texts))}`;
+      case "store_sql":
+        return this.#store(request);
+      case "close_sql":
+        return this.#forget(request["sql_id"]);
+      case "get_autocommit":
+        return `"is_autocommit":${!this.isInTransaction}`;
+      case "close":
+        return this.close().then(() => "");
+      default:
+        throw malformed("a request has an unknown `type`");
+    }
+  }
+
+  #checkMayRun(type: string | undefined): void {
+    const failed = this.#failedBegin;
+    if (type === "commit" || type === "rollback") this.#failedBegin = undefined;
+    if (failed !== undefined) throw failed.cause;
+    if (this.#replyCharacters > REPLY_CHARACTERS_MAX && type !== "rollback")
+      throw rejection(
+        "too-large",
+        "the results of this request are too large, so the statement did not run: read in pages",
+      );
+  }
+
+  #count(result: EncodedResult): EncodedResult {
+    this.#replyCharacters += result.length;
+    return result;
+  }
+
+  async #describe(sql: string): Promise<string> {
+    this.#checkMayRun(undefined);
+    const described = await this.#connection.describe(sql);
+    const params = JSON.stringify(parameterNamesOf(sql).map((name) => ({ name: name ?? null })));
+    const isExplain = firstWordsOf(sql, 1)[0] === "explain";
+    const text = `{"params":${params},"cols":${columnsText(described)},"is_explain":${isExplain},"is_readonly":${described.isRead}}`;
+    this.#replyCharacters += text.length;
+    return text;
+  }
+
+  #store({ sql_id: id, sql }: Fields): string {
+    if (!Number.isInteger(id) || typeof sql !== "string" || this.#texts.has(id))
+      throw malformed("`store_sql` needs `sql`, and a `sql_id` that is not in use");
+    if (this.#stored.characters + sql.length > STORED_CHARACTERS.max) {
+      const facts = { outcome: "not-applied", hidden: { rejected: [] } } as const;
+      throw mosaikError("overloaded", "this server has too much stored SQL: close some streams or texts", facts);
+    }
+    this.#stored.characters += sql.length + STORED_CHARACTERS.each;
+    this.#texts.set(id, sql);
+    return "";
+  }
+
+  #forget(id: unknown): string {
+    const sql = this.#texts.get(id);
+    if (sql !== undefined) this.#stored.characters -= sql.length + STORED_CHARACTERS.each;
+    this.#texts.delete(id);
+    return "";
+  }
+}
+
+function batchText(outcomes: readonly StepOutcome[]): string {
+  const results = outcomes.map((one) => (one && "result" in one ? resultText(one.result) : "null"));
+  const errors = outcomes.map((one) => (one && "error" in one ? errorText(one.error) : "null"));
+  return `{"step_results":[${results.join(",")}],"step_errors":[${errors.join(",")}]}`;
+}
+
+function entriesOf(outcome: StepOutcome, step: number): string[] {
+  if (outcome === undefined) return [];
+  if ("error" in outcome) return [`{"type":"step_error","step":${step},"error":${errorText(outcome.error)}}`];
+  const { columns, rows, counts } = outcome.result;
+  return [
+    `{"type":"step_begin","step":${step},"cols":${columns}}`,
+    ...rows.map((row) => `{"type":"row","row":${row}}`),
+    `{"type":"step_end",${counts}}`,
+  ];
+}

@@ -1,0 +1,41 @@
+/**
+ * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and the id of a ticket in six bytes.
+ * A `commit` and a `resend` continue with a whole SQL command. Since 0.6.0, and only sent at version 2.
+ */
+import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
+import { bufferOf } from "../sql/pages.ts";
+
+/** The first four concern a transaction's ticket, and the others that of a process's plain writes. New kinds need a new version. */
+const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
+const MARK = 0x80;
+const ID_BYTES = 6;
+const HEAD_BYTES = SEED_BYTES + 2 + ID_BYTES;
+const NO_COMMAND = new Uint8Array(0);
+
+export interface LockStep {
+  readonly kind: (typeof KINDS)[number];
+  readonly id: number;
+  /** Empty unless it is a `commit` or a `resend`. */
+  readonly command?: Uint8Array;
+}
+
+export function encodeLockStep(caller: Uint8Array, { kind, id, command = NO_COMMAND }: LockStep): Uint8Array {
+  const bytes = new Uint8Array(HEAD_BYTES + command.length);
+  bytes.set(caller);
+  bytes.set([MARK, KINDS.indexOf(kind)], SEED_BYTES);
+  bufferOf(bytes).writeUIntLE(id, SEED_BYTES + 2, ID_BYTES);
+  bytes.set(command, HEAD_BYTES);
+  return bytes;
+}
+
+/** Undefined for any other bytes. */
+export function decodeLockStep(bytes: Uint8Array): Required<LockStep> | undefined {
+  const kind = bytes[SEED_BYTES] === MARK && bytes.length >= HEAD_BYTES && KINDS[bytes[SEED_BYTES + 1] as number];
+  if (!kind) return undefined;
+  return { kind, id: bufferOf(bytes).readUIntLE(SEED_BYTES + 2, ID_BYTES), command: bytes.subarray(HEAD_BYTES) };
+}
+
+/** Names the process that sent a command. */
+export function ownerOf(bytes: Uint8Array): string {
+  return bufferOf(bytes).toString("hex", 0, CALLER_BYTES);
+}

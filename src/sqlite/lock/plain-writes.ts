@@ -1,0 +1,130 @@
+/** Sends a process's writes that do not hold the lock. If the lock rejects one, it and all later ones wait, and are then sent in their order. */
+import { MosaikError, mosaikError } from "../../env/index.ts";
+import type { OpenCall } from "../handle/open-calls.ts";
+import { isLockedOut, type LockLine } from "./lock-line.ts";
+import { holderOf } from "./writer-lock.ts";
+
+/** The writes that have waited are sent in portions, so that they overload neither the group nor the thread. */
+const PORTION_MAX = { writes: 256, bytes: 4 * 1_024 * 1_024 } as const;
+
+interface Write {
+  readonly number: number;
+  readonly call: OpenCall;
+  readonly command: Uint8Array;
+  readonly execute: (bytes: Uint8Array) => Promise<unknown>;
+  readonly resolve: (result: never) => void;
+  readonly reject: (cause: unknown) => void;
+}
+
+export class PlainWrites {
+  readonly #line: LockLine;
+  #waiting = new Set<Write>();
+  readonly #inFlight = { writes: 0, bytes: 0 };
+  #lastNumber = 0;
+  /** The latest write that was applied, and the latest whose outcome is unknown. */
+  readonly #latest = { applied: 0, unknown: 0 };
+  /** A write was rejected, so nothing may be sent until those in flight have ended, and the lock is free. */
+  #isStopped = false;
+  /** The ticket that the writes up to `lastNumber` name. */
+  #turn: { readonly id: number; readonly lastNumber: number } | undefined;
+  #isLeaving = false;
+
+  constructor(line: LockLine) {
+    this.#line = line;
+    line.users.push(() => this.#check());
+  }
+
+  /** @param execute - sends the bytes to the group. It is called again only after a rejection */
+  send<T>(call: OpenCall, command: Uint8Array, execute: (bytes: Uint8Array) => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const write = { number: ++this.#lastNumber, call, command, execute, resolve, reject };
+      if (this.#isStopped || this.#waiting.size > 0) this.#hold(write);
+      else this.#start(write, command);
+    });
+  }
+
+  #hold(write: Write): void {
+    this.#waiting.add(write);
+    write.call.activity = waitingForLock;
+    write.call.onEnd((cause) => this.#waiting.delete(write) && write.reject(cause));
+    this.#line.checkSoon();
+  }
+
+  #start(write: Write, bytes: Uint8Array): void {
+    const latest = this.#latest;
+    const onEnd = (): void => {
+      this.#inFlight.writes--;
+      this.#inFlight.bytes -= bytes.length;
+      if (this.#isStopped || this.#waiting.size > 0) this.#line.checkSoon();
+    };
+    this.#inFlight.writes++;
+    this.#inFlight.bytes += bytes.length;
+    write.execute(bytes).then(
+      (result) => {
+        onEnd();
+        latest.applied = Math.max(latest.applied, write.number);
+        write.resolve(result as never);
+      },
+      (cause: unknown) => {
+        onEnd();
+        if (MosaikError.is(cause, "outcome-unknown")) latest.unknown = Math.max(latest.unknown, write.number);
+        if (!isLockedOut(cause)) return write.reject(cause);
+        this.#isStopped = true;
+        this.#hold(write);
+      },
+    );
+  }
+
+  #check(): boolean {
+    const line = this.#line;
+    const ticket = line.ownTickets.find(({ isTransaction }) => !isTransaction);
+    if (this.#isStopped) {
+      if (this.#inFlight.writes > 0 || holderOf(line.state) !== undefined) return true;
+      this.#resume(ticket?.id);
+    }
+    for (const write of this.#waiting) {
+      if (this.#inFlight.writes >= PORTION_MAX.writes || this.#inFlight.bytes >= PORTION_MAX.bytes) return true;
+      if (this.#turn !== undefined && write.number > this.#turn.lastNumber) this.#leave(this.#turn.id);
+      this.#waiting.delete(write);
+      const { command } = write;
+      this.#start(write, this.#turn ? line.encode({ kind: "resend", id: this.#turn.id, command }) : command);
+    }
+    if (this.#turn !== undefined) this.#leave(this.#turn.id);
+    // The caller of the rejected write has given up, or the last `leave` was lost.
+    else if (ticket !== undefined && !this.#isLeaving && this.#inFlight.writes === 0) this.#leave(ticket.id);
+    return ticket !== undefined;
+  }
+
+  /** @param id - undefined if this process was silent for so long that it has lost its ticket, which let later writes pass */
+  #resume(id: number | undefined): void {
+    const { applied, unknown } = this.#latest;
+    const overtakenBy = id === undefined ? Math.max(applied, unknown) : applied;
+    const writes = [...this.#waiting].sort((one, other) => one.number - other.number);
+    for (const write of writes) if (write.number < overtakenBy) write.reject(overtaken());
+    this.#waiting = new Set(writes.filter(({ number }) => number > overtakenBy));
+    this.#turn = id === undefined ? undefined : { id, lastNumber: this.#lastNumber };
+    this.#isStopped = false;
+  }
+
+  #leave(id: number): void {
+    this.#turn = undefined;
+    this.#isLeaving = true;
+    void this.#line.send({ kind: "leave", id }).then(() => {
+      this.#isLeaving = false;
+    });
+  }
+}
+
+export function waitingForLock(): string {
+  return "the call waited for another transaction's writer lock";
+}
+
+function overtaken(): MosaikError {
+  const text =
+    "the write lost its turn while this member was unreachable, and a later write of this process may have been applied";
+  return mosaikError("group-offline", text, {
+    outcome: "not-applied",
+    details: { state: "online" },
+    hidden: { rejected: [] },
+  });
+}

@@ -1,0 +1,61 @@
+/** Reads SQL without SQLite: its words, where statements end, and the names of parameters. It takes linear time, and the CLI uses it too. */
+
+const WORD = String.raw`[\w$\u0080-\uffff]`;
+/** A doubled quote reads as two adjacent tokens, which is good enough here. Only the group is not a comment. */
+const TOKEN = new RegExp(
+  String.raw`--[^\n]*|/\*[^]*?(?:\*/|$)|\ufeff|('[^']*'?|"[^"]*"?|\x60[^\x60]*\x60?|\[[^\]]*\]?|\?\d*|[:@]?${WORD}+|\S)`,
+  "g",
+);
+const TRIGGER = /^(explain (query plan )?)?create (temp |temporary )?trigger\b/;
+
+interface Token {
+  readonly text: string;
+  readonly at: number;
+}
+
+function* tokensOf(sql: string): Generator<Token, void, void> {
+  for (const { 1: text, index: at } of sql.matchAll(TOKEN)) if (text !== undefined) yield { text, at };
+}
+
+/** The first tokens of a statement, in lower case, and without semicolons. */
+export function firstWordsOf(sql: string, count: number): string[] {
+  const words: string[] = [];
+  for (const { text } of tokensOf(sql)) if (text !== ";" && words.push(text.toLowerCase()) === count) break;
+  return words;
+}
+
+/** @returns the statements that end with a semicolon, and the text after them, which is empty if it has only comments */
+export function splitScript(script: string): { readonly statements: string[]; readonly rest: string } {
+  const statements: string[] = [];
+  let [from, start, ending] = [-1, "", ""];
+  for (const { text, at } of tokensOf(script)) {
+    if (text === ";" && from < 0) continue;
+    if (from < 0) from = at;
+    const word = text.length > "temporary".length ? "" : text.toLowerCase();
+    // The body of a trigger has semicolons too.
+    if (text === ";" && (ending === "; end" || !TRIGGER.test(start))) {
+      statements.push(script.slice(from, at));
+      [from, start, ending] = [-1, "", ""];
+      continue;
+    }
+    if (start.length < "explain query plan create temporary trigger".length) start += `${word} `;
+    ending = ending === ";" && word === "end" ? "; end" : word;
+  }
+  return { statements, rest: from < 0 ? "" : script.slice(from) };
+}
+
+/** The name of each parameter with its prefix, in SQLite's order. A plain `?` has none. */
+export function parameterNamesOf(sql: string): (string | undefined)[] {
+  const names: (string | undefined)[] = [];
+  const known = new Set<string>();
+  for (const { text } of tokensOf(sql)) {
+    // SQLite rejects a higher number.
+    if (/^\?\d+$/.test(text) && Number(text.slice(1)) <= 32_766) names[Number(text.slice(1)) - 1] ??= text;
+    else if (text === "?") names.push(undefined);
+    else if (/^[:@$]./.test(text) && !known.has(text)) {
+      known.add(text);
+      names.push(text);
+    }
+  }
+  return Array.from(names);
+}

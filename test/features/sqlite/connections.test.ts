@@ -1,0 +1,139 @@
+import { deepEqual, equal, rejects, throws } from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { Database } from "../../../src/sqlite/index.ts";
+import { column, withDatabase } from "./kit.ts";
+
+const migrations = [
+  `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT UNIQUE, score REAL);
+   CREATE TABLE posts (author INT REFERENCES users ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED)`,
+];
+const alone = { migrations, members: 1 };
+const names = (db: Database) => column(db, "SELECT name FROM users ORDER BY id");
+const add = (name: string): string => `INSERT INTO users (name) VALUES ('${name}')`;
+
+describe("a connection", () => {
+  it("commits, rolls back, and has savepoints, also outside of a transaction", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect();
+      await connection.exec(`BEGIN; ${add("a")}; SAVEPOINT s; ${add("b")}; ROLLBACK TO s`);
+      await rejects(connection.query(add("a")), /UNIQUE/);
+      await rejects(connection.query("BEGIN"), /within a transaction/);
+      deepEqual([connection.isInTransaction, await names(db)], [true, []]);
+      await connection.exec(`/* done */ END TRANSACTION; begin immediate; ${add("c")}; rollback`);
+      await connection.exec(`SAVEPOINT "Outer"; ${add("d")}; SAVEPOINT outer; ${add("e")}; ROLLBACK TO outer; RELEASE outer`);
+      deepEqual([connection.isInTransaction, await names(db)], [true, ["a"]]);
+      await connection.query("RELEASE SAVEPOINT outer");
+      await rejects(connection.query("COMMIT"), /no transaction is active/);
+      await connection.exec(`BEGIN; ${add("f")}`);
+      await connection.close();
+      await rejects(connection.query("COMMIT"), { code: "closed" });
+      await db.query(add("g"), [], { timeoutMs: 200 });
+      deepEqual(await names(db), ["a", "d", "g"]);
+    }));
+
+  it("binds named parameters, splits scripts with triggers, and ignores tuning", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect();
+      const { rows } = await connection.query("SELECT :a, ':b', @b, $c, :a -- :d", { a: 1, "@b": 2, c: 3 }, { arrays: true });
+      deepEqual(rows, [[1, ":b", 2, 3, 1]]);
+      await rejects(connection.query("SELECT :constructor", {}), /no value for :constructor/);
+      await connection.exec(`PRAGMA journal_mode = WAL; PRAGMA busy_timeout(5000); -- a comment; with a semicolon
+        CREATE TRIGGER greet AFTER INSERT ON users BEGIN
+          UPDATE users SET name = CASE WHEN 1 THEN name || ';' END WHERE id = new.id; SELECT 1;
+        END; ${add("a;b")}`);
+      deepEqual(await names(db), ["a;b;"]);
+      await rejects(connection.query("PRAGMA busy_timeout = 1; DELETE FROM users"), { code: "command-rejected" });
+      await rejects(db.query("PRAGMA busy_timeout = 1"), /would differ/);
+      throws(() => db.connect({ readonly: true } as object), { code: "bad-option" });
+    }));
+
+  it("never joins a callback's transaction", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const work = () => db.connect().query(add("a")).then(() => Promise.reject(new Error("undo")));
+      await rejects(db.transaction(work), /undo/);
+      deepEqual(await names(db), ["a"]);
+    }));
+
+  it("rebuilds a table with foreign keys off on all members, and only for itself", () =>
+    withDatabase({ migrations }, async ({ dbs }) => {
+      const connection = dbs[0].connect();
+      await connection.exec(`${add("a")}; INSERT INTO posts VALUES (1); PRAGMA foreign_keys = OFF; BEGIN;
+        PRAGMA foreign_keys = ON; CREATE TABLE next (id INTEGER PRIMARY KEY, name); INSERT INTO next SELECT id, name FROM users;
+        DROP TABLE users; ALTER TABLE next RENAME TO users; COMMIT`);
+      deepEqual((await connection.query("PRAGMA foreign_keys")).rows, [{ foreign_keys: 0 }]);
+      for (const db of dbs) deepEqual(await column(db, "SELECT author FROM posts"), [1]);
+      await rejects(dbs[1].query("INSERT INTO posts VALUES (2)"), /FOREIGN KEY/);
+      await connection.exec("PRAGMA foreign_keys = ON; DELETE FROM users");
+      deepEqual(await column(dbs[2], "SELECT author FROM posts"), []);
+    }));
+
+  const ENDINGS = {
+    "`OR ROLLBACK`": "INSERT OR ROLLBACK INTO users (name) VALUES ('a')",
+    "a failed commit": "INSERT INTO posts VALUES (99); COMMIT",
+    "its limit": "SELECT 1;".repeat(1_000),
+    "its deadline": "",
+  };
+  for (const [ending, script] of Object.entries(ENDINGS))
+    it(`fails every statement until ROLLBACK after ${ending}`, () =>
+      withDatabase(alone, async ({ sim, dbs: [db] }) => {
+        const connection = db.connect({ transactionTimeoutMs: 1_000 });
+        await connection.exec(`BEGIN; ${add("a")}`);
+        await (script === "" ? sim.sleep(1_100) : rejects(connection.exec(script)));
+        for (const sql of [add("b"), "SELECT 1", "COMMIT", "BEGIN", "SAVEPOINT s", "PRAGMA foreign_keys = OFF", add("b")])
+          await rejects(connection.query(sql), /send ROLLBACK/);
+        await rejects(connection.batch([[add("b")]]), /send ROLLBACK/);
+        await db.query(add("other"), [], { timeoutMs: 200 });
+        await connection.exec(`ROLLBACK; ${add("c")}`);
+        deepEqual(await names(db), ["other", "c"]);
+      }));
+
+  it("fails the calls that wait behind a BEGIN that fails", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const [holder, connection] = [db.connect(), db.connect()];
+      await holder.query("BEGIN");
+      const calls = [connection.query("BEGIN", [], { timeoutMs: 100 }), connection.query(add("half"))];
+      await Promise.all(calls.map((call) => rejects(call, /writer lock/)));
+      await holder.close();
+      await connection.query(add("later"));
+      deepEqual(await names(db), ["later"]);
+    }));
+
+  it("that is read-only sends no command, whatever a statement starts with", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect({ readOnly: true });
+      const { position } = await db.query(add("a"));
+      const readOnly = { details: { reason: "not-allowed", sqliteCode: "SQLITE_READONLY" } };
+      for (const sql of [`WITH x AS (SELECT 1) ${add("b")}`, "/* SELECT */ DELETE FROM users", "DROP TABLE posts", "REINDEX"]) {
+        await rejects(connection.query(sql), readOnly);
+        await rejects(connection.batch([[sql]]), readOnly);
+        await connection.query("SAVEPOINT s");
+        await rejects(connection.query(sql), readOnly);
+        await connection.query("RELEASE s");
+      }
+      deepEqual((await connection.batch([["SELECT name FROM users"]]))[0]?.rows, [{ name: "a" }]);
+      equal(db.group.position, position);
+    }));
+});
+
+describe("a result", () => {
+  it("has declared types, and tells integers from reals, wherever it ran", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const options = { types: true, arrays: true };
+      const inserted = await db.query("INSERT INTO users VALUES (7, 'a', 2) RETURNING id, score", [], options);
+      deepEqual([inserted.rows, inserted.lastInsertRowid], [[[7n, 2]], 7]);
+      const sql = "SELECT id, score, 1.5, 3 FROM users";
+      const results = [await db.query(sql, [], options), await db.transaction((tx) => tx.query(sql, [], options))];
+      for (const { rows, declaredTypes } of results)
+        deepEqual([rows, declaredTypes], [[[7n, 2, 1.5, 3n]], ["INTEGER", "REAL", null, null]]);
+      const { columns, declaredTypes } = await db.query("SELECT name FROM users WHERE 0", [], { types: true });
+      deepEqual([columns, declaredTypes], [["name"], ["TEXT"]]);
+    }));
+
+  it("of a batch names the statement that failed", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const batch = [[add("a")], [add("b")], [add("a")]] as const;
+      const failed = { details: { reason: "unique", sqliteCode: "SQLITE_CONSTRAINT_UNIQUE", statement: 2 } };
+      await rejects(db.batch(batch), failed);
+      await db.transaction((tx) => rejects(tx.batch(batch), failed));
+    }));
+});
