@@ -6,7 +6,7 @@ import { listPages, read } from "./pages.mjs";
 const MANUAL = {
   Start: ["start/five-minutes", "start/from-redis", "start/concepts", "start/development", "start/service"],
   Coordination: ["guides/leader", "guides/locks"],
-  Data: ["guides/collections", "guides/sqlite", "guides/cache", "guides/state", "guides/own-store"],
+  Data: ["guides/collections", "guides/sqlite", "guides/sql-tools", "guides/cache", "guides/state", "guides/own-store"],
   "Jobs and messages": ["guides/jobs", "guides/topics", "guides/streams", "guides/services"],
   "Clients and frameworks": ["guides/clients", "guides/python", "guides/frameworks", "guides/adapters"],
   "Testing and tracing": ["guides/testing", "guides/tracing"],

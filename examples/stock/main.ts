@@ -1,4 +1,5 @@
-// A shop's stock and orders in a replicated SQLite database, with Drizzle. No item is sold twice, whichever nodes take the orders.
+// A shop's stock and orders in a replicated SQLite database, with Drizzle. No item is sold twice, whichever nodes take the orders,
+// and each order becomes one job that ships it.
 //
 //   MOSAIK_DATA_DIR=data node --import tsx examples/stock/main.ts
 //   curl -X POST localhost:8080/tea
@@ -13,19 +14,26 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { desc, eq } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
-import { MosaikError, Network } from "mosaik";
+import { defineQueue, MosaikError, Network } from "mosaik";
 import { handler } from "mosaik/http";
-import { drizzleOf, openDatabase } from "mosaik/sqlite";
+import { drizzleOf, openDatabase, openOutbox } from "mosaik/sqlite";
 import { migrations, orders, stock } from "./schema.ts";
 
 const network = await Network.fromEnv("shop");
+const expect = Number(process.env["MOSAIK_EXPECT"] ?? 1);
 const db = openDatabase(network, "stock", {
-  expect: Number(process.env["MOSAIK_EXPECT"] ?? 1),
+  expect,
+  joinTransactions: false,
   // It depends on the volume, so the manifest sets both.
   maxBytes: Number(process.env["DATABASE_MAX_MIB"] ?? 1_024) * 2 ** 20,
   migrations,
 });
 const orm = drizzleOf(drizzle, db, { schema: { orders, stock } });
+
+const Shipments = defineQueue<{ id: string; item: string }>("shipments");
+const shipping = network.collections.join("shipping", { expect });
+const outbox = openOutbox(db, shipping, Shipments);
+shipping.collection(Shipments).work(({ value }) => console.log(`shipping ${value.item} for order ${value.id}`));
 
 /** Returns undefined if the item is sold out. The callback runs again after a conflict, so it only uses the database. */
 function placeOrder(item: string): Promise<string | undefined> {
@@ -38,6 +46,7 @@ function placeOrder(item: string): Promise<string | undefined> {
       .set({ count: row.count - 1 })
       .where(eq(stock.item, item));
     await tx.insert(orders).values({ id, item, at: Date.now() });
+    await outbox.add(tx, { id, item });
     return id;
   });
 }

@@ -1,4 +1,5 @@
 import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
+import { OUTBOX_MIGRATION } from "mosaik/sqlite";
 
 export const stock = sqliteTable("stock", { item: text().primaryKey(), count: integer().notNull() });
 export const orders = sqliteTable("orders", {
@@ -13,4 +14,5 @@ export const migrations = [
    CREATE TABLE orders (id TEXT PRIMARY KEY, item TEXT NOT NULL REFERENCES stock, at INTEGER NOT NULL);
    INSERT INTO stock VALUES ('tea', 3), ('coffee', 100)`,
   "CREATE INDEX orders_by_time ON orders (at)",
+  OUTBOX_MIGRATION,
 ];

@@ -1,0 +1,46 @@
+// The part of the `sqlite3` package that Knex and TypeORM use, on `db.connect()`. They have no driver for libsql's HTTP protocol.
+import type { Connection, Database, Parameter, Result } from "mosaik/sqlite";
+
+type Callback = (this: object, error: Error | null, rows?: unknown[]) => void;
+
+export function sqlite3Of(db: Database): object {
+  class Driver {
+    readonly #connection: Connection = db.connect();
+
+    constructor(...args: unknown[]) {
+      setImmediate(args.at(-1) as Callback, null);
+    }
+
+    all(sql: string, ...args: unknown[]): void {
+      const params = (Array.isArray(args[0]) ? args[0] : []).map((one) => (one instanceof Date ? +one : (one ?? null)));
+      const callback = args.findLast((one) => typeof one === "function") as Callback | undefined;
+      this.#query(sql, params).then(
+        ({ rows, changes, lastInsertRowid }) => callback?.call({ changes, lastID: lastInsertRowid }, null, rows),
+        (error) => callback?.call({}, Object.assign(new Error(error.message, { cause: error }), { code: error.details?.sqliteCode })),
+      );
+    }
+
+    run(sql: string, ...args: unknown[]): void {
+      this.all(sql, ...args);
+    }
+
+    close(callback?: Callback): void {
+      void this.#connection.close().then(() => callback?.call({}, null));
+    }
+
+    async #query(sql: string, params: Parameter[]): Promise<Result> {
+      try {
+        const result = await this.#connection.query(sql, params);
+        for (const row of result.rows)
+          for (const [name, value] of Object.entries(row)) if (value instanceof Uint8Array) row[name] = Buffer.from(value);
+        return result;
+      } catch (error) {
+        // Knex returns the connection to its pool without a ROLLBACK.
+        if (/^commit/i.test(sql) && this.#connection.isInTransaction) await this.#connection.query("ROLLBACK");
+        throw error;
+      }
+    }
+  }
+  const sqlite3 = { Database: Driver, OPEN_READWRITE: 2, OPEN_CREATE: 4, verbose: (): object => sqlite3 };
+  return sqlite3;
+}
