@@ -5,6 +5,7 @@
  * - `episodes.ts` has the faults of the database's file.
  * - `rollout.ts` mixes today's code with that of a release.
  * - `bank.ts` has the SQL, and `teller.ts` is a program on one node that uses it.
+ * - `shipments.ts` turns each transfer into a job through the outbox.
  * - `ledger.ts` records what the tellers saw, and checks it against the final state.
  */
 export { runSqlite } from "./run.ts";

@@ -10,6 +10,8 @@ export interface SqlitePlan {
   readonly isDurable: boolean;
   /** Makes the file larger than one chunk of a copy, so that writes fall between the chunks. */
   readonly hasBallast: boolean;
+  /** Each transfer becomes a job in a second group. No fault of such a run loses a store, because only the database's members are tracked. */
+  readonly hasOutbox: boolean;
   readonly tuning: GroupTuning;
   /** Each kind comes once, in this order. */
   readonly faults: readonly FaultKind[];
@@ -24,7 +26,8 @@ export interface SqlitePlan {
 }
 
 const MEMBERSHIP: readonly FaultKind[] = ["late-join", "leave", "close", "lost-store", "transfer"];
-const ANYWHERE = [...WORLD_FAULTS.filter((kind) => !DISK_FAULTS.includes(kind)), ...MEMBERSHIP];
+const HARMLESS_TO_STORES = WORLD_FAULTS.filter((kind) => !DISK_FAULTS.includes(kind));
+const ANYWHERE = [...HARMLESS_TO_STORES, ...MEMBERSHIP];
 const ON_DISK: readonly FaultKind[] = [...DISK_FAULTS, "power-loss", "lost-disk", "install-death"];
 
 export function drawSqlitePlan(random: SeededRandom): SqlitePlan {
@@ -35,11 +38,14 @@ export function drawSqlitePlan(random: SeededRandom): SqlitePlan {
   const kinds = isDurable
     ? [...draw(3, ANYWHERE), ...draw(4, ON_DISK), ...draw(1, FILE_FAULTS), ...draw(random.below(2), OPERATOR_FAULTS)]
     : draw(6, ANYWHERE);
+  const hasOutbox = isDurable && random.fork("outbox").chance(1, 4);
+  if (hasOutbox) kinds.splice(0, Infinity, ...draw(5, HARMLESS_TO_STORES), "crash", "transfer", "power-loss");
   const faults: FaultKind[] = [];
   for (const kind of [...kinds, "deploy" as const]) faults.splice(random.below(faults.length + 1), 0, kind);
   return {
     founders: ["ada", "bob", "cyd"],
     isDurable,
+    hasOutbox,
     hasBallast: random.chance(1, 4),
     // Logs are compacted often, so that a member that was away must copy the file.
     tuning: {

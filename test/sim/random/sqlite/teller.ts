@@ -1,6 +1,6 @@
 import { MosaikError, type SeededRandom } from "../../../../src/env/index.ts";
 import type { Receipt } from "../../../../src/index.ts";
-import type { CallOptions, Result } from "../../../../src/sqlite/index.ts";
+import type { CallOptions, Queryable, Result } from "../../../../src/sqlite/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import {
   ACCOUNTS,
@@ -21,6 +21,8 @@ const THINK_MS_MAX = 400;
 const AMOUNT_MAX = 400;
 const STEPS_MAX = 20_000;
 const BACKUPS_MAX = 3;
+/** A connection that stalls for this long loses the writer lock. */
+const STALL_MS = 6_000;
 /** Codes of errors that a call may give while there are faults. */
 const EXPLAINED = [
   "group-offline",
@@ -40,8 +42,8 @@ export interface BankContext {
   readonly members: Members;
   readonly ledger: Ledger;
   readonly operations: { ok: number; notApplied: number; unknown: number };
-  /** From `calm` on, no call may fail. When it is `over`, tellers end after their present call. */
-  phase: "faults" | "calm" | "over";
+  /** Once all has `healed`, no teller stalls. From `calm` on, no call may fail. When it is `over`, tellers end after their present call. */
+  phase: "faults" | "healed" | "calm" | "over";
   /** `none` lets minutes pass cheaply. `transactions` keeps some open at almost any moment. */
   workload: "all" | "none" | "transactions";
 }
@@ -74,8 +76,11 @@ export class Teller {
     const inTransaction = () => this.#transfer((transfer, options) => this.#transact(transfer, options));
     const inStatement = () => this.#transfer((transfer, options) => db.query(...insertOf(transfer, true), options));
     const inBatch = () => this.#transfer((transfer, options) => this.#batch(transfer, options));
+    // A release has no connections, and its callbacks get no handle.
+    const onConnection = () =>
+      "connect" in db ? this.#transfer((transfer, options) => this.#connect(transfer, options)) : inTransaction();
     const acts = [
-      ...[inTransaction, inTransaction, inStatement, inStatement, inBatch],
+      ...[inTransaction, inTransaction, onConnection, inStatement, inStatement, inBatch],
       // Concurrent writes share a batch of the engine.
       () => Promise.all([inStatement(), this.#transferWrongly(), inBatch()]),
       () => this.#readStrongly(),
@@ -103,14 +108,37 @@ export class Teller {
     return (await this.#home.db.batch(statements, options))[0];
   }
 
-  /** Computes the balances outside of SQL, so a transaction that commits on a stale read makes money or loses it. */
+  /** Computes the balance outside of SQL, so a transaction that commits on a stale read makes money or loses it. */
+  async #add(on: Pick<Queryable, "query">, amount: number, id: number): Promise<void> {
+    const { rows } = await on.query<{ balance: number }>("SELECT balance FROM accounts WHERE id = ?", [id]);
+    if (this.#random.chance(1, 3)) await this.#pause(this.#random.between(1, 60));
+    await on.query("UPDATE accounts SET balance = ? WHERE id = ?", [(rows[0]?.balance ?? Number.NaN) + amount, id]);
+  }
+
+  /** Some holders stall until they have lost the lock. Like a careless program, it then continues after an error, and tries to commit. */
+  async #connect(transfer: Transfer, options: CallOptions): Promise<Result> {
+    const { members } = this.#context;
+    await using connection = this.#home.db.connect();
+    await connection.query("BEGIN", [], options);
+    members.holder = this.#home.node;
+    try {
+      await this.#add(connection, transfer.amount, transfer.target);
+      if (this.#context.phase === "faults" && this.#random.chance(1, 15)) {
+        await this.#pause(STALL_MS);
+        await connection.query(FIND_OVERDRAFTS).catch(() => undefined);
+      }
+      await this.#add(connection, -transfer.amount, transfer.source);
+      const inserted = await connection.query(...insertOf(transfer, false));
+      await connection.query("COMMIT");
+      return inserted;
+    } finally {
+      members.holder = undefined;
+    }
+  }
+
   #transact(transfer: Transfer, options: CallOptions): Promise<Result> {
     const { db } = this.#home;
-    const add = async (amount: number, id: number): Promise<void> => {
-      const { rows } = await db.query<{ balance: number }>("SELECT balance FROM accounts WHERE id = ?", [id]);
-      if (this.#random.chance(1, 3)) await this.#pause(this.#random.between(1, 60));
-      await db.query("UPDATE accounts SET balance = ? WHERE id = ?", [(rows[0]?.balance ?? Number.NaN) + amount, id]);
-    };
+    const add = (amount: number, id: number): Promise<void> => this.#add(db, amount, id);
     const addAndUndo = async (): Promise<void> => {
       await add(1, transfer.target);
       throw UNDONE;
@@ -261,8 +289,9 @@ export class Teller {
       const { error } = ended;
       if (error instanceof RunViolation) throw error;
       operations[isUnknown(error) ? "unknown" : "notApplied"]++;
-      if (!isExpected(error) && !(phase === "faults" && MosaikError.is(error, ...EXPLAINED))) {
-        const when = phase === "faults" ? "which no fault explains" : "although all is well";
+      const isStormy = phase === "faults" || phase === "healed";
+      if (!isExpected(error) && !(isStormy && MosaikError.is(error, ...EXPLAINED))) {
+        const when = isStormy ? "which no fault explains" : "although all is well";
         throw new RunViolation("unexplained-failure", `${what} on ${home.node.name}: ${error}, ${when}`, error);
       }
     }
