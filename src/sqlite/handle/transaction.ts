@@ -107,6 +107,8 @@ export class Transaction {
       // The callback has seen all results already.
       if (MosaikError.is(cause, "result-unavailable")) return this.#ids.onResultLost(cause.details.position);
       this.#ids.onFailed();
+      // If the deadline has ended the call, only this error says that the commit may have been applied.
+      this.failure = { cause };
       throw cause;
     }
   }

@@ -34,6 +34,19 @@ test("only a command of version 2 carries the space of its sender", () => {
   equal(decodeCommand(encodeCommand({ ...command, version: 1 })).spaceBytes, undefined);
 });
 
+test("the flags follow the space, and only version 2 can turn foreign keys off", () => {
+  const command = {
+    ...COMMAND,
+    version: 2,
+    types: true,
+    dropsForeignKeys: true,
+    statements: [{ sql: "a", params: [] }],
+  };
+  equal(Buffer.from(encodeCommand(command)).toString("hex"), `${"07".repeat(20)}0297010203009192a16190c003`);
+  deepEqual(decodeCommand(encodeCommand(command)), command);
+  equal(decodeCommand(encodeCommand({ ...command, version: 1 })).dropsForeignKeys, false);
+});
+
 test("wrong types are no command", () => {
   const statements = [[1, []], ["a"], ["a", [true]], ["a", [[]]], ["a", [2n ** 63n]], ["a", [], 1], "a"];
   const bodies = [null, [], [-1, 2, 3, 0, [["a", []]]], [1, 0.5, 3, 0, [["a", []]]], [1, 2, 3, 0, {}]];

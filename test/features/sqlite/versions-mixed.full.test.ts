@@ -72,6 +72,22 @@ test("version 2 is sent only after the agreement, and a transaction commits unde
     { seeds: 1 },
   ));
 
+test("next to 0.5.0, a connection takes no lock, its conflict is `SQLITE_BUSY`, and foreign keys stay on", () =>
+  simulate(
+    async (sim) => {
+      const { dbs, upgrade } = await oldCluster(sim, ["ada", "bob", "cyd"]);
+      await upgrade(0);
+      const connection = dbs[0].connect();
+      await connection.exec("BEGIN; INSERT INTO p VALUES (1); SELECT count(*) FROM p");
+      await dbs[1].query("INSERT INTO p VALUES (2)", [], { timeoutMs: 500 });
+      await rejects(connection.query("COMMIT"), { details: { reason: "conflict", sqliteCode: "SQLITE_BUSY" } });
+      await connection.exec("ROLLBACK; BEGIN; INSERT INTO p VALUES (3); COMMIT");
+      await rejects(connection.exec("PRAGMA foreign_keys = OFF; BEGIN; DELETE FROM p; COMMIT"), /foreign keys/);
+      for (const db of dbs) deepEqual(await column(db, "SELECT id FROM p"), [2, 3]);
+    },
+    { seeds: 1 },
+  ));
+
 test("upgrading frees a group that a result without a digest has stopped", () =>
   simulate(
     async (sim) => {

@@ -64,15 +64,20 @@ describe("the examples run as they are", () => {
     agent.destroy();
   });
 
-  it("stock/main.ts sells no more than it has, and keeps its orders after a restart", async (t) => {
+  it("stock/main.ts sells no more than it has, ships each order, and keeps its orders after a restart", async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "mosaik-stock-"));
     t.after(() => rmSync(folder, { recursive: true, force: true }));
+    const shipped = new Set<string>();
     for (const expected of ["201,201,201,409", "409,409,409,409"]) {
       const child = spawnProgram("examples/stock/main.ts", [], { PORT: "0", MOSAIK_DATA_DIR: folder });
       t.after(() => child.kill("SIGKILL"));
       const closed = once(child, "close");
       const agent = new Agent();
       for await (const url of linesOf(child)) {
+        if (url.startsWith("shipping ")) {
+          if (shipped.add(url).size === 3 && !child.killed) child.kill("SIGTERM");
+          continue;
+        }
         const replies = await Promise.all([1, 2, 3, 4].map(() => ask(`${url}/tea`, agent, "POST")));
         equal(
           replies
@@ -82,9 +87,9 @@ describe("the examples run as they are", () => {
           expected,
         );
         equal(JSON.parse((await ask(url, agent, "GET")).slice(4)).length, 3);
-        child.kill("SIGTERM");
+        if (shipped.size === 3) child.kill("SIGTERM");
       }
-      deepEqual(await closed, [0, null]);
+      deepEqual([await closed, shipped.size], [[0, null], 3]);
     }
   });
 

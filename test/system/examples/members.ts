@@ -133,8 +133,8 @@ export function untilReady({ url }: Member, group = "visits"): Promise<void> {
   return untilAnswer(`${url}/readyz?group=${group}`, /^200 /);
 }
 
-export function untilVoters({ url }: Member, count: number): Promise<void> {
-  return untilAnswer(`${url}/metrics`, new RegExp(`^mosaik_group_voters\\{.*\\} ${count}$`, "m"));
+export function untilVoters({ url }: Member, count: number, group = ""): Promise<void> {
+  return untilAnswer(`${url}/metrics`, new RegExp(`^mosaik_group_voters\\{.*group="${group}.*\\} ${count}$`, "m"));
 }
 
 async function untilAnswer(url: string, wanted: RegExp): Promise<void> {

@@ -1,0 +1,43 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../env/index.ts";
+import { CommandFeed } from "../member/command-feed.ts";
+import { decodeLockStep, encodeLockStep } from "./lock-steps.ts";
+
+const caller = new Uint8Array(16).fill(7);
+const SEED = `${"07".repeat(16)}${"00".repeat(4)}`;
+const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
+
+test("the bytes of each step stay as they are", () => {
+  for (const [at, kind] of KINDS.entries()) {
+    const step = { kind, id: 0x0102, command: Uint8Array.of(0xab) };
+    const bytes = encodeLockStep(caller, step);
+    equal(Buffer.from(bytes).toString("hex"), `${SEED}800${at}020100000000ab`);
+    deepEqual(decodeLockStep(bytes), step);
+  }
+});
+
+test("damaged bytes are either no step, or one that encodes as they do", () => {
+  const random = new SeededRandom(1);
+  const outcomes = new Set<boolean>();
+  for (let round = 0; round < 2_000; round++) {
+    const whole = encodeLockStep(caller, { kind: random.pick(KINDS), id: round, command: random.bytes(3) });
+    whole[random.between(20, whole.length - 1)] = random.below(256);
+    const bytes = whole.slice(0, random.between(20, whole.length));
+    const step = decodeLockStep(bytes);
+    outcomes.add(step === undefined);
+    if (step !== undefined) deepEqual(encodeLockStep(caller, step), bytes);
+  }
+  equal(outcomes.size, 2);
+});
+
+test("a snapshot has the lock only while it has tickets, and version 1 has no lock", () => {
+  const headAfterAcquire = (version: number) => {
+    const feed = new CommandFeed("first", { send: () => {}, onLock: () => {} });
+    feed.apply(encodeLockStep(caller, { kind: "acquire", id: 5 }), { position: 1, timeMs: 9, version } as never);
+    return feed.snapshot(version)[0];
+  };
+  const ticket = { owner: "07".repeat(16), id: 5, isTransaction: true };
+  deepEqual(headAfterAcquire(2), ["first", 0, { tickets: [ticket], heardMs: 9 }]);
+  ok(headAfterAcquire(1)?.length === 2);
+});

@@ -1,0 +1,52 @@
+import { deepEqual, equal, match } from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { runMain } from "./in-process.ts";
+import { serveHere, TOKEN } from "./serve-kit.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "mosaik-sql-"));
+const variables = { MOSAIK_SQL_TOKEN: TOKEN };
+let served: Awaited<ReturnType<typeof serveHere>>;
+before(async () => {
+  served = await serveHere(["database:orders", "--data-dir", folder], variables);
+});
+after(async () => {
+  await served.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+for (const way of ["gateway", "socket"]) {
+  describe(`\`mosaik sql\` through the ${way}`, () => {
+    const sql = (...args: string[]) =>
+      runMain(
+        ["sql", "orders", ...args, ...(way === "socket" ? ["--data-dir", folder] : ["--url", served.url])],
+        variables,
+      );
+    const count = async () =>
+      JSON.parse((await sql(`SELECT count(*) AS n FROM ${way}`, "--json")).stdout).results[0].rows[0].n;
+
+    it("runs a file as Windows saves it, and prints a table", async () => {
+      const file = join(folder, "setup.sql");
+      const lines = [
+        `CREATE TABLE ${way} (id, name);`,
+        "-- a comment;",
+        `INSERT INTO ${way} VALUES (1, 'a;b'), (x'00ff', NULL)`,
+      ];
+      writeFileSync(file, `\ufeff${lines.join("\r\n")}`);
+      equal((await sql("--file", file, "--write")).exitCode, 0);
+      equal((await sql(`SELECT * FROM ${way}`)).stdout, "id        name\n1         a;b\nx'00ff'   NULL\n");
+    });
+
+    it("writes nothing without `--write`, without COMMIT, or in a transaction with an error", async () => {
+      const refused = await sql(`WITH one AS (SELECT 1) DELETE FROM ${way}`);
+      match(refused.stderr, /pass `--write`/);
+      const open = await sql(`BEGIN; DELETE FROM ${way}`, "--write");
+      match(open.stderr, /rolled back/);
+      const failed = await sql(`BEGIN; DELETE FROM ${way}; SELECT nothing; COMMIT`, "--write");
+      match(failed.stderr, /statement 3 failed/);
+      deepEqual([refused.exitCode, open.exitCode, failed.exitCode, await count()], [1, 1, 1, 2]);
+    });
+  });
+}

@@ -1,0 +1,152 @@
+// libsql's protocol, as plain JSON. `test:tools` runs its real clients.
+// biome-ignore-all lint/suspicious/noExplicitAny: replies are JSON
+import { deepEqual, doesNotMatch, equal, ok } from "node:assert/strict";
+import { it } from "node:test";
+import { SeededRandom } from "../../../src/env/index.ts";
+import { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest } from "../../../src/operate/index.ts";
+import { type Database, libsqlOf } from "../../../src/sqlite/index.ts";
+import { column, withDatabase } from "./kit.ts";
+import { byRole } from "./member-kit.ts";
+
+const migrations = ["CREATE TABLE t (n INTEGER UNIQUE)"];
+const alone = { migrations, members: 1 };
+const CLOSE = { type: "close" };
+const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
+const add = (n: number): string => `INSERT INTO t VALUES (${n})`;
+const numbers = (db: Database) => column(db, "SELECT n FROM t ORDER BY n");
+
+function serverOf(db: Database) {
+  const endpoint: SqlEndpoint = Reflect.get(libsqlOf(db), SQL_ENDPOINT);
+  return async (body: unknown, changes: Partial<SqlRequest> = {}): Promise<any> => {
+    const request = { path: "pipeline", body: JSON.stringify(body), caller: "ada", isReadOnly: false } as const;
+    const { status, text } = await endpoint.serve({ ...request, ...changes });
+    const reply = JSON.parse(text);
+    return { ...reply, status, codes: reply.results?.map(({ error }: any) => error?.code ?? "ok") };
+  };
+}
+
+/** As libsql's clients send it. */
+function batchOf(statements: readonly string[]) {
+  const after = (step: number) => ({ type: "ok", step });
+  const steps = ["BEGIN IMMEDIATE", ...statements, "COMMIT"].map((sql, at) => ({
+    stmt: { sql },
+    condition: at === 0 ? null : after(at - 1),
+  }));
+  const fallback = { stmt: { sql: "ROLLBACK" }, condition: { type: "not", cond: after(steps.length - 1) } };
+  return { type: "batch", batch: { steps: [...steps, fallback] } };
+}
+
+it("each kind of value comes back as it was sent", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const args = [
+      { type: "null" },
+      { type: "integer", value: "-9223372036854775808" },
+      { type: "float", value: 1.5 },
+      { type: "text", value: 'é"\n' },
+      { type: "blob", base64: "AP8" },
+    ];
+    const requests = [{ type: "execute", stmt: { sql: "SELECT ?, ?, ?, ?, ?", args } }, CLOSE];
+    const { baton, results } = await serverOf(db)({ requests });
+    deepEqual([baton, results[0].response.result.rows], [null, [args]]);
+  }));
+
+it("a client's batch is one command of any length, and names the step that failed", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const post = serverOf(db);
+    const failed = await post({ requests: [batchOf([add(1), add(1), add(2)]), CLOSE] });
+    const errors = failed.results[0].response.result.step_errors.map((error: any) => error?.code);
+    deepEqual([errors.indexOf("SQLITE_CONSTRAINT"), await numbers(db)], [2, []]);
+    const before = db.group.position;
+    await post({ requests: [batchOf(Array.from({ length: 1_200 }, (_, n) => add(n))), CLOSE] });
+    deepEqual([db.group.position - before, (await numbers(db)).length], [1, 1_200]);
+  }));
+
+it("a baton works once, and only for its caller, and a wrong one runs nothing", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const post = serverOf(db);
+    const { baton } = await post({ requests: [execute("BEGIN"), execute(add(1))] });
+    const rest = { baton, requests: [execute(add(2)), execute("COMMIT")] };
+    const wrong = [
+      await post(rest, { caller: "bob" }),
+      await post(rest, { isReadOnly: true }),
+      await post({ ...rest, baton: "" }),
+      await serverOf(db)(rest),
+    ];
+    deepEqual([await numbers(db), (await post(rest)).codes], [[], ["ok", "ok"]]);
+    wrong.push(await post({ baton, requests: [execute(add(3))] }));
+    for (const { status, code, message } of wrong) {
+      deepEqual([status, code], [400, "BATON_INVALID"]);
+      doesNotMatch(message, /rolled back/);
+    }
+    deepEqual(await numbers(db), [1, 2]);
+  }));
+
+it("the statements behind a BEGIN that fails do not commit one by one", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const holder = db.connect();
+    await holder.query("BEGIN");
+    const replying = serverOf(db)({ requests: ["BEGIN", add(1), "COMMIT", add(2)].map(execute) });
+    for (let seconds = 0; seconds < 11; seconds++) await holder.query("SELECT 1").then(() => sim.sleep(1_000));
+    await holder.close();
+    deepEqual((await replying).codes, ["SQLITE_BUSY", "SQLITE_BUSY", "SQLITE_BUSY", "ok"]);
+    deepEqual(await numbers(db), [2]);
+  }));
+
+it("a commit whose outcome is unknown does not look like one that may be repeated", () =>
+  withDatabase({ migrations }, async (cluster) => {
+    const { 0: leader, 1: first, 2: second } = byRole(cluster);
+    const post = serverOf(leader.db);
+    const { baton } = await post({ requests: [execute("BEGIN"), execute(add(1))] });
+    for (const { node } of [first, second]) node.crash({ silent: true });
+    const [committed, batched] = await Promise.all([
+      post({ baton, requests: [execute("COMMIT"), execute("COMMIT")] }),
+      post({ requests: [execute(add(2)), CLOSE] }),
+    ]);
+    deepEqual([...committed.codes, batched.codes[0]], Array(3).fill("OUTCOME_UNKNOWN"));
+  }));
+
+it("open streams are bounded for each caller, and expire", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const post = serverOf(db);
+    const { baton } = await post({ requests: [execute("BEGIN"), execute(add(1))] });
+    for (let count = 1; count < 256; count++) equal((await post({ requests: [] })).status, 200);
+    const statuses = [
+      await post({ requests: [] }),
+      await post({ requests: [] }, { caller: "bob" }),
+      await post({ requests: [execute("SELECT 1"), CLOSE] }),
+    ].map(({ status }) => status);
+    deepEqual(statuses, [503, 200, 200]);
+    await sim.sleep(31_000);
+    equal((await post({ baton, requests: [execute("COMMIT")] })).code, "BATON_INVALID");
+    deepEqual([(await post({ requests: [] })).status, await numbers(db)], [200, []]);
+  }));
+
+it("damaged requests get an answer, and none lets a reader send a command", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const post = serverOf(db);
+    const random = new SeededRandom(1);
+    const requests = [
+      { type: "store_sql", sql_id: 1, sql: "INSERT INTO t VALUES (:n)" },
+      { type: "execute", stmt: { sql_id: 1, named_args: [{ name: "n", value: { type: "integer", value: "1" } }] } },
+      batchOf(["SAVEPOINT s", "WITH a AS (SELECT 1) DELETE FROM t"]),
+      { type: "sequence", sql: `PRAGMA foreign_keys = off; BEGIN EXCLUSIVE; ${add(1)}; COMMIT` },
+      { type: "describe", sql: "DROP TABLE t" },
+      CLOSE,
+    ];
+    const oddities = [null, -1, 0.5, 1e300, "", "ok", "'", "/*", "?99999", "__proto__", [], [[]], {}, true];
+    const damaged = (value: unknown): unknown => {
+      if (random.chance(1, 40)) return random.pick(oddities);
+      if (typeof value === "string" && random.chance(1, 10)) return value.slice(0, random.below(value.length + 1));
+      if (typeof value !== "object" || value === null) return value;
+      if (Array.isArray(value)) return value.map(damaged);
+      return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, damaged(one)]));
+    };
+    const { position } = db.group;
+    const seen = new Set<unknown>();
+    for (let round = 0; round < 200; round++) {
+      const { code, codes = [code] } = await post(damaged({ requests }), { isReadOnly: true });
+      for (const one of codes) seen.add(one);
+    }
+    ok(seen.has("SQLITE_READONLY") && seen.has("SQLITE_ERROR") && !seen.has("SQLITE_INTERNAL"), [...seen].join());
+    equal(db.group.position, position);
+  }));
