@@ -63,6 +63,20 @@ describe("a topic", () => {
       ]);
     }, SEEDS));
 
+  it("delivers the message of a script that blocks for seconds between opening the topic and publishing", () =>
+    simulate(async (sim) => {
+      const got = collect(await openOn(await sim.node("a"))[0].subscribe("news"));
+      const script = await sim.node("script");
+      const [topic] = openOn(script);
+      script.pause();
+      await sim.sleep(5_500);
+      script.resume();
+      await topic.publish("news", 1);
+      await script.network.close();
+      await sim.sleep(10);
+      equal(got.length, 1);
+    }, SEEDS));
+
   it("connects nodes that open it at the same moment, and leaves the other nodes alone", () =>
     simulate(async (sim) => {
       const [a, b, other] = [await sim.node("a"), await sim.node("b"), await sim.node("other")];
