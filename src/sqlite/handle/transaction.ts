@@ -65,7 +65,8 @@ export class Transaction {
   /** Waits for the writer lock. @returns false if it cannot be had */
   async lock(call: OpenCall, patienceMs: number): Promise<boolean> {
     this.#claim = await this.#runner.lock(call, { user: this.#user, patienceMs });
-    return this.#claim !== undefined;
+    this.#user.hasLock = this.#claim !== undefined;
+    return this.#user.hasLock;
   }
 
   /** Holds back this member's copy for a while, so that all statements see one state. */

@@ -79,7 +79,8 @@ export class PlainWrites {
     const line = this.#line;
     const ticket = line.ownTickets.find(({ isTransaction }) => !isTransaction);
     if (this.#isStopped) {
-      if (this.#inFlight.writes > 0 || holderOf(line.state) !== undefined) return true;
+      // Without a ticket, transactions could pass the lock on for ever. The next rejection brings a new one.
+      if (this.#inFlight.writes > 0 || (ticket !== undefined && holderOf(line.state) !== undefined)) return true;
       this.#resume(ticket?.id);
     }
     for (const write of this.#waiting) {
@@ -95,7 +96,7 @@ export class PlainWrites {
     return ticket !== undefined;
   }
 
-  /** @param id - undefined if this process was silent for so long that it has lost its ticket, which let later writes pass */
+  /** @param id - undefined if this process has lost its ticket, which let later writes pass */
   #resume(id: number | undefined): void {
     const { applied, unknown } = this.#latest;
     const overtakenBy = id === undefined ? Math.max(applied, unknown) : applied;

@@ -42,9 +42,9 @@ export class WriterLock {
     this.#timeMs = timeMs;
     const owner = ownerOf(bytes);
     const [first] = this.state.tickets;
-    // A process that has died may have several tickets. If it is alive after all, it asks again.
+    // Others in the line may have died too, and each would cost another lease. Those that are alive ask again.
     if (first !== undefined && first.owner !== owner && timeMs - this.state.heardMs >= LEASE_MS)
-      this.#keep((ticket) => ticket.owner !== first.owner);
+      this.#keep((ticket) => ticket.owner === owner);
     if (step === undefined) return this.#admitWrite(owner, 0, bytes, position);
     if (step.kind === "resend") return this.#admitWrite(owner, step.id, step.command, position);
     return this.#takeStep(owner, step);

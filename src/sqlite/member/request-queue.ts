@@ -21,6 +21,8 @@ export class ThreadUser {
   idleSinceMs = 0;
   /** From its first statement on, later commands wait, so that all its statements see one state. */
   isPinning = false;
+  /** All members' writes wait for it, so no pin may delay it. */
+  hasLock = false;
 }
 
 interface Waiting {
@@ -79,7 +81,13 @@ export class RequestQueue {
     this.#collecting = undefined;
   }
 
+  get hasPins(): boolean {
+    return this.#pins.size > 0;
+  }
+
   push(request: FileStep | CallRequest, user?: ThreadUser): void {
+    if (user?.hasLock === true && this.hasPins && this.#waiting.some((one) => one.request.type !== "call"))
+      this.#dropPins(() => true);
     const hasTurn = user !== undefined && user === this.#lastUser && this.#nowMs < user.turnEndMs;
     const firstStep = user && this.#pins.has(user) ? this.#waiting.findIndex((one) => one.request.type !== "call") : -1;
     if (hasTurn || firstStep >= 0) this.#waiting.splice(hasTurn ? 0 : firstStep, 0, { request, user });

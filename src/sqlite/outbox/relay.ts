@@ -19,9 +19,9 @@ const KEYS_MAX = DELIVERY_MAX.messages;
 const PROBLEM_CHARACTERS_MAX = 500;
 
 interface Delivered {
-  /** By incarnation of the database, the id of the last message. The latest incarnation comes last. */
+  /** By incarnation of the database, the id of the last message, for the rows in a restored backup. The latest incarnation comes last. */
   readonly ids: readonly (readonly [incarnation: string, id: number])[];
-  /** Of the latest messages. After `recover`, their rows may still exist, under a new incarnation. */
+  /** Of the latest messages, whose rows may still exist. Their ids prove nothing, because a reset or an old disk makes SQLite use them again. */
   readonly keys: readonly string[];
 }
 
@@ -41,12 +41,17 @@ export interface RelayOptions {
 export class Relay {
   readonly #options: RelayOptions;
   readonly #env: Env;
+  /** Its key in `Deliveries`. */
+  readonly #record: string;
   /** The first message, while its delivery fails. */
   #failing: number | undefined;
+  /** The number of messages in the next delivery. */
+  #count: number = DELIVERY_MAX.messages;
 
   constructor(options: RelayOptions) {
     this.#options = options;
     this.#env = options.internals.parts.env;
+    this.#record = `${options.database.group.name}/${options.queue.name}`;
   }
 
   /** Ends when the signal aborts, or a group closes. Never rejects. */
@@ -82,9 +87,26 @@ export class Relay {
     if (!isLeader && !isRetry) await this.#sleep(TAKEOVER_MS);
     if (first === undefined) return this.#untilCommit(position, incarnation);
     if (!isLeader && !isRetry && first !== (await this.#firstKey())) return;
-    // One at a time after a failure, so that the messages before a bad one get through, and the problem names it.
-    if (isRetry) await this.#deliver(1);
-    else while (!signal.aborted && (await this.#deliver(DELIVERY_MAX.messages)) === DELIVERY_MAX.messages);
+    while ((await this.#deliverWhatFits()) && !isRetry && !signal.aborted);
+  }
+
+  /**
+   * Halves a delivery that the queue rejects, so that the messages before a bad one get through, and a queue with little room gets what fits.
+   *
+   * @returns true if more messages may be waiting
+   */
+  async #deliverWhatFits(): Promise<boolean> {
+    for (;;) {
+      const count = this.#count;
+      try {
+        const hasMore = await this.#deliver(count);
+        this.#count = Math.min(DELIVERY_MAX.messages, 2 * count);
+        return hasMore;
+      } catch (cause) {
+        if (count === 1 || MosaikError.is(cause, "group-offline", "outcome-unknown", "closed")) throw cause;
+        this.#count = Math.floor(count / 2);
+      }
+    }
   }
 
   /** Positions start again if the group does. */
@@ -102,45 +124,55 @@ export class Relay {
     return (await internals.plainScope.query(FIRST_KEY, [name], { consistency: "weak", signal })).rows[0]?.["key"];
   }
 
-  /** @returns the number of messages */
-  async #deliver(count: number): Promise<number> {
-    const { internals, name, signal } = this.#options;
+  /** @returns true if more messages may be waiting */
+  async #deliver(count: number): Promise<boolean> {
+    const { internals, group, name, signal } = this.#options;
     const { member, plainScope } = internals;
+    if (group.state !== "online") await group.sync({ signal });
+    const before = this.#delivered;
     const { incarnation } = member;
     const { rows } = await plainScope.query<Message>(FIRST_MESSAGES, [name, count, DELIVERY_MAX.bytes], { signal });
     const last = rows.at(-1);
-    if (last === undefined || incarnation === undefined || incarnation !== member.incarnation) return 0;
+    if (last === undefined || incarnation === undefined || incarnation !== member.incarnation) return false;
     this.#failing = rows[0]?.id;
-    await this.#addJobs(rows, incarnation);
+    if (!(await this.#addJobs(rows, incarnation, before))) return true;
     await plainScope.query(DELETE, [name, last.id, JSON.stringify(rows.map(({ key }) => key))], { signal });
-    return rows.length;
+    return rows.length === count;
   }
 
-  async #addJobs(messages: readonly Message[], incarnation: string): Promise<void> {
-    const { database, group, queue, signal } = this.#options;
-    const deliveries = group.collection(Deliveries);
-    const record = `${database.group.name}/${queue.name}`;
-    if (group.state !== "online") await group.sync({ signal });
-    await group.transaction(
+  /**
+   * A delivery always starts at the first row, so a row that was delivered and still exists is among the latest keys. That holds only for the record as
+   * it was when the rows were read.
+   *
+   * @returns false if another member has delivered since
+   */
+  async #addJobs(messages: readonly Message[], incarnation: string, before: Delivered | undefined): Promise<boolean> {
+    const { group, queue, signal } = this.#options;
+    const { result } = await group.transaction(
       (on) => {
-        const before = deliveries.get(record);
+        if (JSON.stringify(this.#delivered) !== JSON.stringify(before)) return false;
         const ids = new Map(before?.ids);
         const keys = new Set(before?.keys);
         let isNew = false;
         for (const { id, key, origin, value, options } of messages) {
-          const from = origin ?? incarnation;
-          if (id <= (ids.get(from) ?? 0)) continue;
-          ids.delete(from);
-          ids.set(from, id);
-          if (!keys.has(key)) on(queue).add(parse(value), { id: key, ...(parse(options) as object) });
+          if (keys.has(key) || (origin !== null && id <= (ids.get(origin) ?? 0))) continue;
+          ids.delete(origin ?? incarnation);
+          ids.set(origin ?? incarnation, id);
+          on(queue).add(parse(value), { id: key, ...(parse(options) as object) });
           keys.add(key);
           isNew = true;
         }
-        if (isNew)
-          on(deliveries).set(record, { ids: [...ids].slice(-INCARNATIONS_MAX), keys: [...keys].slice(-KEYS_MAX) });
+        const after = { ids: [...ids].slice(-INCARNATIONS_MAX), keys: [...keys].slice(-KEYS_MAX) };
+        if (isNew) on(group.collection(Deliveries)).set(this.#record, after);
+        return true;
       },
       { signal },
     );
+    return result;
+  }
+
+  get #delivered(): Delivered | undefined {
+    return this.#options.group.collection(Deliveries).get(this.#record);
   }
 
   #problemOf(cause: unknown): string {
