@@ -1,4 +1,4 @@
-// The part of the `sqlite3` package that Knex and TypeORM use, on `db.connect()`. They have no driver for libsql's HTTP protocol.
+// The part of the `sqlite3` package that Knex uses, on `db.connect()`. Knex has no driver for libsql's HTTP protocol.
 import type { Connection, Database, Parameter, Result } from "mosaik/sqlite";
 
 type Callback = (this: object, error: Error | null, rows?: unknown[]) => void;
@@ -16,7 +16,11 @@ export function sqlite3Of(db: Database): object {
       const callback = args.findLast((one) => typeof one === "function") as Callback | undefined;
       this.#query(sql, params).then(
         ({ rows, changes, lastInsertRowid }) => callback?.call({ changes, lastID: lastInsertRowid }, null, rows),
-        (error) => callback?.call({}, Object.assign(new Error(error.message, { cause: error }), { code: error.details?.sqliteCode })),
+        (error) =>
+          callback?.call(
+            {},
+            Object.assign(new Error(error.message, { cause: error }), { code: error.details?.sqliteCode }),
+          ),
       );
     }
 
@@ -29,10 +33,17 @@ export function sqlite3Of(db: Database): object {
     }
 
     async #query(sql: string, params: Parameter[]): Promise<Result> {
+      // Knex rebuilds a table even if it could not turn foreign keys off, and dropping the old one would then cascade.
+      if (/^create table\W+_knex_temp_alter/i.test(sql)) {
+        const { rows } = await this.#connection.query("PRAGMA foreign_keys");
+        if (rows[0]?.["foreign_keys"] === 1)
+          throw new Error("cannot rebuild a table while foreign keys are on: migrate with `disableTransactions: true`");
+      }
       try {
         const result = await this.#connection.query(sql, params);
         for (const row of result.rows)
-          for (const [name, value] of Object.entries(row)) if (value instanceof Uint8Array) row[name] = Buffer.from(value);
+          for (const [name, value] of Object.entries(row))
+            if (value instanceof Uint8Array) row[name] = Buffer.from(value);
         return result;
       } catch (error) {
         // Knex returns the connection to its pool without a ROLLBACK.
