@@ -1,0 +1,43 @@
+// TypeORM on `db.connect()`. Its driver for better-sqlite3 is synchronous, so this imitates the asynchronous `expo-sqlite` package.
+import type { Connection, Database, Parameter } from "mosaik/sqlite";
+
+interface QueryRunner {
+  connect(): Promise<object>;
+  release(): Promise<void>;
+}
+
+/** @param options - those of `new DataSource`, without `type` and `database` */
+export function dataSourceOf<Source extends { driver: { createQueryRunner(mode: "master"): QueryRunner } }>(
+  DataSource: new (options: never) => Source,
+  db: Database,
+  options: object,
+): Source {
+  const expo = { openDatabaseAsync: async () => expoOf(db.connect()) };
+  const source = new DataSource({ ...options, type: "expo", database: "mosaik", driver: expo } as never);
+  const { driver } = source;
+  const Runner = driver.createQueryRunner("master").constructor as new (driver: object) => QueryRunner;
+  // TypeORM shares one connection for SQLite, on which concurrent transactions would mix.
+  driver.createQueryRunner = () => {
+    const connection = db.connect();
+    return Object.assign(new Runner(driver), {
+      connect: async () => expoOf(connection),
+      release: () => connection.close(),
+    });
+  };
+  return source;
+}
+
+function expoOf(connection: Connection): object {
+  const run = async (sql: string, params?: Parameter[]) => {
+    const { rows, changes, lastInsertRowid } = await connection.query(sql, params);
+    return { changes, lastInsertRowId: lastInsertRowid, getAllAsync: async () => rows };
+  };
+  return {
+    runAsync: run,
+    prepareAsync: async (sql: string) => ({
+      executeAsync: (params?: Parameter[]) => run(sql, params),
+      finalizeAsync: async () => {},
+    }),
+    closeAsync: () => connection.close(),
+  };
+}
