@@ -4,6 +4,7 @@ import { debianProgram, type Program } from "../../../bench/installed.ts";
 import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findDeno, findHaproxy, findNginx } from "./proxy-programs.ts";
 import { withCheckers } from "./python-checkers.ts";
+import { findSqlTools } from "./sql-packages.ts";
 
 /** A program that is no part of Node or npm, and the tests that need it. */
 export interface Tool {
@@ -46,6 +47,7 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/system/tools/python-client.tools.ts",
     find: () => withCheckers(tool("python")),
   },
+  { name: "libsql", tests: "test/system/tools/sql-tools.tools.ts", find: () => findSqlTools(tool("python")) },
   { name: "zeroconf", tests: "test/system/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/system/namespaces/namespaces.tools.ts", find: findNamespaces },
   { name: "libtorrent", tests: "test/system/namespaces/dht.tools.ts", find: findLibtorrent },

@@ -9,18 +9,23 @@ const PACKAGES = ["ruff==0.17.8", "mypy==2.5.0", "flit_core==4.2.0", "fastapi==0
 
 /** Returns a virtual environment's Python with the tools that check, build and test clients/python. @throws MissingPeer */
 export function withCheckers(python: Program): Program {
+  return withPackages(python, PACKAGES);
+}
+
+/** Returns the Python of a virtual environment that has these packages. @throws MissingPeer */
+export function withPackages(python: Program, packages: readonly string[]): Program {
   const folder = join(
     ROOT,
     "node_modules/.cache/mosaik-python",
-    [python.version, ...PACKAGES].join("-").replaceAll("=", ""),
+    [python.version, ...packages].join("-").replaceAll("=", ""),
   );
   const [path, mark] = [join(folder, "bin/python"), join(folder, "installed")];
   const isDone = (command: string, ...args: string[]) =>
     spawnSync(command, args, { stdio: ["ignore", 2, 2] }).status === 0;
   if (!existsSync(mark)) {
-    if (!isDone(python.path, "-m", "venv", folder) || !isDone(path, "-m", "pip", "install", "--quiet", ...PACKAGES))
-      throw new MissingPeer("ruff, mypy and FastAPI cannot be installed with venv and pip");
+    if (!isDone(python.path, "-m", "venv", folder) || !isDone(path, "-m", "pip", "install", "--quiet", ...packages))
+      throw new MissingPeer(`${packages.join(", ")} cannot be installed with venv and pip`);
     writeFileSync(mark, "");
   }
-  return { path, version: PACKAGES.join(" "), env: python.env };
+  return { path, version: packages.join(" "), env: python.env };
 }
