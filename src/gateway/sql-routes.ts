@@ -33,15 +33,13 @@ export class SqlRoutes {
     }
   }
 
-  /** Undefined for any other request. The only database needs no name at the root. */
+  /** Undefined for any other request. */
   routeOf(url: string | undefined, isReadOnly: boolean): SqlRoute | undefined {
     if (this.endpoints.size === 0 || url === undefined || url.length > URL_CHARACTERS_MAX) return undefined;
     const route = ROUTE.exec(url.replace(/^https?:\/\/[^/]*|\?.*/gs, ""));
     if (route === null) return undefined;
     const [, segment, path] = route;
-    const names = [...this.endpoints.keys()];
-    const isOnly = segment === undefined && names.length === 1;
-    const name = names.find((one) => isOnly || segment === one || segment === encodeURIComponent(one));
+    const name = [...this.endpoints.keys()].find((one) => segment === one || segment === encodeURIComponent(one));
     return { name, path: path as SqlRoute["path"], isReadOnly };
   }
 

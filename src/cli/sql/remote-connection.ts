@@ -15,6 +15,11 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
   BATON_INVALID: EXIT.unknown,
 };
 
+const HINTS: Readonly<Record<string, string>> = {
+  SQLITE_READONLY: ": pass `--write`, and use a token that may write",
+  SQLITE_TOOBIG: ". To load a dump, run it in `sqlite3`, and pass that file to `mosaik restore`",
+};
+
 type WireValue = { readonly type: string; readonly value?: string | number; readonly base64?: string };
 export type Cell = null | number | bigint | string | Uint8Array;
 
@@ -129,8 +134,7 @@ function viaGateway({ settings, signals, values }: CliCall<SqlOptions>, url: str
 }
 
 function failureOf({ code, message }: { readonly code: string; readonly message: string }): CliFailure {
-  const hint = code === "SQLITE_READONLY" ? ": pass `--write`, and use a token that may write" : "";
-  return new CliFailure(EXIT_CODES[code] ?? EXIT.no, code, `${message}${hint}`);
+  return new CliFailure(EXIT_CODES[code] ?? EXIT.no, code, `${message}${HINTS[code] ?? ""}`);
 }
 
 function cellOf({ type, value, base64 = "" }: WireValue): Cell {

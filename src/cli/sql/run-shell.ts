@@ -115,7 +115,9 @@ function show(output: Output, answer: Answer): void {
   if (changes > 0) output.note(`${changes} ${changes === 1 ? "row" : "rows"} changed`);
 }
 
-function documentOf({ columns, rows, changes }: Answer): object {
+/** A join can have two columns of one name, so the later one gets its number. */
+function documentOf({ columns: names, rows, changes }: Answer): object {
+  const columns = names.map((name, at) => (names.indexOf(name) === at ? name : `${name}:${at + 1}`));
   return { columns, rows: rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]]))), changes };
 }
 

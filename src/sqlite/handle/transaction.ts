@@ -70,8 +70,8 @@ export class Transaction {
   }
 
   /** Holds back this member's copy for a while, so that all statements see one state. */
-  pin(): void {
-    this.#user.isPinning = true;
+  pin(call: OpenCall): Promise<void> {
+    return this.#runner.pin(call, this.#user);
   }
 
   end(): void {

@@ -5,10 +5,15 @@ import { parameterNamesOf } from "../text/index.ts";
 import type { Bindings, Result, Value } from "../types.ts";
 
 const CONDITION_DEPTH_MAX = 32;
+/** An error can quote its statement, and every later step can repeat it. */
+const ERROR_CHARACTERS_MAX = 500;
 /** Encoding so many values takes about 10 ms. */
 const STEP_VALUES = 16_384;
 
 export type Fields = Readonly<Record<string, unknown>>;
+
+/** Finds a text of `store_sql`. */
+export type StoredText = (id: unknown) => string | undefined;
 
 export interface Statement {
   readonly sql: string;
@@ -41,14 +46,13 @@ export function listOf(value: unknown, name: string): readonly unknown[] {
   throw malformed(`\`${name}\` must be an array`);
 }
 
-/** @param stored - the texts of `store_sql` */
-export function sqlOf({ sql, sql_id: id }: Fields, stored: ReadonlyMap<unknown, string>): string {
-  const text = id == null ? sql : sql == null && stored.get(id);
+export function sqlOf({ sql, sql_id: id }: Fields, stored: StoredText): string {
+  const text = id == null ? sql : sql == null && stored(id);
   if (typeof text === "string") return text;
   throw malformed("a statement needs either `sql`, or the `sql_id` of a stored text");
 }
 
-export function statementOf(value: unknown, stored: ReadonlyMap<unknown, string>): Statement {
+export function statementOf(value: unknown, stored: StoredText): Statement {
   const fields = fieldsOf(value, "`stmt`");
   const sql = sqlOf(fields, stored);
   const positional = listOf(fields["args"] ?? [], "args").map(decodeValue);
@@ -65,7 +69,7 @@ export function statementOf(value: unknown, stored: ReadonlyMap<unknown, string>
   return { sql, params: Object.fromEntries([...others, ...named]), wantsRows };
 }
 
-export function stepsOf(batch: unknown, stored: ReadonlyMap<unknown, string>): Step[] {
+export function stepsOf(batch: unknown, stored: StoredText): Step[] {
   return listOf(fieldsOf(batch, "`batch`")["steps"], "steps").map((step) => {
     const { condition, stmt } = fieldsOf(step, "a step");
     return {
@@ -155,7 +159,7 @@ export function resultText({ columns, rows, counts }: EncodedResult): string {
 
 export function errorText(error: unknown): string {
   const message = error instanceof Error ? error.message.replace(/ \([a-z-]+\)$/, "") : String(error);
-  return JSON.stringify({ message, code: codeOf(error) });
+  return JSON.stringify({ message: message.slice(0, ERROR_CHARACTERS_MAX), code: codeOf(error) });
 }
 
 /** Drivers retry `SQLITE_BUSY`, so only a call that had no effect may get that code. */

@@ -15,6 +15,7 @@ import {
   malformed,
   resultText,
   type Statement,
+  type StoredText,
   sqlOf,
   statementOf,
   stepsOf,
@@ -23,24 +24,31 @@ import {
 const OPTIONS = { arrays: true, types: true } as const;
 /** No further statement of a request runs once its results have this size. */
 const REPLY_CHARACTERS_MAX = 32 * 1_024 * 1_024;
-/** Of all streams of a server. Each text counts at least `each`. */
-const STORED_CHARACTERS = { max: 16 * 1_024 * 1_024, each: 128 } as const;
+/** Of the stored texts that one request uses, each as often as it is named. */
+const USED_CHARACTERS_MAX = 2 * 1_024 * 1_024;
+/** A stored text counts this much besides its length. */
+const TEXT_CHARACTERS = 128;
+
+/** The room for stored texts that several streams share. */
+export interface TextBudget {
+  characters: number;
+}
 
 export class Stream implements StepRunner {
   isClosed = false;
   readonly #env: Env;
   readonly #connection: DatabaseConnection;
   readonly #texts = new Map<unknown, string>();
-  readonly #stored: { characters: number };
+  readonly #budgets: readonly TextBudget[];
+  #usedCharacters = 0;
   #replyCharacters = 0;
   /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
   #failedBegin: { readonly cause: unknown } | undefined;
 
-  /** @param stored - the size of the texts of all streams */
-  constructor(env: Env, connection: DatabaseConnection, stored: { characters: number }) {
+  constructor(env: Env, connection: DatabaseConnection, budgets: readonly TextBudget[]) {
     this.#env = env;
     this.#connection = connection;
-    this.#stored = stored;
+    this.#budgets = budgets;
   }
 
   get isInTransaction(): boolean {
@@ -66,7 +74,7 @@ export class Stream implements StepRunner {
   async cursor(batch: unknown): Promise<string[]> {
     this.#startRequest();
     try {
-      return (await runSteps(this, stepsOf(batch, this.#texts))).flatMap(entriesOf);
+      return (await runSteps(this, stepsOf(batch, this.#textOf))).flatMap(entriesOf);
     } catch (error) {
       return [`{"type":"error","error":${errorText(error)}}`];
     }
@@ -100,23 +108,30 @@ export class Stream implements StepRunner {
   }
 
   #startRequest(): void {
-    this.#replyCharacters = 0;
+    this.#replyCharacters = this.#usedCharacters = 0;
     this.#failedBegin = undefined;
   }
+
+  readonly #textOf: StoredText = (id) => {
+    const text = this.#texts.get(id);
+    this.#usedCharacters += text?.length ?? 0;
+    if (this.#usedCharacters <= USED_CHARACTERS_MAX) return text;
+    throw rejection("too-large", "this request has too much SQL: split it");
+  };
 
   /** @returns the fields of the response */
   async #answer(request: Fields): Promise<string> {
     if (this.isClosed) throw malformed("the stream was closed earlier in this request");
     switch (request["type"]) {
       case "execute":
-        return `"result":${resultText(await this.execute(statementOf(request["stmt"], this.#texts)))}`;
+        return `"result":${resultText(await this.execute(statementOf(request["stmt"], this.#textOf)))}`;
       case "batch":
-        return `"result":${batchText(await runSteps(this, stepsOf(request["batch"], this.#texts)))}`;
+        return `"result":${batchText(await runSteps(this, stepsOf(request["batch"], this.#textOf)))}`;
       case "sequence":
         this.#checkMayRun(undefined);
-        return this.#connection.exec(sqlOf(request, this.#texts)).then(() => "");
+        return this.#connection.exec(sqlOf(request, this.#textOf)).then(() => "");
       case "describe":
-        return `"result":${await this.#describe(sqlOf(request, this.#texts))}`;
+        return `"result":${await this.#describe(sqlOf(request, this.#textOf))}`;
       case "store_sql":
         return this.#store(request);
       case "close_sql":
@@ -159,18 +174,18 @@ export class Stream implements StepRunner {
   #store({ sql_id: id, sql }: Fields): string {
     if (!Number.isInteger(id) || typeof sql !== "string" || this.#texts.has(id))
       throw malformed("`store_sql` needs `sql`, and a `sql_id` that is not in use");
-    if (this.#stored.characters + sql.length > STORED_CHARACTERS.max) {
+    if (this.#budgets.some(({ characters }) => characters < sql.length + TEXT_CHARACTERS)) {
       const facts = { outcome: "not-applied", hidden: { rejected: [] } } as const;
       throw mosaikError("overloaded", "this server has too much stored SQL: close some streams or texts", facts);
     }
-    this.#stored.characters += sql.length + STORED_CHARACTERS.each;
+    for (const budget of this.#budgets) budget.characters -= sql.length + TEXT_CHARACTERS;
     this.#texts.set(id, sql);
     return "";
   }
 
   #forget(id: unknown): string {
     const sql = this.#texts.get(id);
-    if (sql !== undefined) this.#stored.characters -= sql.length + STORED_CHARACTERS.each;
+    if (sql !== undefined) for (const budget of this.#budgets) budget.characters += sql.length + TEXT_CHARACTERS;
     this.#texts.delete(id);
     return "";
   }

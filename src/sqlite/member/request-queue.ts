@@ -40,6 +40,8 @@ export interface RequestQueueOptions {
 }
 
 export class RequestQueue {
+  /** No pin should start before, so that commands and other calls run for at least as long as they have waited. */
+  restEndMs = 0;
   readonly #options: RequestQueueOptions;
   #send: ((requests: EngineRequest[]) => void) | undefined;
   #waiting: Waiting[] = [];
@@ -165,8 +167,9 @@ export class RequestQueue {
 
   #dropPins(isDropped: (user: ThreadUser) => boolean): void {
     for (const user of this.#pins) if (isDropped(user)) user.isPinning = !this.#pins.delete(user);
-    if (this.#pins.size > 0) return;
-    this.#pinned?.timer.cancel();
+    if (this.hasPins || this.#pinned === undefined) return;
+    this.restEndMs = 2 * this.#nowMs - this.#pinned.sinceMs;
+    this.#pinned.timer.cancel();
     this.#pinned = undefined;
   }
 

@@ -17,6 +17,14 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+it("a server without collections has a probe and metrics, and `--json` keeps columns of one name", async () => {
+  const { stdout } = await runMain(["sql", "orders", "SELECT 1 id, 2 id", "--json", "--url", served.url], variables);
+  deepEqual(JSON.parse(stdout).results[0].rows, [{ id: 1, "id:2": 2 }]);
+  const headers = { authorization: `Bearer ${TOKEN}` };
+  for (const path of ["readyz?group=orders", "metrics"])
+    equal((await fetch(`${served.url}${path}`, { method: "HEAD", headers })).status, 200, path);
+});
+
 for (const way of ["gateway", "socket"]) {
   describe(`\`mosaik sql\` through the ${way}`, () => {
     const sql = (...args: string[]) =>

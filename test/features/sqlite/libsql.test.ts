@@ -97,12 +97,43 @@ it("a commit whose outcome is unknown does not look like one that may be repeate
     const { 0: leader, 1: first, 2: second } = byRole(cluster);
     const post = serverOf(leader.db);
     const { baton } = await post({ requests: [execute("BEGIN"), execute(add(1))] });
-    for (const { node } of [first, second]) node.crash({ silent: true });
+    for (const { node } of [first, second]) node.pause();
     const [committed, batched] = await Promise.all([
       post({ baton, requests: [execute("COMMIT"), execute("COMMIT")] }),
       post({ requests: [execute(add(2)), CLOSE] }),
     ]);
     deepEqual([...committed.codes, batched.codes[0]], Array(3).fill("OUTCOME_UNKNOWN"));
+  }));
+
+it("a script that has committed a statement does not fail with `SQLITE_BUSY`", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const holder = db.connect();
+    const sql = Array.from({ length: 20 }, (_, n) => add(n)).join(";");
+    const replying = serverOf(db)({ requests: [{ type: "sequence", sql }] });
+    while ((await numbers(db)).length === 0) await sim.sleep(1);
+    await holder.query("BEGIN");
+    for (let seconds = 0; seconds < 11; seconds++) await holder.query("SELECT 1").then(() => sim.sleep(1_000));
+    deepEqual((await replying).codes, ["SQLITE_ABORT"]);
+    await holder.close();
+  }));
+
+it("stored texts and errors cannot multiply a request, and one caller cannot use up the room of others", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const post = serverOf(db);
+    const store = { type: "store_sql", sql_id: 1, sql: `SELECT :${"a".repeat(1_000_000)}` };
+    const use = { type: "execute", stmt: { sql_id: 1, named_args: [{ name: "b", value: { type: "null" } }] } };
+    const { codes, results } = await post({ requests: [store, use, use, use, CLOSE] });
+    deepEqual([codes[3], results[1].error.message.length], ["SQLITE_TOOBIG", 500]);
+    for (let count = 0; count < 8; count++) await post({ requests: [store] });
+    const stored = [
+      await post({ requests: [store] }),
+      await post({ requests: [store] }, { caller: "bob" }),
+      await post({ requests: [store, CLOSE] }),
+    ];
+    deepEqual(
+      stored.map(({ codes }) => codes[0]),
+      ["SQLITE_BUSY", "ok", "ok"],
+    );
   }));
 
 it("open streams are bounded for each caller, and expire", () =>
