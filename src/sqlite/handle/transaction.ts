@@ -33,7 +33,10 @@ export function createLevelContext(): LevelContext {
   return new AsyncLocalStorage();
 }
 
-export type TransactionSettings = Omit<CommandSettings, "migration">;
+export interface TransactionSettings extends Omit<CommandSettings, "migration"> {
+  /** It only runs one batch, so as for any batch, only the size limits the number of statements. */
+  readonly isBatch?: boolean;
+}
 type StatementOptions = Pick<CommandSettings, "types">;
 
 export class Transaction {
@@ -132,7 +135,7 @@ export class Transaction {
     this.#statements += count;
     for (const { sql, params } of statements)
       this.#bytes += encodeMessagePack([sql, params], 2).bytes.length + OVERHEAD_BYTES.statement;
-    if (this.#statements > STATEMENTS_MAX)
+    if (this.#statements > STATEMENTS_MAX && this.#settings.isBatch !== true)
       this.fail(
         rejection(
           "too-large",
