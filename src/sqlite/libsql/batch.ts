@@ -9,7 +9,7 @@ export type StepOutcome = { readonly result: EncodedResult } | { readonly error:
 export interface StepRunner {
   readonly isInTransaction: boolean;
   execute(statement: Statement): Promise<EncodedResult>;
-  executeAll(statements: readonly Statement[]): Promise<EncodedResult[]>;
+  executeAll(statements: readonly Statement[], isReadOnly: boolean): Promise<EncodedResult[]>;
 }
 
 export async function runSteps(runner: StepRunner, steps: readonly Step[]): Promise<StepOutcome[]> {
@@ -21,10 +21,12 @@ export async function runSteps(runner: StepRunner, steps: readonly Step[]): Prom
       outcomes.push(undefined);
       continue;
     }
-    const isBegin = !runner.isInTransaction && isWritingBegin(statement);
+    const control = controlOf(statement.sql);
+    const isBegin = !runner.isInTransaction && control?.type === "begin";
     const inner = isBegin && mayCombine ? wholeTransactionAt(steps, outcomes.length) : undefined;
     mayCombine &&= !isBegin;
-    if (inner !== undefined) for (const outcome of await runAtomically(runner, inner)) outcomes.push(outcome);
+    if (isBegin && inner !== undefined)
+      for (const outcome of await runAtomically(runner, inner, control.isReadOnly)) outcomes.push(outcome);
     else
       outcomes.push(
         await runner.execute(statement).then(
@@ -54,14 +56,9 @@ function holds(condition: Condition, outcomes: readonly StepOutcome[], runner: S
   }
 }
 
-function isWritingBegin({ sql }: Statement): boolean {
-  const control = controlOf(sql);
-  return control?.type === "begin" && !control.isReadOnly;
-}
-
 /**
  * Recognizes the batch of libsql's clients: `BEGIN`, statements that each need the one before, `COMMIT`, and `ROLLBACK` unless that succeeded. As one
- * command, it needs no lock, and may have more than 1,000 statements.
+ * batch, it needs no lock, and may have more than 1,000 statements.
  *
  * @returns the statements between `BEGIN` and `COMMIT`
  */
@@ -87,10 +84,14 @@ function needsSuccessOf(step: number, condition: Condition | undefined): boolean
 }
 
 /** @returns the outcomes from `BEGIN` to `ROLLBACK`. The statements before one that fails were undone, and have empty results */
-async function runAtomically(runner: StepRunner, statements: readonly Statement[]): Promise<StepOutcome[]> {
+async function runAtomically(
+  runner: StepRunner,
+  statements: readonly Statement[],
+  isReadOnly: boolean,
+): Promise<StepOutcome[]> {
   const done = { result: EMPTY_RESULT };
   try {
-    return [done, ...(await runner.executeAll(statements)).map((result) => ({ result })), done, undefined];
+    return [done, ...(await runner.executeAll(statements, isReadOnly)).map((result) => ({ result })), done, undefined];
   } catch (error) {
     const isOfStatement = MosaikError.is(error, "command-rejected");
     const failed =

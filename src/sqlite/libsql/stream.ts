@@ -92,11 +92,11 @@ export class Stream implements StepRunner {
     }
   }
 
-  async executeAll(statements: readonly Statement[]): Promise<EncodedResult[]> {
+  async executeAll(statements: readonly Statement[], isReadOnly: boolean): Promise<EncodedResult[]> {
     this.#checkMayRun(undefined);
     const pairs = statements.map(({ sql, params }) => [sql, params] as const);
     const encoded: EncodedResult[] = [];
-    for (const [at, result] of (await this.#connection.batch(pairs, OPTIONS)).entries())
+    for (const [at, result] of (await this.#connection.batchAs(isReadOnly, pairs, OPTIONS)).entries())
       encoded.push(this.#count(await encodeResult(this.#env, result, statements[at]?.wantsRows === true)));
     return encoded;
   }
