@@ -6,6 +6,7 @@ import { convertBlobs, rejection } from "./results.ts";
 interface CompiledQuery {
   readonly sql: string;
   readonly parameters: readonly Parameter[];
+  readonly queryId?: object;
   readonly query: {
     readonly kind: string;
     readonly returning?: unknown;
@@ -54,9 +55,9 @@ export class DriverConnection {
   /** @param tx - of the callback that this transaction is for. Without one, it uses a connection */
   async begin(tx: Queryable | undefined, isReadOnly: boolean): Promise<void> {
     if (tx !== undefined) this.target = tx;
-    else if (this.connection === undefined) await this.#connect({ readOnly: isReadOnly }, "BEGIN");
+    else if (this.connection === undefined) await this.#connect({ readOnly: isReadOnly }, "begin");
     else {
-      await this.run("SAVEPOINT", NESTED);
+      await this.run("savepoint", NESTED);
       this.#isNested = true;
     }
   }
@@ -64,22 +65,23 @@ export class DriverConnection {
   /** `database.transaction` commits and rolls back a callback's transaction by itself. */
   async end(isCommit: boolean): Promise<void> {
     if (this.#isNested) {
-      if (!isCommit) await this.run("ROLLBACK TO", NESTED);
-      await this.run("RELEASE", NESTED);
+      if (!isCommit) await this.run("rollback to", NESTED);
+      await this.run("release", NESTED);
       this.#isNested = false;
       return;
     }
-    if (isCommit) await this.connection?.query("COMMIT");
+    if (this.connection !== undefined && (isCommit || this.connection.isInTransaction))
+      await this.#send(isCommit ? "commit" : "rollback");
     await this.release();
   }
 
   async run(command: string, savepoint: string): Promise<void> {
-    await this.target.query(`${command} "${savepoint.replaceAll('"', '""')}"`);
+    await this.#send(`${command} "${savepoint.replaceAll('"', '""')}"`);
   }
 
   /** All migrations of a run are one transaction with the writer lock, so members cannot run them twice. It could not turn foreign keys off later. */
   startMigrations(): Promise<void> {
-    return this.#connect(MIGRATOR, "PRAGMA foreign_keys = OFF; BEGIN");
+    return this.#connect(MIGRATOR, "pragma foreign_keys = off", "begin");
   }
 
   async endMigrations(): Promise<void> {
@@ -103,10 +105,22 @@ export class DriverConnection {
     await connection?.close();
   }
 
-  async #connect(options: Parameters<Database["connect"]>[0], script: string): Promise<void> {
-    const connection = this.#database.connect(options);
-    await connection.exec(script);
-    this.target = this.connection = connection;
+  async #connect(options: Parameters<Database["connect"]>[0], ...statements: string[]): Promise<void> {
+    const { target } = this;
+    this.target = this.connection = this.#database.connect(options);
+    try {
+      for (const sql of statements) await this.#send(sql);
+    } catch (cause) {
+      await this.release();
+      this.target = target;
+      throw cause;
+    }
+  }
+
+  /** Goes through `executeQuery`, so that Kysely logs the statement, as it does with its own drivers. */
+  async #send(sql: string): Promise<void> {
+    const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
+    await this.executeQuery({ sql, parameters: [], query, queryId: { queryId: sql } });
   }
 }
 
@@ -122,9 +136,9 @@ export function driverOf(database: Database, root: Target, takeTransaction: () =
       connection.begin(takeTransaction(), accessMode === "read only"),
     commitTransaction: (connection: DriverConnection) => connection.end(true),
     rollbackTransaction: (connection: DriverConnection) => connection.end(false),
-    savepoint: (connection: DriverConnection, name: string) => connection.run("SAVEPOINT", name),
-    rollbackToSavepoint: (connection: DriverConnection, name: string) => connection.run("ROLLBACK TO", name),
-    releaseSavepoint: (connection: DriverConnection, name: string) => connection.run("RELEASE", name),
+    savepoint: (connection: DriverConnection, name: string) => connection.run("savepoint", name),
+    rollbackToSavepoint: (connection: DriverConnection, name: string) => connection.run("rollback to", name),
+    releaseSavepoint: (connection: DriverConnection, name: string) => connection.run("release", name),
   };
 }
 
