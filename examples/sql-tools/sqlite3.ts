@@ -1,11 +1,11 @@
 // The part of the `sqlite3` package that Knex uses, on `db.connect()`. Knex has no driver for libsql's HTTP protocol.
-import type { Connection, Database, Parameter, Result } from "mosaik/sqlite";
+import type { Database, DatabaseConnection, Parameter, Result } from "mosaik/sqlite";
 
 type Callback = (this: object, error: Error | null, rows?: unknown[]) => void;
 
 export function sqlite3Of(db: Database): object {
   class Driver {
-    readonly #connection: Connection = db.connect();
+    readonly #connection: DatabaseConnection = db.connect();
 
     constructor(...args: unknown[]) {
       setImmediate(args.at(-1) as Callback, null);

@@ -1,5 +1,5 @@
 // TypeORM on `db.connect()`. Its driver for better-sqlite3 is synchronous, so this imitates the asynchronous `expo-sqlite` package.
-import type { Connection, Database, Parameter } from "mosaik/sqlite";
+import type { Database, DatabaseConnection, Parameter } from "mosaik/sqlite";
 
 interface QueryRunner {
   connect(): Promise<object>;
@@ -27,7 +27,7 @@ export function dataSourceOf<Source extends { driver: { createQueryRunner(mode: 
   return source;
 }
 
-function expoOf(connection: Connection): object {
+function expoOf(connection: DatabaseConnection): object {
   const run = async (sql: string, params?: Parameter[]) => {
     const { rows, changes, lastInsertRowid } = await connection.query(sql, params);
     return { changes, lastInsertRowId: lastInsertRowid, getAllAsync: async () => rows };

@@ -21,11 +21,11 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 type WireValue = { readonly type: string; readonly value?: string | number; readonly base64?: string };
-export type Cell = null | number | bigint | string | Uint8Array;
+export type SqlValue = null | number | bigint | string | Uint8Array;
 
-export interface Answer {
+export interface SqlAnswer {
   readonly columns: readonly string[];
-  readonly rows: readonly (readonly Cell[])[];
+  readonly rows: readonly (readonly SqlValue[])[];
   readonly changes: number;
 }
 
@@ -47,7 +47,7 @@ export class RemoteConnection {
   }
 
   /** @throws `CliFailure` */
-  async execute(sql: string, isLast: boolean): Promise<Answer> {
+  async execute(sql: string, isLast: boolean): Promise<SqlAnswer> {
     const requests = [{ type: "execute", stmt: { sql } }, { type: "get_autocommit" }];
     const [executed, state] = await this.#send(isLast ? [...requests, { type: "close" }] : requests);
     this.isInTransaction = state?.response?.is_autocommit === false;
@@ -137,7 +137,7 @@ function failureOf({ code, message }: { readonly code: string; readonly message:
   return new CliFailure(EXIT_CODES[code] ?? EXIT.no, code, `${message}${HINTS[code] ?? ""}`);
 }
 
-function cellOf({ type, value, base64 = "" }: WireValue): Cell {
+function cellOf({ type, value, base64 = "" }: WireValue): SqlValue {
   if (type === "blob") return Buffer.from(base64, "base64");
   if (type === "integer") return Number.isSafeInteger(Number(value)) ? Number(value) : BigInt(value as string);
   return value ?? null;

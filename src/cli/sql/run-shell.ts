@@ -8,7 +8,7 @@ import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { SqlOptions } from "../commands/sql.ts";
 import { type Output, oneLine } from "../output.ts";
-import { type Answer, type Cell, RemoteConnection } from "./remote-connection.ts";
+import { RemoteConnection, type SqlAnswer, type SqlValue } from "./remote-connection.ts";
 
 const KEEP_ALIVE_MS = 10_000;
 /** A longer value is shown whole, but does not widen its column. */
@@ -101,7 +101,7 @@ async function prompt(
   }
 }
 
-function show(output: Output, answer: Answer): void {
+function show(output: Output, answer: SqlAnswer): void {
   const { columns, rows, changes } = answer;
   if (output.isJson) return output.print(documentOf(answer), "");
   const texts = columns.length === 0 ? [] : [columns.map(oneLine), ...rows.map((row) => row.map(textOf))];
@@ -116,11 +116,11 @@ function show(output: Output, answer: Answer): void {
 }
 
 /** A join can have two columns of one name, so the later one gets its number. */
-function documentOf({ columns: names, rows, changes }: Answer): object {
+function documentOf({ columns: names, rows, changes }: SqlAnswer): object {
   const columns = names.map((name, at) => (names.indexOf(name) === at ? name : `${name}:${at + 1}`));
   return { columns, rows: rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]]))), changes };
 }
 
-function textOf(cell: Cell): string {
+function textOf(cell: SqlValue): string {
   return cell instanceof Uint8Array ? `x'${Buffer.from(cell).toString("hex")}'` : oneLine(String(cell ?? "NULL"));
 }

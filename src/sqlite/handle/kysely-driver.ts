@@ -1,7 +1,7 @@
 /** Kysely's driver. Its connections are only names for where statements go: the database, a callback's transaction, or a real connection. */
 import type { Wait } from "../../env/index.ts";
-import type { Connection, Database, Parameter, Queryable } from "../types.ts";
-import { convertBlobs, rejection } from "./results.ts";
+import { convertBlobs, rejection } from "../calls/results.ts";
+import type { Database, DatabaseConnection, Parameter, Queryable } from "../types.ts";
 
 interface CompiledQuery {
   readonly sql: string;
@@ -33,7 +33,7 @@ export class DriverConnection {
   /** It outlasts a transaction, because it is that of `connection()`. */
   isShared = false;
   /** Defined while `Migrator` or `startTransaction` uses it. */
-  connection: Connection | undefined;
+  connection: DatabaseConnection | undefined;
   /** Its transaction is a savepoint in that of `Migrator`. */
   #isNested = false;
   readonly #database: Database;

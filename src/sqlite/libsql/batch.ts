@@ -1,10 +1,10 @@
 /** Runs the steps of a batch, each if its condition holds. */
 import { MosaikError } from "../../env/index.ts";
 import { controlOf } from "../connection/control-statements.ts";
-import { type Condition, EMPTY_RESULT, type EncodedResult, type Statement, type Step } from "./messages.ts";
+import { type BatchStep, type Condition, EMPTY_RESULT, type EncodedResult, type Statement } from "./messages.ts";
 
 /** Undefined for a step that was skipped. */
-export type StepOutcome = { readonly result: EncodedResult } | { readonly error: unknown } | undefined;
+export type BatchStepOutcome = { readonly result: EncodedResult } | { readonly error: unknown } | undefined;
 
 export interface StepRunner {
   readonly isInTransaction: boolean;
@@ -12,11 +12,11 @@ export interface StepRunner {
   executeAll(statements: readonly Statement[], isReadOnly: boolean): Promise<EncodedResult[]>;
 }
 
-export async function runSteps(runner: StepRunner, steps: readonly Step[]): Promise<StepOutcome[]> {
-  const outcomes: StepOutcome[] = [];
+export async function runSteps(runner: StepRunner, steps: readonly BatchStep[]): Promise<BatchStepOutcome[]> {
+  const outcomes: BatchStepOutcome[] = [];
   let mayCombine = true;
   while (outcomes.length < steps.length) {
-    const { condition, statement } = steps[outcomes.length] as Step;
+    const { condition, statement } = steps[outcomes.length] as BatchStep;
     if (condition !== undefined && !holds(condition, outcomes, runner)) {
       outcomes.push(undefined);
       continue;
@@ -38,7 +38,7 @@ export async function runSteps(runner: StepRunner, steps: readonly Step[]): Prom
   return outcomes;
 }
 
-function holds(condition: Condition, outcomes: readonly StepOutcome[], runner: StepRunner): boolean {
+function holds(condition: Condition, outcomes: readonly BatchStepOutcome[], runner: StepRunner): boolean {
   const inner = (one: Condition): boolean => holds(one, outcomes, runner);
   switch (condition.type) {
     case "ok":
@@ -62,9 +62,9 @@ function holds(condition: Condition, outcomes: readonly StepOutcome[], runner: S
  *
  * @returns the statements between `BEGIN` and `COMMIT`
  */
-function wholeTransactionAt(steps: readonly Step[], begin: number): Statement[] | undefined {
+function wholeTransactionAt(steps: readonly BatchStep[], begin: number): Statement[] | undefined {
   for (let at = begin + 1; at < steps.length; at++) {
-    const { condition, statement } = steps[at] as Step;
+    const { condition, statement } = steps[at] as BatchStep;
     const type = controlOf(statement.sql)?.type;
     if (!needsSuccessOf(at - 1, condition) || type === "begin" || type === "rollback") return undefined;
     if (type !== "commit") continue;
@@ -88,7 +88,7 @@ async function runAtomically(
   runner: StepRunner,
   statements: readonly Statement[],
   isReadOnly: boolean,
-): Promise<StepOutcome[]> {
+): Promise<BatchStepOutcome[]> {
   const done = { result: EMPTY_RESULT };
   try {
     return [done, ...(await runner.executeAll(statements, isReadOnly)).map((result) => ({ result })), done, undefined];

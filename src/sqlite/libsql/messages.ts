@@ -10,7 +10,7 @@ const ERROR_CHARACTERS_MAX = 500;
 /** Encoding so many values takes about 10 ms. */
 const STEP_VALUES = 16_384;
 
-export type Fields = Readonly<Record<string, unknown>>;
+export type JsonFields = Readonly<Record<string, unknown>>;
 
 /** Finds a text of `store_sql`. */
 export type StoredText = (id: unknown) => string | undefined;
@@ -27,7 +27,7 @@ export type Condition =
   | { readonly type: "and" | "or"; readonly conds: readonly Condition[] }
   | { readonly type: "is_autocommit" };
 
-export interface Step {
+export interface BatchStep {
   readonly condition: Condition | undefined;
   readonly statement: Statement;
 }
@@ -36,8 +36,8 @@ export function malformed(problem: string): MosaikError {
   return wrongCall("body", `the request is malformed: ${problem}`);
 }
 
-export function fieldsOf(value: unknown, name: string): Fields {
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Fields;
+export function fieldsOf(value: unknown, name: string): JsonFields {
+  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as JsonFields;
   throw malformed(`${name} must be an object`);
 }
 
@@ -46,7 +46,7 @@ export function listOf(value: unknown, name: string): readonly unknown[] {
   throw malformed(`\`${name}\` must be an array`);
 }
 
-export function sqlOf({ sql, sql_id: id }: Fields, stored: StoredText): string {
+export function sqlOf({ sql, sql_id: id }: JsonFields, stored: StoredText): string {
   const text = id == null ? sql : sql == null && stored(id);
   if (typeof text === "string") return text;
   throw malformed("a statement needs either `sql`, or the `sql_id` of a stored text");
@@ -69,7 +69,7 @@ export function statementOf(value: unknown, stored: StoredText): Statement {
   return { sql, params: Object.fromEntries([...others, ...named]), wantsRows };
 }
 
-export function stepsOf(batch: unknown, stored: StoredText): Step[] {
+export function stepsOf(batch: unknown, stored: StoredText): BatchStep[] {
   return listOf(fieldsOf(batch, "`batch`")["steps"], "steps").map((step) => {
     const { condition, stmt } = fieldsOf(step, "a step");
     return {
@@ -124,7 +124,7 @@ export function columnsText({
 export interface EncodedResult {
   readonly columns: string;
   readonly rows: readonly string[];
-  /** Fields, without braces. */
+  /** JsonFields, without braces. */
   readonly counts: string;
   readonly length: number;
 }

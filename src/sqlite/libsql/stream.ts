@@ -1,17 +1,17 @@
 /** What libsql calls a stream: a connection, and the texts that its client has stored. */
 import { type Env, mosaikError } from "../../env/index.ts";
-import type { DatabaseConnection } from "../connection/connection.ts";
+import { rejection } from "../calls/results.ts";
+import type { ConnectionHandle } from "../connection/connection.ts";
 import { controlOf } from "../connection/control-statements.ts";
-import { rejection } from "../handle/results.ts";
 
 import { firstWordsOf, parameterNamesOf } from "../text/index.ts";
-import { runSteps, type StepOutcome, type StepRunner } from "./batch.ts";
+import { type BatchStepOutcome, runSteps, type StepRunner } from "./batch.ts";
 import {
   columnsText,
   type EncodedResult,
   encodeResult,
   errorText,
-  type Fields,
+  type JsonFields,
   malformed,
   resultText,
   type Statement,
@@ -37,7 +37,7 @@ export interface TextBudget {
 export class Stream implements StepRunner {
   isClosed = false;
   readonly #env: Env;
-  readonly #connection: DatabaseConnection;
+  readonly #connection: ConnectionHandle;
   readonly #texts = new Map<unknown, string>();
   readonly #budgets: readonly TextBudget[];
   #usedCharacters = 0;
@@ -45,7 +45,7 @@ export class Stream implements StepRunner {
   /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
   #failedBegin: { readonly cause: unknown } | undefined;
 
-  constructor(env: Env, connection: DatabaseConnection, budgets: readonly TextBudget[]) {
+  constructor(env: Env, connection: ConnectionHandle, budgets: readonly TextBudget[]) {
     this.#env = env;
     this.#connection = connection;
     this.#budgets = budgets;
@@ -56,7 +56,7 @@ export class Stream implements StepRunner {
   }
 
   /** Runs all requests, even after an error. @returns the JSON of each result */
-  async pipeline(requests: readonly Fields[]): Promise<string[]> {
+  async pipeline(requests: readonly JsonFields[]): Promise<string[]> {
     this.#startRequest();
     const results: string[] = [];
     for (const request of requests) {
@@ -120,7 +120,7 @@ export class Stream implements StepRunner {
   };
 
   /** @returns the fields of the response */
-  async #answer(request: Fields): Promise<string> {
+  async #answer(request: JsonFields): Promise<string> {
     if (this.isClosed) throw malformed("the stream was closed earlier in this request");
     switch (request["type"]) {
       case "execute":
@@ -171,7 +171,7 @@ export class Stream implements StepRunner {
     return text;
   }
 
-  #store({ sql_id: id, sql }: Fields): string {
+  #store({ sql_id: id, sql }: JsonFields): string {
     if (!Number.isInteger(id) || typeof sql !== "string" || this.#texts.has(id))
       throw malformed("`store_sql` needs `sql`, and a `sql_id` that is not in use");
     if (this.#budgets.some(({ characters }) => characters < sql.length + TEXT_CHARACTERS)) {
@@ -191,13 +191,13 @@ export class Stream implements StepRunner {
   }
 }
 
-function batchText(outcomes: readonly StepOutcome[]): string {
+function batchText(outcomes: readonly BatchStepOutcome[]): string {
   const results = outcomes.map((one) => (one && "result" in one ? resultText(one.result) : "null"));
   const errors = outcomes.map((one) => (one && "error" in one ? errorText(one.error) : "null"));
   return `{"step_results":[${results.join(",")}],"step_errors":[${errors.join(",")}]}`;
 }
 
-function entriesOf(outcome: StepOutcome, step: number): string[] {
+function entriesOf(outcome: BatchStepOutcome, step: number): string[] {
   if (outcome === undefined) return [];
   if ("error" in outcome) return [`{"type":"step_error","step":${step},"error":${errorText(outcome.error)}}`];
   const { columns, rows, counts } = outcome.result;

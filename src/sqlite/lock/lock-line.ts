@@ -2,7 +2,7 @@
 import { type Env, MosaikError, queueMicrotask, type Timer } from "../../env/index.ts";
 import type { Group } from "../../groups/index.ts";
 import { encodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
-import { FREE, LEASE_MS, LOCKED, type LockState, type Ticket } from "./writer-lock.ts";
+import { FREE, LEASE_MS, LOCKED, type LockState, type LockTicket } from "./writer-lock.ts";
 
 const CHECK_EVERY_MS = 250;
 
@@ -34,7 +34,7 @@ export class LockLine {
     return this.#env.clock.monotonicMs();
   }
 
-  get ownTickets(): readonly Ticket[] {
+  get ownTickets(): readonly LockTicket[] {
     return this.state.tickets.filter(({ owner }) => owner === this.#owner);
   }
 

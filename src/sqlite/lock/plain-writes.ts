@@ -1,6 +1,6 @@
 /** Sends a process's writes that do not hold the lock. If the lock rejects one, it and all later ones wait, and are then sent in their order. */
 import { MosaikError, mosaikError } from "../../env/index.ts";
-import type { OpenCall } from "../handle/open-calls.ts";
+import type { OpenCall } from "../open-calls.ts";
 import { isLockedOut, type LockLine } from "./lock-line.ts";
 import { holderOf } from "./writer-lock.ts";
 
@@ -79,7 +79,7 @@ export class PlainWrites {
     const line = this.#line;
     const ticket = line.ownTickets.find(({ isTransaction }) => !isTransaction);
     if (this.#isStopped) {
-      // Without a ticket, transactions could pass the lock on for ever. The next rejection brings a new one.
+      // Without a ticket, transactions could pass the lock on forever. The next rejection brings a new one.
       if (this.#inFlight.writes > 0 || (ticket !== undefined && holderOf(line.state) !== undefined)) return true;
       this.#resume(ticket?.id);
     }

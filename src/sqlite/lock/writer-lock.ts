@@ -10,7 +10,7 @@ export const LEASE_MS = 5_000;
 export const LOCKED = "locked";
 const TICKETS_MAX = 4_096;
 
-export interface Ticket {
+export interface LockTicket {
   readonly owner: string;
   /** A transaction's process chooses it. For plain writes, it is the position of the last one that was rejected. */
   readonly id: number;
@@ -19,14 +19,14 @@ export interface Ticket {
 }
 
 export interface LockState {
-  readonly tickets: readonly Ticket[];
+  readonly tickets: readonly LockTicket[];
   /** When the first ticket became first, or was last renewed. */
   readonly heardMs: number;
 }
 
 export const FREE: LockState = { tickets: [], heardMs: 0 };
 
-export function holderOf({ tickets: [first] }: LockState): Ticket | undefined {
+export function holderOf({ tickets: [first] }: LockState): LockTicket | undefined {
   return first?.isTransaction === true ? first : undefined;
 }
 
@@ -76,13 +76,13 @@ export class WriterLock {
     throw new Rejection(LOCKED);
   }
 
-  #add(ticket: Ticket): void {
+  #add(ticket: LockTicket): void {
     const { tickets, heardMs } = this.state;
     if (tickets.length >= TICKETS_MAX) return;
     this.state = { tickets: [...tickets, ticket], heardMs: tickets.length === 0 ? this.#timeMs : heardMs };
   }
 
-  #keep(isKept: (ticket: Ticket) => boolean): void {
+  #keep(isKept: (ticket: LockTicket) => boolean): void {
     const { tickets: before, heardMs } = this.state;
     const tickets = before.filter(isKept);
     this.state = tickets.length === 0 ? FREE : { tickets, heardMs: tickets[0] === before[0] ? heardMs : this.#timeMs };

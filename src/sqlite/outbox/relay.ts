@@ -6,8 +6,8 @@ import { type CollectionGroup, defineMap, type Queue } from "../../collections/i
 import { type Env, endsWithin, MosaikError } from "../../env/index.ts";
 import { untagged } from "../../typed-json/index.ts";
 import type { DatabaseInternals } from "../handle/database.ts";
+import { DELETE, FIRST_KEY, FIRST_MESSAGES, type OutboxRow } from "../sql/outbox-table.ts";
 import type { Database } from "../types.ts";
-import { DELETE, FIRST_KEY, FIRST_MESSAGES, type Message } from "./outbox-table.ts";
 
 const DELIVERY_MAX = { messages: 100, bytes: 256 * 1_024 } as const;
 /** The leader delivers. Any other member does if a message has waited this long, because the leader may not have the outbox open. */
@@ -131,7 +131,7 @@ export class Relay {
     if (group.state !== "online") await group.sync({ signal });
     const before = this.#delivered;
     const { incarnation } = member;
-    const { rows } = await plainScope.query<Message>(FIRST_MESSAGES, [name, count, DELIVERY_MAX.bytes], { signal });
+    const { rows } = await plainScope.query<OutboxRow>(FIRST_MESSAGES, [name, count, DELIVERY_MAX.bytes], { signal });
     const last = rows.at(-1);
     if (last === undefined || incarnation === undefined || incarnation !== member.incarnation) return false;
     this.#failing = rows[0]?.id;
@@ -146,7 +146,7 @@ export class Relay {
    *
    * @returns false if another member has delivered since
    */
-  async #addJobs(messages: readonly Message[], incarnation: string, before: Delivered | undefined): Promise<boolean> {
+  async #addJobs(messages: readonly OutboxRow[], incarnation: string, before: Delivered | undefined): Promise<boolean> {
     const { group, queue, signal } = this.#options;
     const { result } = await group.transaction(
       (on) => {

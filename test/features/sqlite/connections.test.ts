@@ -20,7 +20,9 @@ describe("a connection", () => {
       await rejects(connection.query("BEGIN"), /within a transaction/);
       deepEqual([connection.isInTransaction, await names(db)], [true, []]);
       await connection.exec(`/* done */ END TRANSACTION; begin immediate; ${add("c")}; rollback`);
-      await connection.exec(`SAVEPOINT "Outer"; ${add("d")}; SAVEPOINT outer; ${add("e")}; ROLLBACK TO outer; RELEASE outer`);
+      await connection.exec(
+        `SAVEPOINT "Outer"; ${add("d")}; SAVEPOINT outer; ${add("e")}; ROLLBACK TO outer; RELEASE outer`,
+      );
       deepEqual([connection.isInTransaction, await names(db)], [true, ["a"]]);
       await connection.query("RELEASE SAVEPOINT outer");
       await rejects(connection.query("COMMIT"), /no transaction is active/);
@@ -34,7 +36,11 @@ describe("a connection", () => {
   it("binds named parameters, splits scripts with triggers, and ignores tuning", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const connection = db.connect();
-      const { rows } = await connection.query("SELECT :a, ':b', @b, $c, :a -- :d", { a: 1, "@b": 2, c: 3 }, { arrays: true });
+      const { rows } = await connection.query(
+        "SELECT :a, ':b', @b, $c, :a -- :d",
+        { a: 1, "@b": 2, c: 3 },
+        { arrays: true },
+      );
       deepEqual(rows, [[1, ":b", 2, 3, 1]]);
       await rejects(connection.query("SELECT :constructor", {}), /no value for :constructor/);
       await connection.exec(`PRAGMA journal_mode = WAL; PRAGMA busy_timeout(5000); -- a comment; with a semicolon
@@ -49,7 +55,11 @@ describe("a connection", () => {
 
   it("never joins a callback's transaction", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
-      const work = () => db.connect().query(add("a")).then(() => Promise.reject(new Error("undo")));
+      const work = () =>
+        db
+          .connect()
+          .query(add("a"))
+          .then(() => Promise.reject(new Error("undo")));
       await rejects(db.transaction(work), /undo/);
       deepEqual(await names(db), ["a"]);
     }));
@@ -79,7 +89,15 @@ describe("a connection", () => {
         const connection = db.connect({ transactionTimeoutMs: 1_000 });
         await connection.exec(`BEGIN; ${add("a")}`);
         await (script === "" ? sim.sleep(1_100) : rejects(connection.exec(script)));
-        for (const sql of [add("b"), "SELECT 1", "COMMIT", "BEGIN", "SAVEPOINT s", "PRAGMA foreign_keys = OFF", add("b")])
+        for (const sql of [
+          add("b"),
+          "SELECT 1",
+          "COMMIT",
+          "BEGIN",
+          "SAVEPOINT s",
+          "PRAGMA foreign_keys = OFF",
+          add("b"),
+        ])
           await rejects(connection.query(sql), /send ROLLBACK/);
         await rejects(connection.batch([[add("b")]]), /send ROLLBACK/);
         await db.query(add("other"), [], { timeoutMs: 200 });
@@ -103,7 +121,12 @@ describe("a connection", () => {
       const connection = db.connect({ readOnly: true });
       const { position } = await db.query(add("a"));
       const readOnly = { details: { reason: "not-allowed", sqliteCode: "SQLITE_READONLY" } };
-      for (const sql of [`WITH x AS (SELECT 1) ${add("b")}`, "/* SELECT */ DELETE FROM users", "DROP TABLE posts", "REINDEX"]) {
+      for (const sql of [
+        `WITH x AS (SELECT 1) ${add("b")}`,
+        "/* SELECT */ DELETE FROM users",
+        "DROP TABLE posts",
+        "REINDEX",
+      ]) {
         await rejects(connection.query(sql), readOnly);
         await rejects(connection.batch([[sql]]), readOnly);
         await connection.query("SAVEPOINT s");

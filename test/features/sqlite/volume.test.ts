@@ -1,9 +1,9 @@
 // A write that needs more than its sender's volume has is rejected before it fills any disk.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
+import { limitsOf } from "../../../src/sqlite/calls/write-limits.ts";
 import { MemoryFiles } from "../../../src/sqlite/file/memory-files.ts";
 import type { EngineReply, FileGauges } from "../../../src/sqlite/file/messages.ts";
-import { limitsOf } from "../../../src/sqlite/handle/write-limits.ts";
 import { encodeCommand, type SqlCommand } from "../../../src/sqlite/sql/command-format.ts";
 import type { SqlOutcome } from "../../../src/sqlite/sql/outcome.ts";
 import type { SyncFile } from "../../../src/storage/index.ts";

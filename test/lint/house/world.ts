@@ -30,6 +30,7 @@ const MODULES: Readonly<Record<string, ReadonlySet<string> | undefined>> = {
   ),
   "node:net": names("isIP isIPv4 isIPv6"),
   "node:zlib": names("deflateRawSync inflateRawSync crc32 constants"),
+  "node:v8": names("serialize deserialize"),
   "node:worker_threads": names("markAsUntransferable"),
   "@noble/hashes/blake3.js": undefined,
   "@noble/hashes/utils.js": names("bytesToHex hexToBytes concatBytes utf8ToBytes"),
@@ -130,6 +131,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // A guest gets its quotes through configfs, and tickets expire at dates.
   { path: /^src\/tdx\/ticket\/guest-files\.ts$/, names: names("node:fs/promises") },
   { path: /^src\/tdx\/ticket\/(ticket|validator)\.ts$/, names: names("Date") },
+  // The shell reads scripts, and calls gateways.
+  { path: /^src\/cli\/sql\//, names: names("node:fs/promises node:stream/consumers fetch") },
   // Building an image reads and writes local files, and runs `xz` for kernel modules.
   { path: /^src\/tdx\/image\//, names: names("node:fs node:path process") },
   { path: /^src\/tdx\/image\/kernel-modules\.ts$/, names: names("node:child_process") },
@@ -146,7 +149,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     names: names("node:crypto node:worker_threads performance setTimeout setInterval"),
   },
   // All calls inside a transaction's callback belong to it.
-  { path: /^src\/sqlite\/handle\/transaction\.ts$/, names: names("node:async_hooks") },
+  { path: /^src\/sqlite\/calls\/transaction\.ts$/, names: names("node:async_hooks") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.

@@ -10,7 +10,7 @@ import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.
 import { hash, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import * as inspection from "../../../src/inspection/frames.ts";
 import { ENTRY_NOOP } from "../../../src/raft/index.ts";
-import { committedWriteOf, receiptOf } from "../../../src/sqlite/handle/receipts.ts";
+import { committedWriteOf, receiptOf } from "../../../src/sqlite/calls/receipts.ts";
 import { SQLITE_BUILD } from "../../../src/sqlite/member/load-sqlite.ts";
 import { digestOfMigration } from "../../../src/sqlite/sql/command-format.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";

@@ -15,7 +15,7 @@ export const OUTBOX_MIGRATION: string = `CREATE TABLE IF NOT EXISTS mosaik_outbo
 );
 CREATE INDEX IF NOT EXISTS mosaik_outbox_by_queue ON mosaik_outbox (queue, id)`;
 
-export interface Message {
+export interface OutboxRow {
   /** Ascends in the order of the commits. After a restore, the numbers that came after the backup are used again. */
   readonly id: number;
   /** Unique, even after a restore. */
