@@ -198,7 +198,7 @@ scenario(
 );
 
 scenario(
-  "`join` warns of a state that is shared, or that cannot be restored",
+  "`join` warns of a state that is shared or cannot be restored, and of methods that it never calls",
   async (nodes) => {
     const network = await nodes.start("ada");
     const object = { apply: () => 0, query: () => 0 };
@@ -210,6 +210,10 @@ scenario(
       [
         defineStateMachine("m", { create: () => ({ ...object, snapshot: () => [] }) }),
         ["the state machine has `snapshot` but no `restore`"],
+      ],
+      [
+        defineStateMachine("m", { create: () => ({ ...object, signature: () => 1, leadershipPreference: () => 2 }) }),
+        ["signature", "leadershipPreference"].map((name) => `the state machine's method \`${name}\` is never called`),
       ],
     ] as const;
     for (const [at, [machine, expected]] of rows.entries()) {
