@@ -20,7 +20,7 @@ SQL or --file, it reads standard input, and shows a prompt in a terminal. It
 stops at the first error, except at the prompt. It is read-only without --write.
 A transaction may stay open for 30 seconds, and is rolled back unless it ends
 with COMMIT.`,
-  example: 'mosaik sql orders "SELECT count(*) FROM orders" --data-dir data',
+  example: 'mosaik sql stock "SELECT count(*) FROM items" --data-dir data',
   usesNetwork: false,
   options: OPTIONS,
   run: async (call) => (await import("../sql/run-shell.ts")).runShell(call),
