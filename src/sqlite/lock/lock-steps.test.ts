@@ -12,7 +12,7 @@ test("the bytes of each step stay as they are", () => {
   for (const [at, kind] of KINDS.entries()) {
     const step = { kind, id: 0x0102, command: Uint8Array.of(0xab) };
     const bytes = encodeLockStep(caller, step);
-    equal(Buffer.from(bytes).toString("hex"), `${SEED}800${at}020100000000ab`);
+    equal(Buffer.from(bytes).toString("hex"), `${SEED}800${at}0201000000000000ab`);
     deepEqual(decodeLockStep(bytes), step);
   }
 });

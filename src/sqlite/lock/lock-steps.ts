@@ -1,5 +1,5 @@
 /**
- * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and the id of a ticket in six bytes.
+ * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and the id of a ticket in eight bytes.
  * A `commit` and a `resend` continue with a whole SQL command. Since 0.6.0, and only sent at version 2.
  */
 import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
@@ -8,7 +8,8 @@ import { bufferOf } from "../sql/pages.ts";
 /** The first four concern a transaction's ticket, and the others that of a process's plain writes. New kinds need a new version. */
 const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
 const MARK = 0x80;
-const ID_BYTES = 6;
+/** An id can be a position, which is above 2 ** 48 after a restore. */
+const ID_BYTES = 8;
 const HEAD_BYTES = SEED_BYTES + 2 + ID_BYTES;
 const NO_COMMAND = new Uint8Array(0);
 
@@ -23,7 +24,7 @@ export function encodeLockStep(caller: Uint8Array, { kind, id, command = NO_COMM
   const bytes = new Uint8Array(HEAD_BYTES + command.length);
   bytes.set(caller);
   bytes.set([MARK, KINDS.indexOf(kind)], SEED_BYTES);
-  bufferOf(bytes).writeUIntLE(id, SEED_BYTES + 2, ID_BYTES);
+  bufferOf(bytes).writeBigUInt64LE(BigInt(id), SEED_BYTES + 2);
   bytes.set(command, HEAD_BYTES);
   return bytes;
 }
@@ -32,7 +33,8 @@ export function encodeLockStep(caller: Uint8Array, { kind, id, command = NO_COMM
 export function decodeLockStep(bytes: Uint8Array): Required<LockStep> | undefined {
   const kind = bytes[SEED_BYTES] === MARK && bytes.length >= HEAD_BYTES && KINDS[bytes[SEED_BYTES + 1] as number];
   if (!kind) return undefined;
-  return { kind, id: bufferOf(bytes).readUIntLE(SEED_BYTES + 2, ID_BYTES), command: bytes.subarray(HEAD_BYTES) };
+  const id = Number(bufferOf(bytes).readBigUInt64LE(SEED_BYTES + 2));
+  return Number.isSafeInteger(id) ? { kind, id, command: bytes.subarray(HEAD_BYTES) } : undefined;
 }
 
 /** Names the process that sent a command. */
