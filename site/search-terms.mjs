@@ -41,7 +41,7 @@ const TERMS = {
   "guides/jobs#retries-and-hooks": "retry, backoff, exponential backoff",
   "guides/jobs#options-of-a-job":
     "delay, delayed job, added twice, duplicate job, job priority, debounce, deduplication",
-  "guides/jobs#writing-exactly-once": "exactly once, outbox, consumer group",
+  "guides/jobs#writing-exactly-once": "exactly once, consumer group",
   "guides/jobs#schedules": "cron, crontab, cronjob, scheduler, repeatable job, recurring, periodic",
   "guides/jobs#flows": "workflow, dag, child job, job dependency",
   "guides/jobs#inspecting-and-repairing": "dead letter, dead letter queue, dlq, failed job",
