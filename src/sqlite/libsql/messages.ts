@@ -145,7 +145,7 @@ export async function encodeResult(env: Env, result: Result<unknown>, wantsRows:
     await new Promise<void>((resolve) => env.after(0, resolve));
   }
   const columns = columnsText(result);
-  const id = result.changes > 0 && result.lastInsertRowid !== 0 ? result.lastInsertRowid : null;
+  const id = (result.changes > 0 && result.lastInsertRowid) || null;
   return { columns, rows, counts: countsText(result.changes, id), length: length + columns.length };
 }
 
