@@ -33,7 +33,11 @@ export class Batch<Call extends BatchedCall> {
   readonly #connection: ClientConnection;
   readonly #kind: CallKind;
   readonly #numbers: ClientSession | undefined;
-  /** Later, a clock that seems behind may have stopped with its host, for so long that the group has forgotten an earlier attempt. */
+  /**
+   * The latest `sentAt` that a resend may claim: the time of the first attempt on the gateway clock that is furthest ahead. If this host was suspended,
+   * its clocks may have stopped, and the request looks younger than it is. The group may have forgotten the first attempt by then, so a later `sentAt`
+   * could make it apply the request twice.
+   */
   #sentAtMax: number;
 
   /** @param numbers - the session that numbers the request, if its calls have effects */
@@ -116,7 +120,7 @@ export class Batch<Call extends BatchedCall> {
       // Writes are resent together, so any of them may still apply.
       if (!isFinal(answer) && (kind === "write" ? failure : mayRetry(answer) && !isLost)) continue;
       const isUnknown = numbers && !isFinal(answer) && error?.outcome !== "applied" && !(isOnly && isProof(answer));
-      settle(this.calls[index] as Call, isUnknown ? { error: unknown(error as Failure) } : answer);
+      settle(this.calls[index] as Call, isUnknown ? { error: withUnknownOutcome(error as Failure) } : answer);
     }
     if (this.arrivals) {
       if (hasFinal && !failure) numbers?.confirm(this.sent.wallMs);
@@ -163,7 +167,7 @@ function attemptCodeOf(answer: CallAnswer): string {
 }
 
 /** Applications take `group-offline` to mean that nothing was applied. */
-export function unknown(failure: Failure): Failure {
+export function withUnknownOutcome(failure: Failure): Failure {
   if (failure.code !== "group-offline") return { ...failure, outcome: "unknown" };
   const message = `the call was sent, but not confirmed: ${failure.message}`;
   return { code: "outcome-unknown", message, outcome: "unknown", cause: failure.cause };

@@ -1,6 +1,6 @@
 import type { ClockReading } from "../collections/index.ts";
 import type { Deadline, Options } from "../env/index.ts";
-import { Batch, RESEND_MS_MAX, unknown } from "./batch.ts";
+import { Batch, RESEND_MS_MAX, withUnknownOutcome } from "./batch.ts";
 import type { ClientConnection } from "./connection.ts";
 import { type CallAnswer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
 import { type GatewayReply, noReply } from "./replies.ts";
@@ -169,7 +169,7 @@ export class CallSender {
     const last = this.#lastFailure ?? (TIMED_OUT.error as Failure);
     const failure = { ...last, code: "group-offline", outcome: "not-applied" } as const;
     if (this.#numbers && call.batch?.arrivals) {
-      this.#settle(call, { error: unknown({ ...failure, cause: cause ?? last.cause }) });
+      this.#settle(call, { error: withUnknownOutcome({ ...failure, cause: cause ?? last.cause }) });
     } else {
       call.text = NO_CALL;
       const error = last.code === "overloaded" ? { ...failure, code: last.code } : failure;

@@ -26,13 +26,13 @@ export interface Lease extends AsyncDisposable {
 
 /** What every lease carries for the writes that require it. Private fields cost much less than a `WeakMap`, and the application cannot forge them either. */
 export class LeaseProof {
-  readonly #note: LeasePrecondition;
+  readonly #precondition: LeasePrecondition;
   /** The member that acquired the lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
   #owner: object | undefined;
 
-  /** @param note - the condition that the group checks */
-  constructor(note: LeasePrecondition) {
-    this.#note = note;
+  /** @param precondition - the condition that the group checks */
+  constructor(precondition: LeasePrecondition) {
+    this.#precondition = precondition;
   }
 
   static setOwner(lease: LeaseProof, owner: object): void {
@@ -40,9 +40,9 @@ export class LeaseProof {
   }
 
   /** @throws `bad-option` if the value did not come from a lock */
-  static of(lease: unknown): { readonly note: LeasePrecondition; readonly owner: object | undefined } {
-    if (typeof lease === "object" && lease !== null && #note in lease)
-      return { note: lease.#note, owner: lease.#owner };
+  static of(lease: unknown): { readonly precondition: LeasePrecondition; readonly owner: object | undefined } {
+    if (typeof lease === "object" && lease !== null && #precondition in lease)
+      return { precondition: lease.#precondition, owner: lease.#owner };
     throw badOption("lease", "must be the lease of a lock: write `locks.run(key, (lease) => …)`");
   }
 }

@@ -78,15 +78,15 @@ export function transact<R extends NotAsync>(
         }
       });
       latest = draft;
-      const { notes: expired, mustRepeat } = draft.expiredPreconditions;
+      const { preconditions: expired, mustRepeat } = draft.expiredPreconditions;
       if (mustRepeat) return failing(preconditionsWithin(draft, expired, []), undefined);
       const ending = draft.failure ?? outcome;
       if ("error" in ending) return failing(preconditionsWithin(draft, expired, []), ending.error);
       const { operations } = draft;
       if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
-      const notes = preconditionsWithin(draft, expired, operations);
-      if (attempt?.onBlind !== undefined && notes.every(({ type }) => type === "lease")) attempt.onBlind();
-      return { operations, notes, resultOf: () => ending.result };
+      const preconditions = preconditionsWithin(draft, expired, operations);
+      if (attempt?.onBlind !== undefined && preconditions.every(({ type }) => type === "lease")) attempt.onBlind();
+      return { operations, preconditions, resultOf: () => ending.result };
     };
   });
   const attempts = startedNow(request);
@@ -130,7 +130,7 @@ function writeWithin<R>(
 const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
 
 /**
- * The draft's notes, followed by `expired`. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That
+ * The draft's preconditions, followed by `expired`. Reads must not make a command too large, so where they would, one precondition for a whole collection replaces those for its keys. That
  * can only cause more retries.
  */
 function preconditionsWithin(
@@ -138,13 +138,13 @@ function preconditionsWithin(
   expired: readonly Precondition[],
   operations: readonly Operation[],
 ): readonly Precondition[] {
-  const { notes } = draft;
-  if (notes.length === 0) return notes;
+  const { preconditions } = draft;
+  if (preconditions.length === 0) return preconditions;
   let bytes = ENVELOPE_BYTES;
-  for (const steps of [notes, expired, operations]) for (const step of steps) bytes += encodedBytesMax(step);
-  if (bytes <= LIMITS.commandBytesMax) return expired.length === 0 ? notes : [...notes, ...expired];
-  for (const { type, collection } of notes) if (type === "key") draft.record(collection, undefined);
-  return [...draft.notes, ...expired];
+  for (const steps of [preconditions, expired, operations]) for (const step of steps) bytes += encodedBytesMax(step);
+  if (bytes <= LIMITS.commandBytesMax) return expired.length === 0 ? preconditions : [...preconditions, ...expired];
+  for (const { type, collection } of preconditions) if (type === "key") draft.record(collection, undefined);
+  return [...draft.preconditions, ...expired];
 }
 
 function tooManyWrites(count: number): MosaikError {

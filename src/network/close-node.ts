@@ -106,8 +106,8 @@ function abortWork({ collections, services }: ClosingNode): void {
 /** True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it is killed. */
 function isVoterWithoutSuccessor(groups: GroupRegistry): boolean {
   const joined = groups.members.filter(({ member }) => member.raftNode?.role === "voter");
-  const hasSuccessor = joined.some(({ member: { bonds, raftNode } }) =>
-    bonds.all.some(({ status }) => status.incarnation === raftNode?.incarnation && !status.isLeaving),
+  const hasSuccessor = joined.some(({ member: { connections, raftNode } }) =>
+    connections.all.some(({ status }) => status.incarnation === raftNode?.incarnation && !status.isLeaving),
   );
   return joined.length > 0 && !hasSuccessor;
 }

@@ -44,12 +44,12 @@ function checkTarget(
 ): void {
   const refuse = (reason: string): OperatorError => new OperatorError("refused", reason);
   // An observer connects to a few members only, so a voter without a connection may be well. The leader knows.
-  const isObserver = !member.status().isEligible;
+  const isObserver = !member.status().canVote;
   if (target === undefined) {
     if (isObserver || voters.some(({ id, isConnected }) => isConnected && id !== member.leader)) return;
     throw refuse(`no other voter of group \`${name}\` is connected`);
   }
   if (!target.isConnected && !isObserver) throw refuse(`${nameOf(target)} does not answer, so it cannot lead`);
-  const status = target.isThisNode ? member.status() : member.bonds.get(target.id)?.status;
+  const status = target.isThisNode ? member.status() : member.connections.get(target.id)?.status;
   if (status?.neverLeads === true) throw refuse(`${nameOf(target)} joined with \`leadership: "never"\``);
 }

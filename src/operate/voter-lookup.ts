@@ -33,9 +33,9 @@ export function reportVoters({ directory, knownVoters }: Voters, { member }: Joi
     const id = peerOf(voter);
     const isThisNode = id === directory.selfId;
     const entry = isThisNode ? directory.self : (directory.get(id) ?? knownVoters.get(id));
-    const bond = member.bonds.get(id);
+    const connection = member.connections.get(id);
     // A peer that lost its store is connected as another member, which is not the voter.
-    const isConnected = isThisNode || bond?.member === voter;
+    const isConnected = isThisNode || connection?.member === voter;
     return {
       id,
       name: entry?.name ?? "",
@@ -43,7 +43,7 @@ export function reportVoters({ directory, knownVoters }: Voters, { member }: Joi
       isThisNode,
       isConnected,
       heardMs: isConnected ? undefined : knownVoters.get(id)?.heardMs,
-      last: isThisNode ? member.status().last : isConnected ? bond?.status.last : undefined,
+      last: isThisNode ? member.status().last : isConnected ? connection?.status.last : undefined,
     };
   });
   const labels = labelPeers(reports);

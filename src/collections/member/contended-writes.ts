@@ -23,7 +23,7 @@ export interface ContendedWritesOptions {
   readonly send: (operations: readonly Operation[], timeoutMs: number) => Promise<unknown>;
 }
 
-type Queued = Pick<Request<unknown>, "operations" | "notes" | "isComputed" | "values">;
+type Queued = Pick<Request<unknown>, "operations" | "preconditions" | "isComputed" | "values">;
 
 export interface TurnWait {
   /** The number of the call's first attempt. */
@@ -54,7 +54,7 @@ interface KeyQueue {
 }
 
 /**
- * The calls of this process that wait for their turn in the group's `Line`.
+ * The calls of this process that wait for their turn in the group's `KeyWaitQueue`.
  *
  * They are grouped by key, so each change of the state costs one check per key instead of one per call. While plain writes wait, later ones to the same
  * key are held here. If they took places too, and each place took a round trip, the line of a busy key would never drain. `WaitingWrites` keeps
@@ -242,11 +242,11 @@ export class ContendedWrites {
 /** A request waits in the queue of one key that it needs: the first that it writes, or else the first that it read. */
 function keyQueueOf({
   operations: [operation],
-  notes,
+  preconditions,
 }: Queued): Pick<KeyQueue, "collection" | "key"> & { readonly id: string } {
-  const note = notes?.find(({ type }) => type !== "lease");
-  const collection = (operation ?? note)?.collection ?? "";
-  const recorded = note?.type === "key" ? note.key : undefined;
+  const precondition = preconditions?.find(({ type }) => type !== "lease");
+  const collection = (operation ?? precondition)?.collection ?? "";
+  const recorded = precondition?.type === "key" ? precondition.key : undefined;
   const key = operation === undefined ? recorded : OPERATION_TYPES.of(operation).keyOf(operation);
   return { id: idOf(collection, key), collection, key };
 }

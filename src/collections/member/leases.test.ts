@@ -93,7 +93,7 @@ test("failed releases of long keys are all sent with the next command, in comman
       settled: call - 1,
       doubtful: [],
       isRepeated: false,
-      notes: [],
+      preconditions: [],
       operations,
     };
     return state.apply(write, { position, timeMs: 0 } as never);

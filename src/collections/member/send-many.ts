@@ -116,13 +116,13 @@ class Batch {
     const { signal, timeoutMs } = options;
     // An empty source sends no command, whose options would be checked.
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
-    const notes = leasePreconditionsOf(access, options);
+    const preconditions = leasePreconditionsOf(access, options);
     this.#access = access;
     this.#overlaps = send !== undefined;
     this.#send =
       send ??
       (async (operations, values, onApplied) => {
-        const request = { operations, notes, values, resultOf: (answer: WriteAnswer) => answer };
+        const request = { operations, preconditions, values, resultOf: (answer: WriteAnswer) => answer };
         const written = await access.write(() => request, { signal, timeoutMs });
         onApplied(operations.length);
         return written;

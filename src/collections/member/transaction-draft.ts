@@ -74,39 +74,39 @@ export class TransactionDraft extends LayeredStore {
   }
 
   /** What the group compares: the positions at which all that was read was last written. */
-  get notes(): readonly Precondition[] {
-    const notes: Precondition[] = [...this.#leases];
+  get preconditions(): readonly Precondition[] {
+    const preconditions: Precondition[] = [...this.#leases];
     for (const [name, keys] of this.#read) {
       const collection = this.#state.find(name);
-      if (keys === "all") notes.push({ type: "whole", collection: name, position: collection?.changedAt ?? 0 });
+      if (keys === "all") preconditions.push({ type: "whole", collection: name, position: collection?.changedAt ?? 0 });
       else
         for (const key of keys)
-          notes.push({ type: "key", collection: name, key, position: collection?.positionOf(key) ?? 0 });
+          preconditions.push({ type: "key", collection: name, key, position: collection?.positionOf(key) ?? 0 });
     }
-    return notes;
+    return preconditions;
   }
 
   /**
-   * Notes for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have renewed one without changing its
+   * Preconditions for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have renewed one without changing its
    * position, so the group removes what has really expired, and checks that they are gone.
    *
    * From version 3, that is no conflict for a collection that was read whole, or a transaction could never commit while entries keep expiring. Otherwise
-   * `mustRepeat` is set: two notes contradict each other, and the transaction runs again.
+   * `mustRepeat` is set: two preconditions contradict each other, and the transaction runs again.
    */
-  get expiredPreconditions(): { readonly notes: readonly Precondition[]; readonly mustRepeat: boolean } {
-    const notes: Precondition[] = [];
+  get expiredPreconditions(): { readonly preconditions: readonly Precondition[]; readonly mustRepeat: boolean } {
+    const preconditions: Precondition[] = [];
     let contradiction: Precondition | undefined;
     let bytes = 0;
     for (const { name, key, position, isWhole } of this.#skippedEntries()) {
-      notes.push({ type: "key", collection: name, key, position: 0 });
-      bytes += encodedBytesMax(notes.at(-1) as Precondition);
+      preconditions.push({ type: "key", collection: name, key, position: 0 });
+      bytes += encodedBytesMax(preconditions.at(-1) as Precondition);
       if (!isWhole || this.version < 3 || bytes > EXPIRED_BYTES_MAX)
         contradiction ??= { type: "key", collection: name, key, position };
-      if (contradiction !== undefined && notes.length >= EXPIRED_PRECONDITIONS_MAX) break;
+      if (contradiction !== undefined && preconditions.length >= EXPIRED_PRECONDITIONS_MAX) break;
     }
     return contradiction === undefined
-      ? { notes, mustRepeat: false }
-      : { notes: [contradiction, ...notes], mustRepeat: true };
+      ? { preconditions, mustRepeat: false }
+      : { preconditions: [contradiction, ...preconditions], mustRepeat: true };
   }
 
   *#skippedEntries(): Generator<{ name: string; key: Key; position: number; isWhole: boolean }, void, void> {

@@ -120,7 +120,7 @@ export class WaitingWrites {
     const call = this.#track(number, request, keys);
     call.wasBlocked = mayConflict && this.#earlierBlocker(call) !== undefined;
     call.bytes = CALL_BYTES;
-    for (const steps of [request.operations, request.notes ?? []])
+    for (const steps of [request.operations, request.preconditions ?? []])
       for (const step of steps) call.bytes += encodedBytesMax(step);
     this.#bytes += call.bytes;
     this.#blocking.add(call);
@@ -351,8 +351,8 @@ function markOvertaken(call: Call): void {
   call.isOvertaken ||= !call.canConflict || call.keys.isRewrite;
 }
 
-function isUrgent({ operations, notes = [] }: OrderedRequest): boolean {
-  return OPERATION_TYPES.isUrgent({ operations, notes });
+function isUrgent({ operations, preconditions = [] }: OrderedRequest): boolean {
+  return OPERATION_TYPES.isUrgent({ operations, preconditions });
 }
 
 const FULL = `${LIMITS.waitingWritesBytesMax} bytes of writes are already waiting in this process, so the call had no effect: await earlier writes first`;

@@ -18,7 +18,7 @@ const explained = new WeakSet<MosaikError>();
  */
 export function explainWriteError(
   error: unknown,
-  request: Pick<Request<unknown>, "operations" | "notes"> | undefined,
+  request: Pick<Request<unknown>, "operations" | "preconditions"> | undefined,
   signal: AbortSignal | undefined,
 ): void {
   // These concern the whole member, and many calls share one object.
@@ -26,7 +26,7 @@ export function explainWriteError(
   const own = error as MosaikError;
   if (own === signal?.reason || explained.has(own)) return;
   explained.add(own);
-  const collection = (request?.operations[0] ?? request?.notes?.at(-1))?.collection;
+  const collection = (request?.operations[0] ?? request?.preconditions?.at(-1))?.collection;
   if (collection && own.code !== "condition-failed") nameCollection(own, collection);
   appendCallers(own);
 }

@@ -9,7 +9,7 @@ function runOn(...keys: string[]): OrderedRequest {
   const collection = "counts";
   return {
     operations: keys.map((key) => ({ kind: KIND.map, code: put.code, collection, key })),
-    notes: keys.map((key) => ({ type: "key", collection, key, position: 1 })),
+    preconditions: keys.map((key) => ({ type: "key", collection, key, position: 1 })),
     isComputed: true,
   };
 }

@@ -5,7 +5,7 @@ import type { Request } from "./access-types.ts";
 
 export type OrderedRequest = Pick<
   Request<unknown>,
-  "operations" | "notes" | "isComputed" | "failure" | "orderedAt" | "values"
+  "operations" | "preconditions" | "isComputed" | "failure" | "orderedAt" | "values"
 >;
 
 /** A key that a call reads or writes. Undefined: the whole collection. */
@@ -32,16 +32,18 @@ export interface CallKeys {
 
 const NONE: Footprint = [];
 
-export function canConflict({ isComputed, notes }: OrderedRequest): boolean {
-  return isComputed === true && notes?.some(({ type }) => type !== "lease") === true;
+export function canConflict({ isComputed, preconditions }: OrderedRequest): boolean {
+  return isComputed === true && preconditions?.some(({ type }) => type !== "lease") === true;
 }
 
 export function keysOf(request: OrderedRequest): CallKeys {
-  const { operations, notes = [], failure, orderedAt } = request;
+  const { operations, preconditions = [], failure, orderedAt } = request;
   const writes = operations.map((one) => useOf(one.collection, OPERATION_TYPES.of(one).keyOf(one), true));
-  const reads = notes
+  const reads = preconditions
     .filter(({ type }) => type !== "lease")
-    .map((note) => useOf(note.collection, note.type === "key" ? note.key : undefined, false));
+    .map((precondition) =>
+      useOf(precondition.collection, precondition.type === "key" ? precondition.key : undefined, false),
+    );
   // An update that fails on a stale replica will probably write its key. A refused increment keeps its order through `orderedAt`.
   if (failure !== undefined && orderedAt === undefined && reads.length === 1)
     writes.push(...reads.map((read) => ({ ...read, isWrite: true })));

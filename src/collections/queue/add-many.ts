@@ -29,7 +29,7 @@ export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, {
     const [firstBytes, allBytes] = [sizes[0] as number, sizes.reduce((sum, bytes) => sum + bytes, 0)];
     let room = await access.until(
       () => {
-        const state = access.queues.o.state();
+        const state = access.queues.options.state();
         if (state === undefined) return undefined;
         const groupMax = bulkBytesMax(state.bytesMax);
         const limit = Math.min(bytesMax || groupMax, groupMax - QUEUE_BYTES - 2 * name.length);
@@ -45,7 +45,7 @@ export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, {
         const queue = queueIn(state, name);
         if (free < firstBytes && !hasWarned && (queue?.openCount ?? 0) === 0) {
           hasWarned = true;
-          access.queues.o.logger.warn({ queue: name }, STUCK);
+          access.queues.options.logger.warn({ queue: name }, STUCK);
         }
         // An idle queue frees no more room.
         const isIdle = (queue?.readyCount ?? 0) === 0;

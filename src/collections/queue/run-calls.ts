@@ -110,7 +110,7 @@ export class QueueRunCalls extends QueueTask {
       ...this.#ends,
       ...Array.from(this.#calls.values(), ({ id, caller }) => endWait(this.queue, id, caller)),
     ];
-    if (failure === undefined && this.host.o.version() >= 2)
+    if (failure === undefined && this.host.options.version() >= 2)
       for (const piece of piecesOf(ends)) this.send(piece).catch(() => {});
     const text = "the group was closed on this node while `run` was waiting. The job is not cancelled";
     for (const { reject } of this.#calls.values())
@@ -133,7 +133,7 @@ export class QueueRunCalls extends QueueTask {
     return workers.map((worker) => {
       const { started } = worker;
       const blocker = (): unknown => {
-        const state = this.host.o.state();
+        const state = this.host.options.state();
         const queue = state && queueIn(state, this.queue);
         const job = queue?.entries.get(id);
         if (queue?.isPaused !== false || job?.state !== "waiting") return undefined;
@@ -141,7 +141,7 @@ export class QueueRunCalls extends QueueTask {
         return lacking === "slot" ? this.#progress : lacking;
       };
       const report = (): void => this.warnings.warn({ queue: this.queue, id }, DEADLOCK.run(this.queue));
-      return watchForDeadlock(this.host.o.env, blocker, report);
+      return watchForDeadlock(this.host.options.env, blocker, report);
     });
   }
 
@@ -152,7 +152,7 @@ export class QueueRunCalls extends QueueTask {
     } catch {
       return call.reject(unknown);
     }
-    const state = this.host.o.state();
+    const state = this.host.options.state();
     if (state === undefined || queueIn(state, this.queue)?.waiter(call.id, call.caller) === undefined)
       return call.reject(unknown);
     call.position = state.position;
@@ -160,7 +160,7 @@ export class QueueRunCalls extends QueueTask {
   }
 
   #checkForOutcome({ id, caller, position, reject }: WaitingCall): void {
-    const state = this.host.o.state();
+    const state = this.host.options.state();
     const waiter = state && queueIn(state, this.queue)?.waiter(id, caller);
     if (waiter !== undefined) return this.#settleCall(waiter);
     if (position === undefined || state === undefined || state.position < position) return;

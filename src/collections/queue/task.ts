@@ -51,7 +51,7 @@ export abstract class QueueTask implements HostedTask {
   constructor(host: QueueTaskHost, queue: string) {
     this.host = host;
     this.queue = queue;
-    this.warnings = new Warnings(host.o.env.clock, host.o.logger);
+    this.warnings = new Warnings(host.options.env.clock, host.options.logger);
     this.closed = new Promise((resolve) => {
       this.#onClosed = resolve;
     });
@@ -69,7 +69,7 @@ export abstract class QueueTask implements HostedTask {
   open(): Handle {
     this.host.add(this, true);
     const close = async (options: Wait = {}): Promise<void> => {
-      checkWait(options, { method: `${this.role}.close`, logger: this.host.o.logger });
+      checkWait(options, { method: `${this.role}.close`, logger: this.host.options.logger });
       this.host.forgetFailure(this);
       await this.drain(options?.signal);
     };
@@ -114,7 +114,7 @@ export abstract class QueueTask implements HostedTask {
   protected abstract step(state: CollectionsState): Promise<unknown> | undefined;
 
   protected send(operations: readonly Operation[], timeoutMs = COMMAND_TIMEOUT_MS): Promise<WriteAnswer> {
-    return this.host.o.send(operations, { signal: this.#history.signal, timeoutMs });
+    return this.host.options.send(operations, { signal: this.#history.signal, timeoutMs });
   }
 
   protected wakeIn(delayMs: number): undefined {
@@ -122,7 +122,7 @@ export abstract class QueueTask implements HostedTask {
     const atMs = this.nowMs + waitMs;
     if (this.#isEnded || (this.#timer !== undefined && this.#timer.atMs <= atMs + 1)) return;
     this.#timer?.timer.cancel();
-    const timer = this.host.o.env.after(waitMs, () => {
+    const timer = this.host.options.env.after(waitMs, () => {
       this.#timer = undefined;
       this.host.wake(this);
     });
@@ -156,7 +156,7 @@ export abstract class QueueTask implements HostedTask {
       this.#loggedCode = undefined;
     } catch (error) {
       if (!isTemporary(error)) return this.#stopWithError(error);
-      this.#retryAtMs = this.nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.o.env.random);
+      this.#retryAtMs = this.nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.options.env.random);
       if (MosaikError.is(error, "group-full", "not-allowed", "overloaded") && error.code !== this.#loggedCode) {
         this.#loggedCode = error.code;
         this.warnings.warn({ queue: this.queue, cause: error }, `a ${this.role} is waiting, and keeps trying`);
@@ -170,15 +170,16 @@ export abstract class QueueTask implements HostedTask {
   #stopWithError(cause: unknown): void {
     if (this.#isEnded) return;
     const text = `a ${this.role} of \`${this.queue}\` has stopped`;
-    const failure = this.host.o.failure() ?? (MosaikError.is(cause) ? cause : mosaikError("closed", text, { cause }));
+    const failure =
+      this.host.options.failure() ?? (MosaikError.is(cause) ? cause : mosaikError("closed", text, { cause }));
     // Few applications read `closed`.
-    if (this.host.o.failure() === undefined) this.host.o.logger.error({ queue: this.queue, cause }, text);
+    if (this.host.options.failure() === undefined) this.host.options.logger.error({ queue: this.queue, cause }, text);
     this.host.onFailed(this);
     this.end(failure);
   }
 
   protected get nowMs(): number {
-    return this.host.o.env.clock.monotonicMs();
+    return this.host.options.env.clock.monotonicMs();
   }
 }
 

@@ -30,7 +30,7 @@ export class RemoteHost {
     return this.member.history?.slice(0, 16) ?? "";
   }
   get timeMs(): number {
-    return this.member.queues.o.timeMs();
+    return this.member.queues.options.timeMs();
   }
   get nowMs(): number {
     return this.env.clock.monotonicMs();

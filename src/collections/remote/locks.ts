@@ -61,7 +61,7 @@ export class RemoteLocks {
       // Not the recorded answer, because the claim may have been granted or have expired since.
       return this.#tokenOf(claim, this.#host.stateFor(caller));
     };
-    const operations = [acquireLock(claim, number, this.#host.member.queues.o.peer, mayWait)];
+    const operations = [acquireLock(claim, number, this.#host.member.queues.options.peer, mayWait)];
     return { type: "write", index, request: { operations, resultOf } };
   }
 

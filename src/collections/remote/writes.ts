@@ -47,12 +47,12 @@ export class RemoteWrites {
     if (read !== undefined) return this.#planPreview(call, context);
     const locate = () => listOf("checks", checks).map((check) => this.#checkOf(check, caller));
     // This also validates the checks before a read waits for the group.
-    const notes: Precondition[] = locate().map(({ note }) => note);
+    const preconditions: Precondition[] = locate().map(({ precondition }) => precondition);
     if (listOf("writes", writes).length === 0 && lease === undefined)
       return { type: "read", isStrong: true, read: () => locate().every(({ isMet }) => isMet) };
     const fences = lease === undefined ? [] : [this.#locks.preconditionOf(lease, caller)];
-    const request = this.atomicRequestOf(writes, context, [...fences, ...notes]);
-    return writeStep(context, { request, checks: notes.length && fences.length + notes.length });
+    const request = this.atomicRequestOf(writes, context, [...fences, ...preconditions]);
+    return writeStep(context, { request, checks: preconditions.length && fences.length + preconditions.length });
   }
 
   /** Plans a read that sees the writes of an open transaction. It applies nothing, and ignores their conditions, which the commit checks. */
@@ -71,10 +71,10 @@ export class RemoteWrites {
     return { type: "read", read: preview };
   }
 
-  /** Joins writes into one request. @param first - the notes that precede their own */
+  /** Joins writes into one request. @param first - the preconditions that precede their own */
   atomicRequestOf(writes: unknown, context: CallContext, first: readonly Precondition[]): Request<unknown> {
     const operations: Operation[] = [];
-    const notes = [...first];
+    const preconditions = [...first];
     const scope = scopeOf(context, this.#peekAfter(operations, context.caller));
     const written = new Map<string, Set<Key | undefined>>();
     let failure: Request<unknown>["failure"];
@@ -85,7 +85,8 @@ export class RemoteWrites {
         throw badOption("writes", `cannot include \`${call[1]}\`, because the removed item would be lost`);
       failure ??= request.failure;
       if (request.failure !== undefined) continue;
-      for (const note of request.notes ?? []) notes.push(checkNotWritten(note, written.get(note.collection)));
+      for (const precondition of request.preconditions ?? [])
+        preconditions.push(checkNotWritten(precondition, written.get(precondition.collection)));
       for (const operation of request.operations) {
         const keys = written.get(operation.collection) ?? new Set();
         written.set(operation.collection, keys.add(OPERATION_TYPES.of(operation).keyOf(operation)));
@@ -93,7 +94,7 @@ export class RemoteWrites {
         bytes = checkCommandBytes(bytes + encodedBytesMax(operation));
       }
     }
-    return { operations, notes, failure, resultOf: () => true };
+    return { operations, preconditions, failure, resultOf: () => true };
   }
 
   /** Validates a write, and checks the caller's access to every collection that its operations name. */
@@ -107,17 +108,17 @@ export class RemoteWrites {
   #requestOf(call: RemoteCall, caller: Caller, scope: WriteScope): Request<unknown> {
     const { request, lease } = this.#capture(call, caller, scope);
     if (lease === undefined) return request;
-    return { ...request, notes: [...(request.notes ?? []), this.#locks.preconditionOf(lease, caller)] };
+    return { ...request, preconditions: [...(request.preconditions ?? []), this.#locks.preconditionOf(lease, caller)] };
   }
 
-  #checkOf(check: unknown, caller: Caller): { readonly note: Precondition; readonly isMet: boolean } {
+  #checkOf(check: unknown, caller: Caller): { readonly precondition: Precondition; readonly isMet: boolean } {
     if (!Array.isArray(check) || check.length !== 3)
       throw badOption("checks", "must hold checks of the form `[collection, key, position]`");
     const exposed = this.#find(caller, "read", check[0]);
     const position = countOf("position", check[2], 0);
     const found = exposed.locate(check[1]);
     return {
-      note: { type: "key", collection: exposed.name, key: found.key, position },
+      precondition: { type: "key", collection: exposed.name, key: found.key, position },
       isMet: found.position === position,
     };
   }
@@ -163,13 +164,13 @@ function scopeOf({ caller, index }: CallContext, peek: WriteScope["peek"]): Writ
   return { peek, newJobId: () => caller.session && jobIdOf(caller.session, callNumberOf(caller, index), jobs++) };
 }
 
-/** The group checks all notes before it applies any operation, so a note cannot depend on an earlier one. */
-function checkNotWritten(note: Precondition, keys: ReadonlySet<Key | undefined> | undefined): Precondition {
-  if (note.type === "lease" || keys === undefined) return note;
-  if (note.type === "key" && !keys.has(note.key) && !keys.has(undefined)) return note;
+/** The group checks all preconditions before it applies any operation, so a precondition cannot depend on an earlier one. */
+function checkNotWritten(precondition: Precondition, keys: ReadonlySet<Key | undefined> | undefined): Precondition {
+  if (precondition.type === "lease" || keys === undefined) return precondition;
+  if (precondition.type === "key" && !keys.has(precondition.key) && !keys.has(undefined)) return precondition;
   throw badOption(
     "ifPosition",
-    `cannot follow a write to the same part of ${quoted(note.collection)} in one transaction`,
+    `cannot follow a write to the same part of ${quoted(precondition.collection)} in one transaction`,
   );
 }
 

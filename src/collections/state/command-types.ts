@@ -39,7 +39,7 @@ export interface Write {
   readonly settled: number;
   /** Calls that ended without an answer. Only 0.2.0 lists any: later versions leave such calls unsettled. */
   readonly doubtful: readonly number[];
-  /** The number of the call's first attempt, which identifies its place in the line. See `Line`. */
+  /** The number of the call's first attempt, which identifies its place in the line. See `KeyWaitQueue`. */
   readonly first: number;
   /** The call has had a conflict before, so it is queued after the next one. */
   readonly isRepeated: boolean;
@@ -49,7 +49,7 @@ export interface Write {
   readonly wallMs?: number | undefined;
   /** Set if a gateway sends the command for a remote client. Since version 3. */
   readonly session?: SessionWrite["session"] | undefined;
-  readonly notes: readonly Precondition[];
+  readonly preconditions: readonly Precondition[];
   readonly operations: readonly Operation[];
 }
 

@@ -28,10 +28,11 @@ test("copies of the state agree on whose turn it is, whatever calls need, and ho
         }
         const isRepeated = firsts.has(client);
         // Nothing was written at this position.
-        const notes = does === "conflict" ? keys.map((key) => replicas.note("map", key, 1_000_000)) : [];
+        const preconditions =
+          does === "conflict" ? keys.map((key) => replicas.precondition("map", key, 1_000_000)) : [];
         const answer = replicas.write(
           keys.map((key) => replicas.put("map", key, call)),
-          { client, call, first, isRepeated, waitMs, notes },
+          { client, call, first, isRepeated, waitMs, preconditions },
         );
         if (answer === "refused: in-line" || answer === "refused: conflict") firsts.set(client, first);
         else firsts.delete(client);

@@ -81,7 +81,9 @@ test("a backup for 0.2.0 has a plain lease where a key was written under a lock"
   replicas.write([
     { ...lock, code: 30, kind: KIND.locks, ...LEASE, permits: 1, peer: peer("ada"), mayWait: false } as Acquire,
   ]);
-  replicas.write([replicas.put("map", "fenced", 1, LEASE)], { notes: [{ ...lock, type: "lease", position: 0 }] });
+  replicas.write([replicas.put("map", "fenced", 1, LEASE)], {
+    preconditions: [{ ...lock, type: "lease", position: 0 }],
+  });
   replicas.check();
   const copy = runtimeOf(collectionsMachine()).create();
   copy.restore?.([...captureState(replicas.state)], 2);

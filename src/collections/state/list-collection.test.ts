@@ -70,7 +70,7 @@ test("a full group takes no more values, unless old ones go for them", () => {
 
 test("a command counts only if the list was last changed where its caller says", () => {
   const replicas = new Replicas();
-  const at = (position: number) => ({ notes: [{ type: "whole", collection: "list", position }] as const });
+  const at = (position: number) => ({ preconditions: [{ type: "whole", collection: "list", position }] as const });
   replicas.write([replicas.push("list", "a"), replicas.push("list", "b")], at(0));
   equal(replicas.write([splice(0, 1, [])], at(0)), "refused: conflict");
   deepEqual(replicas.write([splice(0, 1, [])], at(1)), [encoded("a")]);

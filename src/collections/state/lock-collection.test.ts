@@ -117,8 +117,8 @@ test("a write with a lease counts only while that very claim holds the lock", ()
   const replicas = new LockReplicas();
   for (const number of [1, 2]) replicas.acquire(1, number, { permits: 2 });
   const write = (client: number, number: number): WriteAnswer => {
-    const notes = [{ type: "lease", collection: "locks", key: "k", position: 7, number } as const];
-    return replicas.write([replicas.put("map", "a", 1)], { client, notes });
+    const preconditions = [{ type: "lease", collection: "locks", key: "k", position: 7, number } as const];
+    return replicas.write([replicas.put("map", "a", 1)], { client, preconditions });
   };
   equal(write(1, 1), true);
   equal(write(2, 1), "refused: lease-lost");
@@ -131,8 +131,8 @@ test("a write with a lease counts only while that very claim holds the lock", ()
 test("locks wait for no transaction", () => {
   const replicas = new LockReplicas();
   replicas.acquire(1);
-  const notes = [replicas.note("locks", "k", 0)];
-  equal(replicas.write([], { client: 2, notes, isRepeated: true }), "refused: conflict");
+  const preconditions = [replicas.precondition("locks", "k", 0)];
+  equal(replicas.write([], { client: 2, preconditions, isRepeated: true }), "refused: conflict");
   equal(replicas.release(1), true);
   equal(replicas.acquire(3), 4);
 });

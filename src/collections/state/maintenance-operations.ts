@@ -23,7 +23,7 @@ export interface SetBound extends Operation {
   readonly peer: PeerId;
   readonly bytesMax: number | undefined;
 }
-/** Reports whether a call of this client is still waiting for its turn. See `Line`. */
+/** Reports whether a call of this client is still waiting for its turn. See `KeyWaitQueue`. */
 export interface Stay extends Operation {
   readonly code: 63;
   /** The call's first attempt. */

@@ -104,7 +104,7 @@ test("a write counts only if the key was last written where its caller says", ()
   const replicas = new Replicas();
   replicas.write([rank("a", 1, 1)]);
   replicas.write([rank("b", 1, 1)]);
-  const at = (position: number) => ({ notes: [replicas.note("scores", "a", position)] });
+  const at = (position: number) => ({ preconditions: [replicas.precondition("scores", "a", position)] });
   equal(replicas.write([rank("a", 2, 2)], at(2)), "refused: conflict");
   equal(replicas.write([rank("a", 2, 2)], at(1)), undefined);
   // It had to go for another one.

@@ -6,10 +6,10 @@ import type { KeyOperation } from "./keyed-operations.ts";
 import type { CollectionsState } from "./state.ts";
 import { type OperationTypes, readOperation, skipTiming, writeOperationHead, writeTiming } from "./write-codec.ts";
 
-/** What follows the timing in a command that may be repeated: no doubtful calls, no notes, and one operation. */
+/** What follows the timing in a command that may be repeated: no doubtful calls, no preconditions, and one operation. */
 const COUNTS = "\x00\x00\x01";
 
-/** The first attempt of a write with one operation and no notes. */
+/** The first attempt of a write with one operation and no preconditions. */
 export interface UnconditionalWrite extends Pick<Write, "call" | "settled" | "waitMs" | "wallMs"> {
   readonly operation: Operation;
 }

@@ -14,7 +14,17 @@ function stateWithItems(count: number) {
   const apply = (client: number, call: number, ...operations: Operation[]) => {
     const session = client === MEMBER ? undefined : { hash: "0123456789abcdef", notAfterMs: 1 };
     return state.apply(
-      { client, call, session, operations, settled: 0, doubtful: [], first: call, isRepeated: false, notes: [] },
+      {
+        client,
+        call,
+        session,
+        operations,
+        settled: 0,
+        doubtful: [],
+        first: call,
+        isRepeated: false,
+        preconditions: [],
+      },
       { position: state.position + 1, timeMs: 0, version: 3 },
     );
   };

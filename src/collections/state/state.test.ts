@@ -26,21 +26,24 @@ test("entries keep their order, and each write has a position", () => {
   replicas.check();
 });
 
-test("a command whose notes are no longer true has no effect", () => {
+test("a command whose preconditions are no longer true has no effect", () => {
   const replicas = new Replicas();
   replicas.write([replicas.put("map", "a", 1)]);
   const write = (position: number) =>
     replicas.write([replicas.put("map", "a", 2), replicas.put("map", "b", 2)], {
-      notes: [replicas.note("map", "a", position)],
+      preconditions: [replicas.precondition("map", "a", position)],
     });
   equal(write(0), "refused: conflict");
   deepEqual(replicas.entries("map"), [["a", 1, 1]]);
   equal(write(1), true);
   equal(
-    replicas.write([remove("map", "b")], { notes: [{ type: "whole", collection: "map", position: 1 }] }),
+    replicas.write([remove("map", "b")], { preconditions: [{ type: "whole", collection: "map", position: 1 }] }),
     "refused: conflict",
   );
-  equal(replicas.write([remove("map", "b")], { notes: [{ type: "whole", collection: "map", position: 3 }] }), true);
+  equal(
+    replicas.write([remove("map", "b")], { preconditions: [{ type: "whole", collection: "map", position: 3 }] }),
+    true,
+  );
   replicas.check();
 });
 
@@ -49,21 +52,21 @@ test("a conditional write that had to wait and comes too late blocks no other ca
   const put = (value: number, more: Parameters<Replicas["write"]>[1]) =>
     replicas.write([replicas.put("map", "a", value)], more);
   put(1, {});
-  const notes = [replicas.note("map", "a", 0)];
+  const preconditions = [replicas.precondition("map", "a", 0)];
   // The first client has had two conflicts, and takes a place. The second one waits behind it.
-  equal(put(2, { client: 2, call: 1, first: 1, isRepeated: true, notes }), "refused: conflict");
-  equal(put(3, { client: 3, call: 1, first: 1, notes }), "refused: in-line");
+  equal(put(2, { client: 2, call: 1, first: 1, isRepeated: true, preconditions }), "refused: conflict");
+  equal(put(3, { client: 3, call: 1, first: 1, preconditions }), "refused: in-line");
   equal(put(2, { client: 2, call: 2, first: 1, isRepeated: true }), true);
-  equal(put(3, { client: 3, call: 2, first: 1, notes }), "refused: conflict");
+  equal(put(3, { client: 3, call: 2, first: 1, preconditions }), "refused: conflict");
   equal(put(4, { client: 4, call: 1, first: 1 }), true);
   replicas.check();
 });
 
 test("places in the line are equal on a replica that began with a snapshot of an empty one", () => {
   const replicas = new Replicas();
-  const notes = [replicas.note("map", "a", 9_999)];
+  const preconditions = [replicas.precondition("map", "a", 9_999)];
   for (const client of [2, 3]) {
-    equal(replicas.write([], { client, first: 1, isRepeated: true, notes }), "refused: conflict");
+    equal(replicas.write([], { client, first: 1, isRepeated: true, preconditions }), "refused: conflict");
     replicas.check();
     equal(replicas.write([replicas.put("map", "a", 1)], { client, first: 1 }), true);
   }
@@ -76,7 +79,10 @@ test("a due key is gone for writes at once, and for reads once it is removed", (
   equal(replicas.write([expire("a")]), true);
   equal(replicas.entries("map").length, 1);
   replicas.timeMs += 1;
-  equal(replicas.write([replicas.put("map", "a", 2)], { notes: [replicas.note("map", "a", 1)] }), "refused: conflict");
+  equal(
+    replicas.write([replicas.put("map", "a", 2)], { preconditions: [replicas.precondition("map", "a", 1)] }),
+    "refused: conflict",
+  );
   deepEqual(replicas.entries("map"), []);
   replicas.check();
 });
@@ -94,14 +100,17 @@ test("adding keeps the lifetime of the key", () => {
 test("after its second conflict a call has the turn, for a second", () => {
   const replicas = new Replicas();
   replicas.write([replicas.put("map", "a", 1)]);
-  const stale = { client: 2, first: 1, notes: [replicas.note("map", "a", 0)] };
+  const stale = { client: 2, first: 1, preconditions: [replicas.precondition("map", "a", 0)] };
   const put = [replicas.put("map", "a", "mine")];
   equal(replicas.write(put, { ...stale }), "refused: conflict");
   equal(replicas.write([replicas.put("map", "a", 2)]), true);
   equal(replicas.write(put, { ...stale, isRepeated: true }), "refused: conflict");
   equal(replicas.write([replicas.put("map", "a", 3)]), "refused: in-line");
   equal(replicas.write([replicas.put("map", "other", 3)]), true);
-  equal(replicas.write(put, { ...stale, isRepeated: true, notes: [replicas.note("map", "a", 3)] }), true);
+  equal(
+    replicas.write(put, { ...stale, isRepeated: true, preconditions: [replicas.precondition("map", "a", 3)] }),
+    true,
+  );
   // A call that was sent to the line has a place there, and tries again.
   equal(replicas.write([replicas.put("map", "a", 4)]), "refused: in-line");
   equal(replicas.write([replicas.put("map", "a", 3)], { first: 3 }), true);
@@ -111,8 +120,8 @@ test("after its second conflict a call has the turn, for a second", () => {
 test("a call that does not use its turn loses it", () => {
   const replicas = new Replicas();
   replicas.write([replicas.put("map", "a", 1)]);
-  const notes = [replicas.note("map", "a", 0)];
-  equal(replicas.write([], { client: 2, notes, isRepeated: true }), "refused: conflict");
+  const preconditions = [replicas.precondition("map", "a", 0)];
+  equal(replicas.write([], { client: 2, preconditions, isRepeated: true }), "refused: conflict");
   equal(replicas.write([replicas.put("map", "a", 3)]), "refused: in-line");
   replicas.timeMs += 1_000;
   equal(replicas.write([replicas.put("map", "a", 3)], { first: 2 }), true);
@@ -122,7 +131,7 @@ test("a call that does not use its turn loses it", () => {
 test("a call that says that it waits keeps its place, and one that gives up leaves it", () => {
   const replicas = new Replicas();
   const waits = (client: number) =>
-    replicas.write([], { client, isRepeated: true, notes: [replicas.note("map", "a", 9)] });
+    replicas.write([], { client, isRepeated: true, preconditions: [replicas.precondition("map", "a", 9)] });
   const put = (client: number) => replicas.write([replicas.put("map", "a", client)], { client, first: 1 });
   equal(waits(2), "refused: conflict");
   equal(put(3), "refused: in-line");
@@ -141,9 +150,12 @@ test("a call that says that it waits keeps its place, and one that gives up leav
 
 test("places of a dead process block no call for long, wherever they are in the line", () => {
   const replicas = new Replicas();
-  const notes = (...keys: string[]) => keys.map((key) => replicas.note("map", key, 9_999));
-  equal(replicas.write([], { client: 2, isRepeated: true, notes: notes("a") }), "refused: conflict");
-  equal(replicas.write([], { client: 2, isRepeated: true, notes: notes("a", "b") }), "refused: conflict");
+  const preconditions = (...keys: string[]) => keys.map((key) => replicas.precondition("map", key, 9_999));
+  equal(replicas.write([], { client: 2, isRepeated: true, preconditions: preconditions("a") }), "refused: conflict");
+  equal(
+    replicas.write([], { client: 2, isRepeated: true, preconditions: preconditions("a", "b") }),
+    "refused: conflict",
+  );
   equal(replicas.write([replicas.put("map", "b", 1)], { first: 1 }), "refused: in-line");
   replicas.timeMs += 1_500;
   equal(replicas.write([replicas.put("map", "b", 1)], { first: 1 }), "refused: in-line");
@@ -195,9 +207,9 @@ test("a key that lives as long as its process is removed by the leader alone", (
   replicas.timeMs += 60_000;
   const other = [replicas.put("map", "a", "theirs")];
   // After an outage others may be heard before the process that has the key.
-  equal(replicas.write(other, { notes: [replicas.note("map", "a", 0)] }), "refused: conflict");
+  equal(replicas.write(other, { preconditions: [replicas.precondition("map", "a", 0)] }), "refused: conflict");
   equal(replicas.write([expire("a")]), true);
-  equal(replicas.write(other, { notes: [replicas.note("map", "a", 0)] }), true);
+  equal(replicas.write(other, { preconditions: [replicas.precondition("map", "a", 0)] }), true);
   replicas.check();
 });
 
@@ -230,7 +242,12 @@ test("a call that tries again keeps its place before the others, also in a copy"
   const replicas = new Replicas();
   const put = (client: number) => replicas.write([replicas.put("map", "a", client)], { client, first: 1 });
   const conflict = () =>
-    replicas.write([], { client: 1, first: 1, isRepeated: true, notes: [replicas.note("map", "a", 9)] });
+    replicas.write([], {
+      client: 1,
+      first: 1,
+      isRepeated: true,
+      preconditions: [replicas.precondition("map", "a", 9)],
+    });
   equal(conflict(), "refused: conflict");
   equal(put(2), "refused: in-line");
   equal(conflict(), "refused: conflict");

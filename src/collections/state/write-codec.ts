@@ -48,13 +48,17 @@ export class OperationTypes {
   }
 
   /** True for a housekeeping command. A voter sends these even if it may not write. */
-  isUpkeep({ notes, operations }: Write): boolean {
-    return notes.length === 0 && operations.length > 0 && operations.every((one) => this.of(one).urgency === "upkeep");
+  isUpkeep({ preconditions, operations }: Write): boolean {
+    return (
+      preconditions.length === 0 &&
+      operations.length > 0 &&
+      operations.every((one) => this.of(one).urgency === "upkeep")
+    );
   }
 
   /** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
-  isUrgent({ notes, operations }: Pick<Write, "notes" | "operations">): boolean {
-    return notes.length === 0 && operations.every((one) => this.of(one).urgency !== "normal");
+  isUrgent({ preconditions, operations }: Pick<Write, "preconditions" | "operations">): boolean {
+    return preconditions.length === 0 && operations.every((one) => this.of(one).urgency !== "normal");
   }
 
   /** True for the code of a `KeyOperation`. */
@@ -71,7 +75,7 @@ export function writeCodec(types: OperationTypes): InlineCodec<Write> {
   return {
     name: "mosaik/collections/1",
     write(writer, write) {
-      const { client, call, settled, doubtful, first, notes, operations } = write;
+      const { client, call, settled, doubtful, first, preconditions, operations } = write;
       writer
         .varint(client)
         .varint(call)
@@ -81,8 +85,8 @@ export function writeCodec(types: OperationTypes): InlineCodec<Write> {
       else writeSessionTiming(writer, write);
       writer.varint(doubtful.length);
       for (const earlier of doubtful) writer.varint(call - earlier);
-      writer.varint(notes.length);
-      for (const note of notes) writePrecondition(writer, note);
+      writer.varint(preconditions.length);
+      for (const precondition of preconditions) writePrecondition(writer, precondition);
       writer.varint(operations.length);
       for (const operation of operations) {
         writeOperationHead(writer, operation);
@@ -164,9 +168,9 @@ function readWrite(reader: ByteReader, types: OperationTypes): Write {
   const wallMs = (flags & FLAG.clock) === 0 ? undefined : reader.varint();
   const session = (flags & FLAG.session) === 0 ? undefined : readSession(reader, flags);
   const doubtful = readList(reader, DOUBTFUL_MAX, 1, readDoubtful, call);
-  const notes = readList(reader, LIMITS.transactionStepsMax, 3, readPrecondition, undefined);
+  const preconditions = readList(reader, LIMITS.transactionStepsMax, 3, readPrecondition, undefined);
   const operations = readList(reader, LIMITS.transactionStepsMax, 3, readOperation, types);
-  return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, session, notes, operations };
+  return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, session, preconditions, operations };
 }
 
 function readSession(reader: ByteReader, flags: number): Write["session"] {
@@ -230,18 +234,18 @@ function readName(reader: ByteReader): string {
   return name;
 }
 
-function writePrecondition(writer: ByteWriter, note: Precondition): void {
-  writer.u8(PRECONDITION[note.type]).text(note.collection);
-  if (note.type !== "whole") writeKey(writer, note.key);
-  writer.varint(note.position);
-  if (note.type === "lease") writer.varint(note.number);
+function writePrecondition(writer: ByteWriter, precondition: Precondition): void {
+  writer.u8(PRECONDITION[precondition.type]).text(precondition.collection);
+  if (precondition.type !== "whole") writeKey(writer, precondition.key);
+  writer.varint(precondition.position);
+  if (precondition.type === "lease") writer.varint(precondition.number);
 }
 
 function readPrecondition(reader: ByteReader): Precondition {
   const tag = reader.u8();
   const collection = reader.text(LIMITS.nameBytesMax);
   if (tag === PRECONDITION.whole) return { type: "whole", collection, position: reader.varint() };
-  if (tag !== PRECONDITION.key && tag !== PRECONDITION.lease) throw new DecodeError("unknown note type");
+  if (tag !== PRECONDITION.key && tag !== PRECONDITION.lease) throw new DecodeError("unknown precondition type");
   const key = readKey(reader);
   const position = reader.varint();
   if (tag === PRECONDITION.key) return { type: "key", collection, key, position };

@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 /** A source is kept for this long after its last progress. Its reads wait behind its commands, and a copy from another member starts from scratch. */
 const GRACE_MS = 30_000;
@@ -21,7 +21,7 @@ export interface FileProgress {
 export class FileSource {
   readonly #clock: Clock;
   readonly #asked = new Set<PeerId>();
-  #bond: Bond | undefined;
+  #connection: MemberConnection | undefined;
   #keptUntilMs = 0;
   #preparing: Index | undefined;
   #reports = 0;
@@ -31,8 +31,10 @@ export class FileSource {
   }
 
   /** The member that is working on the copy, if any. */
-  get active(): Bond | undefined {
-    return this.#bond?.isOpen === true && this.#clock.monotonicMs() < this.#keptUntilMs ? this.#bond : undefined;
+  get active(): MemberConnection | undefined {
+    return this.#connection?.isOpen === true && this.#clock.monotonicMs() < this.#keptUntilMs
+      ? this.#connection
+      : undefined;
   }
 
   /** The index of the snapshot that the source is about to offer. */
@@ -46,7 +48,7 @@ export class FileSource {
   }
 
   /** The member to ask now. @param candidates - the best first */
-  choose(candidates: readonly Bond[]): Bond | undefined {
+  choose(candidates: readonly MemberConnection[]): MemberConnection | undefined {
     if (this.active !== undefined) return this.active;
     if (candidates.every(({ peer }) => this.#asked.has(peer))) this.#asked.clear();
     const next = candidates.find(({ peer }) => !this.#asked.has(peer));
@@ -55,24 +57,24 @@ export class FileSource {
   }
 
   /** A member has hashed more of its file. @param index - that of its snapshot, or 0 if it has given up */
-  onPreparing(bond: Bond, index: Index): void {
-    if (index === 0) return this.drop(bond);
-    if (!this.onProgress(bond)) return;
+  onPreparing(connection: MemberConnection, index: Index): void {
+    if (index === 0) return this.drop(connection);
+    if (!this.onProgress(connection)) return;
     this.#preparing = index;
     this.#reports++;
   }
 
   /** A member has sent an offer or a chunk. An answer to an earlier request counts too. @returns false if another member is the source */
-  onProgress(bond: Bond): boolean {
-    if ((this.active ?? bond) !== bond) return false;
-    this.#bond = bond;
+  onProgress(connection: MemberConnection): boolean {
+    if ((this.active ?? connection) !== connection) return false;
+    this.#connection = connection;
     this.#keptUntilMs = this.#clock.monotonicMs() + GRACE_MS;
     this.#preparing = undefined;
     return true;
   }
 
-  /** The next request goes to another member. @param bond - only if this is the source */
-  drop(bond = this.#bond): void {
-    if (bond === this.#bond) this.#bond = undefined;
+  /** The next request goes to another member. @param connection - only if this is the source */
+  drop(connection = this.#connection): void {
+    if (connection === this.#connection) this.#connection = undefined;
   }
 }

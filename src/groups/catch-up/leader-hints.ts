@@ -1,11 +1,11 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 export interface LeaderHintsOptions {
   readonly incarnation: IncarnationId;
-  readonly bonds: () => readonly Bond[];
+  readonly connections: () => readonly MemberConnection[];
   /** An observer is usually not connected to the leader. */
   readonly isObserver: boolean;
   /** This member's distance from a voter. */
@@ -36,7 +36,7 @@ export class LeaderHints {
   }
 
   #hintFromLeader(): LeaderHint | undefined {
-    return this.#highestTermHint((bond) => bond.status.leader === bond.peer);
+    return this.#highestTermHint((connection) => connection.status.leader === connection.peer);
   }
 
   /** Only members closer to the voters count, because the others may have learned the leader from this member. */
@@ -46,11 +46,11 @@ export class LeaderHints {
   }
 
   /** The report with the highest term. */
-  #highestTermHint(counts: (bond: Bond) => boolean): LeaderHint | undefined {
+  #highestTermHint(counts: (connection: MemberConnection) => boolean): LeaderHint | undefined {
     let best: LeaderHint | undefined;
-    for (const bond of this.#options.bonds()) {
-      const { incarnation, leader, term } = bond.status;
-      if (incarnation !== this.#options.incarnation || leader === undefined || !counts(bond)) continue;
+    for (const connection of this.#options.connections()) {
+      const { incarnation, leader, term } = connection.status;
+      if (incarnation !== this.#options.incarnation || leader === undefined || !counts(connection)) continue;
       if (best === undefined || term > best.term) best = { leader, term };
     }
     return best;

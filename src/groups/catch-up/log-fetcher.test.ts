@@ -5,15 +5,15 @@ import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, Index, LogPosition } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { BondFrame } from "../peers/frames.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { DISTANCE_MAX, type MemberStatus } from "../peers/member-status-codec.ts";
 import { LogFetcher } from "./log-fetcher.ts";
 import { LogServer } from "./log-server.ts";
 
 const BOUND = incarnation("ada");
-type Fetch = BondFrame & { type: "fetch" };
-type Entries = BondFrame & { type: "entries" };
+type Fetch = MemberFrame & { type: "fetch" };
+type Entries = MemberFrame & { type: "entries" };
 
 const entriesFrom = (after: Index, upTo: Index, term = 1): Entry[] =>
   Array.from({ length: upTo - after }, (_, i) => ({ index: after + 1 + i, term, kind: 1, data: new Uint8Array(0) }));
@@ -25,7 +25,7 @@ class Source {
   readonly link = { receivedBytes: 0, isMidFrame: false };
   isOpen = true;
   status: MemberStatus;
-  answer: (question: Fetch) => BondFrame | undefined = (question) => this.honest(question);
+  answer: (question: Fetch) => MemberFrame | undefined = (question) => this.honest(question);
   readonly #bench: Bench;
 
   constructor(bench: Bench, name: string, change: Partial<MemberStatus>) {
@@ -34,11 +34,11 @@ class Source {
     this.status = statusOf({ incarnation: BOUND, role: "voter", isOpen: true, index: 10, ...change });
   }
 
-  get bond(): Bond {
-    return this as unknown as Bond;
+  get connection(): MemberConnection {
+    return this as unknown as MemberConnection;
   }
 
-  honest({ after, commit }: Fetch): BondFrame | undefined {
+  honest({ after, commit }: Fetch): MemberFrame | undefined {
     const { index } = this.status;
     if (index <= commit) return undefined;
     return {
@@ -50,19 +50,19 @@ class Source {
     };
   }
 
-  send(frame: BondFrame): void {
+  send(frame: MemberFrame): void {
     if (frame.type !== "fetch") return;
     this.asked.push(frame);
     this.#bench.scope.after(1, () => {
       const answer = this.isOpen ? this.answer(frame) : undefined;
       if (answer?.type === "entries") this.#bench.take(this, answer);
-      if (answer?.type === "fetch-refused") this.#bench.fetcher.onRefused(this.bond, answer);
+      if (answer?.type === "fetch-refused") this.#bench.fetcher.onRefused(this.connection, answer);
     });
   }
 
   die(): void {
     this.isOpen = false;
-    this.#bench.fetcher.onBondDown(this.bond);
+    this.#bench.fetcher.onDisconnected(this.connection);
     this.#bench.fetcher.update(true);
   }
 }
@@ -84,7 +84,7 @@ class Bench {
     env: this.env,
     scope: this.scope,
     incarnation: BOUND,
-    bonds: () => this.sources.filter(({ isOpen }) => isOpen).map(({ bond }) => bond),
+    connections: () => this.sources.filter(({ isOpen }) => isOpen).map(({ connection }) => connection),
     leader: () => this.leader,
     last: () => ({ ...this.#end, index: this.commit + this.uncommitted }),
     committed: () => this.#end,
@@ -107,7 +107,7 @@ class Bench {
 
   take(source: Source, frame: Entries): void {
     try {
-      this.fetcher.onEntries(source.bond, frame);
+      this.fetcher.onEntries(source.connection, frame);
     } catch (lie) {
       this.lies.push(lie);
       source.die();
@@ -141,7 +141,7 @@ function play(title: string, run: (bench: Bench) => Promise<void>): void {
 
 describe("who follows", () => {
   play("asks a voter, and not the leader", async (bench) => {
-    const reader = bench.add("reader", { role: "reader", distance: 1 });
+    const reader = bench.add("reader", { role: "non-voter", distance: 1 });
     const leader = bench.add("leader");
     const voter = bench.add("voter");
     bench.leader = leader.peer;
@@ -169,7 +169,7 @@ describe("who follows", () => {
 
   play("asks a reader before the leader, and the leader if there is nobody else", async (bench) => {
     const leader = bench.add("leader");
-    const reader = bench.add("reader", { role: "reader", distance: 1 });
+    const reader = bench.add("reader", { role: "non-voter", distance: 1 });
     bench.leader = leader.peer;
     bench.fetcher.update(true);
     await bench.sleep(2_000);
@@ -182,7 +182,7 @@ describe("who follows", () => {
 
   play("asks nobody who is farther from the voters than itself: it would ask itself, over others", async (bench) => {
     const voter = bench.add("voter");
-    const child = bench.add("child", { role: "reader", distance: 2 });
+    const child = bench.add("child", { role: "non-voter", distance: 2 });
     bench.fetcher.update(true);
     await bench.sleep(1_000);
     voter.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
@@ -200,7 +200,7 @@ describe("who follows", () => {
   play("goes elsewhere when there is no room, and does not ask there again soon", async (bench) => {
     const full = ["bob", "cyd"].map((name) => bench.add(name));
     for (const source of full) source.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
-    const reader = bench.add("reader", { role: "reader", distance: 1 });
+    const reader = bench.add("reader", { role: "non-voter", distance: 1 });
     bench.fetcher.update(true);
     await bench.sleep(4_000);
     deepEqual([bench.commit, bench.fetcher.source], [10, reader.peer]);
@@ -285,7 +285,7 @@ describe("who follows", () => {
     "nothing new": ({ after, commit }) => ({ type: "entries", incarnation: BOUND, prev: after, entries: [], commit }),
   };
   for (const [title, lie] of Object.entries(lies)) {
-    play(`ends the bond with one that tells of ${title}, and asks it no more`, async (bench) => {
+    play(`ends the connection with one that tells of ${title}, and asks it no more`, async (bench) => {
       const liar = bench.add("liar");
       bench.fetcher.update(true);
       await bench.sleep(100);
@@ -323,7 +323,7 @@ describe("who follows", () => {
     bench.commit = 5;
     const prev = liar.asked[0]?.after as LogPosition;
     const frame: Entries = { type: "entries", incarnation: BOUND, prev, entries: entriesFrom(0, 8, 2), commit: 8 };
-    throws(() => bench.fetcher.onEntries(liar.bond, frame), DecodeError);
+    throws(() => bench.fetcher.onEntries(liar.connection, frame), DecodeError);
     equal(bench.commit, 5);
   });
 });
@@ -344,10 +344,10 @@ describe("who is followed", () => {
     constructor(role: MemberStatus["role"]) {
       this.status = statusOf({ incarnation: BOUND, role, distance: DISTANCE_MAX });
     }
-    get bond(): Bond {
-      return this as unknown as Bond;
+    get connection(): MemberConnection {
+      return this as unknown as MemberConnection;
     }
-    send(frame: BondFrame): void {
+    send(frame: MemberFrame): void {
       this.got.push(frame.type);
     }
   }
@@ -361,8 +361,8 @@ describe("who is followed", () => {
       onServing: () => {},
       fetchersMax: () => 2,
     });
-    const bob = new Follower("reader");
-    server.onFetch(bob.bond, { ...question(3), after: { index: 7, term: 1 } });
+    const bob = new Follower("non-voter");
+    server.onFetch(bob.connection, { ...question(3), after: { index: 7, term: 1 } });
     deepEqual(bob.got, []);
     log.commit = 9;
     server.onCommit();
@@ -385,24 +385,28 @@ describe("who is followed", () => {
       onServing: () => {},
       fetchersMax: () => fetchersMax,
     });
-    const [bob, cyd, dan] = ["bob", "cyd", "dan"].map(() => new Follower("reader")) as [Follower, Follower, Follower];
-    for (const follower of [bob, cyd, dan]) server.onFetch(follower.bond, question(3));
+    const [bob, cyd, dan] = ["bob", "cyd", "dan"].map(() => new Follower("non-voter")) as [
+      Follower,
+      Follower,
+      Follower,
+    ];
+    for (const follower of [bob, cyd, dan]) server.onFetch(follower.connection, question(3));
     deepEqual([bob.got, cyd.got, dan.got], [["entries"], ["entries"], ["fetch-refused"]]);
-    server.onFetch(new Follower("voter").bond, question(3));
+    server.onFetch(new Follower("voter").connection, question(3));
     equal(server.fetchers, 2, "a voter is not one of them");
 
-    server.onBondDown(bob.bond);
-    server.onFetch(dan.bond, question(3));
+    server.onDisconnected(bob.connection);
+    server.onFetch(dan.connection, question(3));
     equal(dan.got[1], "entries");
     nowUs += 4_000_000;
-    server.onFetch(dan.bond, question(3));
-    server.onFetch(bob.bond, question(3));
+    server.onFetch(dan.connection, question(3));
+    server.onFetch(bob.connection, question(3));
     equal(bob.got[1], "entries", "the place of one that asked no more");
 
     // It leads now, and has less room.
     fetchersMax = 1;
-    server.onFetch(bob.bond, question(3));
-    server.onFetch(dan.bond, question(3));
+    server.onFetch(bob.connection, question(3));
+    server.onFetch(dan.connection, question(3));
     deepEqual([bob.got[2], dan.got[3], server.fetchers], ["fetch-refused", "entries", 1]);
   });
 });

@@ -1,8 +1,8 @@
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Index, Raft } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { BondFrame } from "../peers/frames.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 /** A follower that has not asked for this long has switched to another source. */
 const GONE_AFTER_US = 3_000_000;
@@ -45,7 +45,7 @@ export interface LogServerOptions {
   readonly log: CommittedLog;
   readonly nowUs: () => number;
   /** Called before this peer learns that entries after `after`, up to `upTo`, are committed. */
-  readonly onServing: (bond: Bond, after: Index, upTo: Index) => void;
+  readonly onServing: (connection: MemberConnection, after: Index, upTo: Index) => void;
   /** The number of followers that this member serves, voters not counted. A leader serves fewer. */
   readonly fetchersMax: () => number;
 }
@@ -53,9 +53,9 @@ export interface LogServerOptions {
 /** Sends committed entries to followers as soon as they are available. Each follower has one pending request. */
 export class LogServer {
   readonly #options: LogServerOptions;
-  readonly #waiting = new Map<Bond, BondFrame & { type: "fetch" }>();
+  readonly #waiting = new Map<MemberConnection, MemberFrame & { type: "fetch" }>();
   /** The followers of this member, with the time and the position of each one's last request. */
-  readonly #fetchers = new Map<Bond, { readonly askedUs: number; readonly after: Index }>();
+  readonly #fetchers = new Map<MemberConnection, { readonly askedUs: number; readonly after: Index }>();
 
   constructor(options: LogServerOptions) {
     this.#options = options;
@@ -71,65 +71,65 @@ export class LogServer {
     return Array.from(this.#fetchers.values(), ({ after }) => after);
   }
 
-  onFetch(bond: Bond, question: BondFrame & { type: "fetch" }): void {
+  onFetch(connection: MemberConnection, question: MemberFrame & { type: "fetch" }): void {
     const { incarnation } = this.#options;
-    if (question.incarnation !== incarnation || bond.status.incarnation !== incarnation) return;
-    if (bond.status.role !== "voter" && !this.#tryTakeSlot(bond, question.after.index)) {
-      this.#waiting.delete(bond);
-      bond.send({ type: "fetch-refused", incarnation });
+    if (question.incarnation !== incarnation || connection.status.incarnation !== incarnation) return;
+    if (connection.status.role !== "voter" && !this.#tryTakeSlot(connection, question.after.index)) {
+      this.#waiting.delete(connection);
+      connection.send({ type: "fetch-refused", incarnation });
       return;
     }
-    this.#waiting.set(bond, question);
-    this.#answerFetchRequest(bond, question);
+    this.#waiting.set(connection, question);
+    this.#answerFetchRequest(connection, question);
   }
 
-  onBondDown(bond: Bond): void {
-    this.#waiting.delete(bond);
-    this.#fetchers.delete(bond);
+  onDisconnected(connection: MemberConnection): void {
+    this.#waiting.delete(connection);
+    this.#fetchers.delete(connection);
   }
 
   /** A slow follower is reading again. */
-  onDrain(bond: Bond): void {
-    const question = this.#waiting.get(bond);
-    if (question !== undefined) this.#answerFetchRequest(bond, question);
+  onDrain(connection: MemberConnection): void {
+    const question = this.#waiting.get(connection);
+    if (question !== undefined) this.#answerFetchRequest(connection, question);
   }
 
   /** The commit index advanced. */
   onCommit(): void {
-    for (const [bond, question] of [...this.#waiting]) this.#answerFetchRequest(bond, question);
+    for (const [connection, question] of [...this.#waiting]) this.#answerFetchRequest(connection, question);
   }
 
   /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
-  #tryTakeSlot(bond: Bond, after: Index): boolean {
+  #tryTakeSlot(connection: MemberConnection, after: Index): boolean {
     const nowUs = this.#options.nowUs();
     const max = this.#options.fetchersMax();
-    this.#fetchers.delete(bond);
+    this.#fetchers.delete(connection);
     if (this.#fetchers.size >= max) {
       for (const [other, { askedUs }] of this.#fetchers)
         if (nowUs - askedUs > GONE_AFTER_US) this.#fetchers.delete(other);
     }
     if (this.#fetchers.size >= max) return false;
-    this.#fetchers.set(bond, { askedUs: nowUs, after });
+    this.#fetchers.set(connection, { askedUs: nowUs, after });
     return true;
   }
 
-  #answerFetchRequest(bond: Bond, { after, commit }: BondFrame & { type: "fetch" }): void {
+  #answerFetchRequest(connection: MemberConnection, { after, commit }: MemberFrame & { type: "fetch" }): void {
     const { log, incarnation } = this.#options;
     // A follower that does not read gets nothing more until it does.
-    if (log.commit <= commit || bond.isSlow) return;
+    if (log.commit <= commit || connection.isSlow) return;
     // After a restart of all members, both logs may end in entries that are not committed yet. A 0.1.0 member treats an empty answer as invalid,
     // so it gets none until they are committed.
     if (log.commit < after.index) return;
     if (after.index < log.begin) {
-      this.#waiting.delete(bond);
-      bond.send({ type: "log-begins", incarnation, index: log.snapshot });
+      this.#waiting.delete(connection);
+      connection.send({ type: "log-begins", incarnation, index: log.snapshot });
       return;
     }
     // The position is not in this log. Either this member lags, or the position was never committed. Without an answer the follower asks another member.
     if (log.termAt(after.index) !== after.term) return;
-    this.#waiting.delete(bond);
+    this.#waiting.delete(connection);
     const entries = log.read(after.index, LIMITS.appendBytesMax);
-    this.#options.onServing(bond, after.index, entries.at(-1)?.index ?? after.index);
-    bond.send({ type: "entries", incarnation, prev: after, entries, commit: log.commit });
+    this.#options.onServing(connection, after.index, entries.at(-1)?.index ?? after.index);
+    connection.send({ type: "entries", incarnation, prev: after, entries, commit: log.commit });
   }
 }

@@ -8,9 +8,9 @@ import { encodeConfiguration } from "../log/entry-codec.ts";
 import { memberId } from "../log/member-id.ts";
 import { SessionTable } from "../log/session-table.ts";
 import { type ChunkCollector, ChunkList } from "../machine/plain/plain-chunks.ts";
-import type { Bond } from "../peers/bond.ts";
 import { chunksOf, HASH_BYTES, type SnapshotOffer } from "../peers/frame-codecs.ts";
-import type { BondFrame } from "../peers/frames.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { encodeSnapshot } from "../replica/snapshot-format.ts";
 import { SnapshotFetcher } from "./snapshot-fetcher.ts";
 import { hashOf } from "./snapshot-server.ts";
@@ -82,32 +82,32 @@ class Source {
     this.answer = (chunk) => data && chunkOf(data, chunk);
   }
 
-  get bond(): Bond {
-    return this as unknown as Bond;
+  get connection(): MemberConnection {
+    return this as unknown as MemberConnection;
   }
   get status(): object {
     return { incarnation: BOUND, role: "voter" };
   }
 
-  send(frame: BondFrame): void {
+  send(frame: MemberFrame): void {
     this.#bench.scope.after(1, () => {
       if (!this.isOpen) return;
       const { fetcher } = this.#bench;
       const isLate = !this.isRealistic || (frame.type === "snapshot-ask" && frame.index <= (this.offer?.index ?? 0));
       if (frame.type === "snapshot-ask" && this.offer !== undefined && isLate) {
-        fetcher.onOffer(this.bond, { type: "snapshot-offer", incarnation: BOUND, snapshot: this.offer });
+        fetcher.onOffer(this.connection, { type: "snapshot-offer", incarnation: BOUND, snapshot: this.offer });
       }
       if (frame.type !== "snapshot-fetch") return;
       const data = this.answer(frame.chunk);
       if (data === undefined) return;
       this.served.push(frame.chunk);
-      fetcher.onChunk(this.bond, { ...frame, type: "snapshot-chunk", data });
+      fetcher.onChunk(this.connection, { ...frame, type: "snapshot-chunk", data });
     });
   }
 
   die(): void {
     this.isOpen = false;
-    this.#bench.fetcher.onBondDown(this.bond);
+    this.#bench.fetcher.onDisconnected(this.connection);
   }
 }
 
@@ -127,7 +127,7 @@ class Bench {
     storage: this.storage,
     incarnation: BOUND,
     runtime: { version: 1, intake: () => this.intake },
-    bonds: () => this.sources.filter(({ isOpen }) => isOpen).map(({ bond }) => bond),
+    connections: () => this.sources.filter(({ isOpen }) => isOpen).map(({ connection }) => connection),
     leader: () => this.leader,
     commit: () => this.commit,
     onFetched: (snapshot) => this.fetched.push(snapshot),

@@ -1,5 +1,5 @@
 import type { Clock } from "../../env/index.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 const REPORT_EVERY_MS = 1_000;
 
@@ -24,7 +24,7 @@ export class SnapshotProgress {
    * @param chunks - the written chunks of the transfer. Undefined if there is none
    * @param syncSteps - the steps of all custom syncs so far
    */
-  tick(chunks: number | undefined, syncSteps: number, leader: Bond | undefined): void {
+  tick(chunks: number | undefined, syncSteps: number, leader: MemberConnection | undefined): void {
     if (chunks === undefined) this.#syncStepsBefore = syncSteps;
     const steps = (chunks ?? 0) + syncSteps - this.#syncStepsBefore;
     this.#steps = steps;

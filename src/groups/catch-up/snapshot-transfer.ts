@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { LIMITS, type Slices, type Timer } from "../../env/index.ts";
 import type { SnapshotMark } from "../../raft/index.ts";
 import type { SnapshotWriter } from "../../storage/index.ts";
-import type { Bond } from "../peers/bond.ts";
 import { HASH_BYTES, type SnapshotOffer } from "../peers/frame-codecs.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
 import { hashOf } from "./snapshot-server.ts";
 
@@ -20,12 +20,12 @@ export interface SnapshotTransfer {
   readonly offer: SnapshotOffer;
   readonly voters: SnapshotMark["voters"];
   readonly count: number;
-  readonly sources: Set<Bond>;
+  readonly sources: Set<MemberConnection>;
   readonly decoder: SnapshotDecoder;
   readonly writer: Promise<SnapshotWriter>;
   /** Chunks to ask for, the earliest first. */
   readonly missing: number[];
-  readonly asked: Map<number, { readonly bond: Bond; readonly timer: Timer }>;
+  readonly asked: Map<number, { readonly connection: MemberConnection; readonly timer: Timer }>;
   readonly arrived: Map<number, Uint8Array>;
   /** The next chunk to decode and write. */
   next: number;

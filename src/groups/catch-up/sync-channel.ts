@@ -1,8 +1,8 @@
 import { LIMITS, type Scope, type Timer } from "../../env/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { Bond } from "../peers/bond.ts";
 import type { SnapshotOffer } from "../peers/frame-codecs.ts";
 import type { SyncFrame, SyncRefusal } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { bytesOf, sessionBytesMax } from "./sync-messages.ts";
 
 const REFUSALS: Readonly<Record<SyncRefusal, string>> = {
@@ -37,7 +37,7 @@ interface Call {
 
 export interface SyncChannelOptions {
   readonly scope: Scope;
-  readonly bond: Bond;
+  readonly connection: MemberConnection;
   readonly session: number;
   readonly incarnation: IncarnationId;
   readonly offer: SnapshotOffer;
@@ -45,7 +45,7 @@ export interface SyncChannelOptions {
 
 /** One session's connection to its provider. It matches replies to requests, and enforces the session's limits. */
 export class SyncChannel {
-  readonly bond: Bond;
+  readonly connection: MemberConnection;
   /** Bytes of requests and replies so far. */
   bytes = 0;
   readonly #options: SyncChannelOptions;
@@ -59,13 +59,13 @@ export class SyncChannel {
   #isSessionRunning = false;
 
   constructor(options: SyncChannelOptions) {
-    const { scope, bond, session, incarnation, offer } = options;
+    const { scope, connection, session, incarnation, offer } = options;
     this.#options = options;
-    this.bond = bond;
+    this.connection = connection;
     this.#deadline = scope.after(LIMITS.syncSessionMsMax, () =>
       this.end(new SyncEnd("session", `the session took more than ${LIMITS.syncSessionMsMax} ms`)),
     );
-    bond.send({ type: "sync-open", session, incarnation, index: offer.index });
+    connection.send({ type: "sync-open", session, incarnation, index: offer.index });
   }
 
   /** Aborts with a `SyncEnd`. */
@@ -95,8 +95,8 @@ export class SyncChannel {
     });
   }
 
-  onFrame(bond: Bond, frame: SyncFrame & { type: "sync-reply" | "sync-refused" }): void {
-    if (bond !== this.bond || frame.session !== this.#options.session) return;
+  onFrame(connection: MemberConnection, frame: SyncFrame & { type: "sync-reply" | "sync-refused" }): void {
+    if (connection !== this.connection || frame.session !== this.#options.session) return;
     if (frame.type === "sync-refused")
       return this.end(new SyncEnd(frame.reason === "unsupported" ? "unsupported" : "provider", REFUSALS[frame.reason]));
     if (!this.#countBytesOrEndSession(frame)) return;
@@ -112,7 +112,7 @@ export class SyncChannel {
     if (this.signal.aborted) return;
     this.#deadline.cancel();
     this.#idleTimer?.cancel();
-    if (this.bond.isOpen) this.bond.send({ type: "sync-close", session: this.#options.session });
+    if (this.connection.isOpen) this.connection.send({ type: "sync-close", session: this.#options.session });
     this.#inFlight.length = 0;
     this.#queue = [];
     this.#controller.abort(end);
@@ -132,7 +132,7 @@ export class SyncChannel {
     while (this.#next < this.#queue.length && this.#inFlight.length < LIMITS.syncRequestsInFlightMax) {
       const call = this.#queue[this.#next++] as Call;
       this.#inFlight.push(call);
-      this.bond.send(call.frame);
+      this.connection.send(call.frame);
     }
     if (2 * this.#next < this.#queue.length) return;
     this.#queue = this.#queue.slice(this.#next);

@@ -6,8 +6,8 @@ import type { SnapshotReader } from "../../storage/index.ts";
 import { SessionTable } from "../log/session-table.ts";
 import { defineMachine } from "../machine/define.ts";
 import { runtimeOf } from "../machine/runtime.ts";
-import type { Bond } from "../peers/bond.ts";
 import type { SyncFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { encodeSnapshot } from "../replica/snapshot-format.ts";
 import { decodeSyncMessage, encodeSyncMessage } from "./sync-messages.ts";
 import { SyncProvider } from "./sync-provider.ts";
@@ -53,9 +53,9 @@ function bench(world: VirtualWorld) {
     const got: unknown[] = [];
     const onFrame = (frame: SyncFrame): number =>
       got.push("data" in frame ? decodeSyncMessage(frame.data) : Reflect.get(frame, "reason"));
-    const bond = { isOpen: true, machine: { version }, send: onFrame } as unknown as Bond;
-    provider.onFrame(bond, { type: "sync-open", session: 1, incarnation: of, index });
-    const send = (data: Uint8Array): void => provider.onFrame(bond, { type: "sync-request", session: 1, data });
+    const connection = { isOpen: true, machine: { version }, send: onFrame } as unknown as MemberConnection;
+    provider.onFrame(connection, { type: "sync-open", session: 1, incarnation: of, index });
+    const send = (data: Uint8Array): void => provider.onFrame(connection, { type: "sync-request", session: 1, data });
     return { got, send, ask: (...request: unknown[]) => send(encodeSyncMessage(request, "request")) };
   };
   return { provider, seen, open, settle: () => scope.sleep(10) };

@@ -2,8 +2,8 @@ import { type Env, kindOf, LIMITS, type Logger, type Scope } from "../../env/ind
 import type { IncarnationId, SnapshotReader } from "../../storage/index.ts";
 import type { SyncHandlers } from "../machine/custom-sync-options.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
-import type { Bond } from "../peers/bond.ts";
 import type { SyncFrame, SyncRefusal } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { headPartLength, PART_PREFIX_BYTES } from "../replica/snapshot-format.ts";
 import { nextTurn } from "../replica/time-slicing.ts";
 import { readSnapshot } from "./load-store.ts";
@@ -19,7 +19,7 @@ type Request = SyncFrame & { type: "sync-head" | "sync-request" };
 
 interface Session {
   readonly id: number;
-  readonly bond: Bond;
+  readonly connection: MemberConnection;
   readonly reader: SnapshotReader;
   readonly endUs: number;
   /** Unanswered requests. The first is being handled. */
@@ -53,7 +53,7 @@ export interface SyncProviderOptions {
  */
 export class SyncProvider {
   readonly #options: SyncProviderOptions;
-  readonly #sessions = new Map<Bond, Session>();
+  readonly #sessions = new Map<MemberConnection, Session>();
   readonly #states = new Map<SnapshotReader, RestoredState>();
 
   constructor(options: SyncProviderOptions) {
@@ -65,15 +65,15 @@ export class SyncProvider {
     return { syncSessions: this.#sessions.size, syncStates: this.#states.size };
   }
 
-  onFrame(bond: Bond, frame: Exclude<SyncFrame, { type: "sync-reply" | "sync-refused" }>): void {
+  onFrame(connection: MemberConnection, frame: Exclude<SyncFrame, { type: "sync-reply" | "sync-refused" }>): void {
     if (frame.type === "sync-open") {
-      const reason = this.#openSession(bond, frame);
-      if (reason !== undefined) bond.send({ type: "sync-refused", session: frame.session, reason });
+      const reason = this.#openSession(connection, frame);
+      if (reason !== undefined) connection.send({ type: "sync-refused", session: frame.session, reason });
       return;
     }
-    const session = this.#sessions.get(bond);
+    const session = this.#sessions.get(connection);
     if (session?.id !== frame.session) return;
-    if (frame.type === "sync-close") return void this.#sessions.delete(bond);
+    if (frame.type === "sync-close") return void this.#sessions.delete(connection);
     const waiting = session.requests.push(frame);
     if (waiting > LIMITS.syncRequestsInFlightMax)
       this.#failSession(session, new RangeError("too many requests in flight"));
@@ -82,8 +82,8 @@ export class SyncProvider {
       this.#answerQueuedRequests(session).catch((cause: unknown) => this.#failSession(session, cause));
   }
 
-  onBondDown(bond: Bond): void {
-    this.#sessions.delete(bond);
+  onDisconnected(connection: MemberConnection): void {
+    this.#sessions.delete(connection);
   }
 
   /** Called every tick. Keeps the snapshots of sessions open, and releases what is no longer used. */
@@ -107,21 +107,29 @@ export class SyncProvider {
     for (const reader of this.#states.keys()) this.#releaseRestoredState(reader);
   }
 
-  #openSession(bond: Bond, frame: SyncFrame & { type: "sync-open" }): SyncRefusal | undefined {
+  #openSession(connection: MemberConnection, frame: SyncFrame & { type: "sync-open" }): SyncRefusal | undefined {
     const { runtime, incarnation, server } = this.#options;
-    this.#sessions.delete(bond);
-    if (runtime.sync === undefined || bond.machine?.version !== runtime.version) return "unsupported";
+    this.#sessions.delete(connection);
+    if (runtime.sync === undefined || connection.machine?.version !== runtime.version) return "unsupported";
     const reader = frame.incarnation === incarnation ? server.readerOf(frame.index) : undefined;
     if (reader === undefined) return "gone";
     if (this.#sessions.size >= LIMITS.syncSessionsMax) return "busy";
     const endUs = this.#nowUs() + LIMIT_FACTOR * LIMITS.syncSessionMsMax * 1_000;
-    this.#sessions.set(bond, { id: frame.session, bond, reader, endUs, requests: [], headBytes: 0, bytes: 0 });
+    this.#sessions.set(connection, {
+      id: frame.session,
+      connection,
+      reader,
+      endUs,
+      requests: [],
+      headBytes: 0,
+      bytes: 0,
+    });
     return undefined;
   }
 
   /** Answers requests in order, one per event-loop tick. */
   async #answerQueuedRequests(session: Session): Promise<void> {
-    const { id, bond, reader, requests } = session;
+    const { id, connection, reader, requests } = session;
     while (requests.length > 0) {
       if (!(await nextTurn(this.#options.scope)) || !this.#isSessionActive(session)) return;
       const request = requests[0] as Request;
@@ -134,7 +142,7 @@ export class SyncProvider {
       if (session.bytes > LIMIT_FACTOR * sessionBytesMax(reader.head.bytes))
         throw new RangeError("the session transferred too many bytes");
       requests.shift();
-      bond.send(reply);
+      connection.send(reply);
     }
   }
 
@@ -175,13 +183,13 @@ export class SyncProvider {
     if (!this.#isSessionActive(session)) return;
     if (!this.#isSnapshotOpen(session.reader)) return this.#endSession(session, "gone");
     const { logger, name } = this.#options;
-    logger.warn({ group: name, peer: session.bond.peer, cause }, "cannot answer a member's custom state sync");
+    logger.warn({ group: name, peer: session.connection.peer, cause }, "cannot answer a member's custom state sync");
     this.#endSession(session, "failed");
   }
 
-  #endSession({ id, bond }: Session, reason: SyncRefusal): void {
-    this.#sessions.delete(bond);
-    if (bond.isOpen) bond.send({ type: "sync-refused", session: id, reason });
+  #endSession({ id, connection }: Session, reason: SyncRefusal): void {
+    this.#sessions.delete(connection);
+    if (connection.isOpen) connection.send({ type: "sync-refused", session: id, reason });
   }
 
   #releaseRestoredState(reader: SnapshotReader): void {
@@ -190,7 +198,7 @@ export class SyncProvider {
   }
 
   #isSessionActive(session: Session): boolean {
-    return this.#sessions.get(session.bond) === session;
+    return this.#sessions.get(session.connection) === session;
   }
 
   #isSnapshotOpen(reader: SnapshotReader): boolean {

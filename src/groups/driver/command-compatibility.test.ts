@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 import { peer, store } from "../../../test/support/groups/kit.ts";
 import { memberId } from "../log/member-id.ts";
 import type { Support } from "../log/version-agreement.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { Bonds } from "../peers/bonds.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 import { MemberVersions } from "../peers/member-versions.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { CommandCompatibility } from "./command-compatibility.ts";
@@ -17,15 +17,15 @@ const [ADA, BOB] = [peer("ada"), peer("bob")];
 function backAgain(before: Support | undefined): CommandCompatibility {
   const memberVersions = new MemberVersions(() => 0);
   if (before !== undefined) memberVersions.record(BOB, before);
-  const bond = { peer: BOB, status: { isEligible: true, role: "voter" }, machine: undefined } as Bond;
-  const bonds = {
+  const connection = { peer: BOB, status: { canVote: true, role: "voter" }, machine: undefined } as MemberConnection;
+  const connections = {
     memberVersions,
-    all: [bond],
-    get: (of: string) => (of === BOB ? bond : undefined),
-  } as unknown as Bonds;
+    all: [connection],
+    get: (of: string) => (of === BOB ? connection : undefined),
+  } as unknown as MemberConnections;
   const voters = [ADA, BOB].map((one) => memberId(one, store("any")));
   const raftNode = { voters, duties: { agreed: { ...OLD, commands: [] } } } as unknown as RaftNode;
-  return new CommandCompatibility({ own: NEW, selfId: ADA, bonds: () => bonds, raftNode: () => raftNode });
+  return new CommandCompatibility({ own: NEW, selfId: ADA, connections: () => connections, raftNode: () => raftNode });
 }
 
 describe("a member that is back, and has not said yet what it can apply", () => {

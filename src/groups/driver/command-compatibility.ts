@@ -7,13 +7,13 @@ import {
   type CommandSupport,
   canApply,
   decideVersion,
-  RELEASED_FORMAT,
+  FORMAT_OF_0_1_0,
   type Support,
   valueFormOf,
 } from "../log/version-agreement.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { Bonds } from "../peers/bonds.ts";
 import { UNSUPPORTED_MEMBERS_MAX } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 
 /*
  * Members and peers of older releases may run next to newer ones, which must stay compatible with them. In identifiers, "released" means 0.1.0.
@@ -23,7 +23,7 @@ import { UNSUPPORTED_MEMBERS_MAX } from "../peers/frames.ts";
 export interface CommandCompatibilityOptions {
   readonly own: Support;
   readonly selfId: PeerId;
-  readonly bonds: () => Bonds;
+  readonly connections: () => MemberConnections;
   /** Undefined while this member's store is free. */
   readonly raftNode: () => AgreedLog | undefined;
 }
@@ -123,7 +123,7 @@ export class CommandCompatibility {
   }
 
   /** The members, including this one, whose state machine is older than this peer's. */
-  behind({ machine }: Bond): readonly PeerId[] {
+  behind({ machine }: MemberConnection): readonly PeerId[] {
     const others = this.#members().filter(({ support }) => (support?.version ?? 0) < (machine?.version ?? 0));
     const own = others.some(({ peer }) => peer === this.#options.selfId) ? [] : [this.#options.selfId];
     return [...own, ...others.map(({ peer }) => peer)].slice(0, UNSUPPORTED_MEMBERS_MAX);
@@ -139,17 +139,20 @@ export class CommandCompatibility {
     const areAllReachable = members.every(({ isReachable }) => isReachable);
     const isSettled = (what: "format" | "version", value: number): boolean =>
       areAllReachable &&
-      (this.#emulatesLegacyMember || this.#options.bonds().memberVersions.settlesInMs(what, value) === 0);
+      (this.#emulatesLegacyMember || this.#options.connections().memberVersions.settlesInMs(what, value) === 0);
     return decideVersion(agreed, known, { commands, isSettled });
   }
 
   /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
-  canApplyLog(bond: Bond | undefined): boolean | undefined {
+  canApplyLog(connection: MemberConnection | undefined): boolean | undefined {
     const agreed = this.#requiredSupport;
     if (agreed === undefined) return true;
     // A backup has no signature, so any will do until the restored group agrees on one.
     const isAgreed = this.#options.raftNode()?.replica.agreed !== undefined;
-    return bond?.machine && (isAgreed ? canApply(bond.machine, agreed) : bond.machine.version >= agreed.version);
+    return (
+      connection?.machine &&
+      (isAgreed ? canApply(connection.machine, agreed) : connection.machine.version >= agreed.version)
+    );
   }
 
   /** The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though its state machine is halted. */
@@ -165,7 +168,7 @@ export class CommandCompatibility {
   get #requiredSupport(): Support | undefined {
     const replica = this.#options.raftNode()?.replica;
     const version = replica?.restoredVersion;
-    return replica?.agreed ?? (version === undefined ? undefined : { format: RELEASED_FORMAT, version, commands: [] });
+    return replica?.agreed ?? (version === undefined ? undefined : { format: FORMAT_OF_0_1_0, version, commands: [] });
   }
 
   #refreshAgreement(): void {
@@ -182,42 +185,43 @@ export class CommandCompatibility {
 
   /** This member behaves like a 0.1.0 member, for upgrade tests. */
   get #emulatesLegacyMember(): boolean {
-    return this.own.format === RELEASED_FORMAT;
+    return this.own.format === FORMAT_OF_0_1_0;
   }
 
   /** The commands of 0.1.0 members. They send nothing before the agreement, so it cannot wait for them. */
   #commandsOfLegacyMembers(): readonly string[] {
-    const supports = this.#options.bonds().all.map(({ machine }) => machine);
-    return [this.own, ...supports].flatMap((support) => (support?.format === RELEASED_FORMAT ? support.commands : []));
+    const supports = this.#options.connections().all.map(({ machine }) => machine);
+    return [this.own, ...supports].flatMap((support) => (support?.format === FORMAT_OF_0_1_0 ? support.commands : []));
   }
 
   /** This peer supported all these commands when it was last connected. It has reconnected and is about to report again. */
   #supportedAllBefore(peer: PeerId, names: readonly string[]): boolean {
-    const last = this.#options.bonds().memberVersions.lastOf(peer);
+    const last = this.#options.connections().memberVersions.lastOf(peer);
     return last !== undefined && names.every((name) => last.commands.includes(name));
   }
 
   /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
   #isReportExpected({ support, isReachable }: MemberSupport): boolean {
-    return support === undefined && (isReachable || !this.#options.bonds().memberVersions.hasChecked);
+    return support === undefined && (isReachable || !this.#options.connections().memberVersions.hasChecked);
   }
 
   /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */
   #members(): MemberSupport[] {
     const raftNode = this.#options.raftNode();
     if (raftNode === undefined) return [];
-    const bonds = this.#options.bonds();
+    const connections = this.#options.connections();
     const voters = new Set(raftNode.voters.map(peerOf));
     const members = [...voters].map((peer): MemberSupport => {
       if (peer === this.#options.selfId) return { peer, support: this.own, isReachable: true };
-      const bond = bonds.get(peer);
-      if (bond === undefined) return { peer, support: bonds.memberVersions.lastOf(peer), isReachable: false };
-      return { peer, support: bond.machine, isReachable: true };
+      const connection = connections.get(peer);
+      if (connection === undefined)
+        return { peer, support: connections.memberVersions.lastOf(peer), isReachable: false };
+      return { peer, support: connection.machine, isReachable: true };
     });
-    for (const bond of bonds.all) {
-      const { peer, status, machine } = bond;
-      const isSpare = status.isEligible && status.role === "reader" && status.incarnation === raftNode.incarnation;
-      if (isSpare && !voters.has(peer) && this.canApplyLog(bond))
+    for (const connection of connections.all) {
+      const { peer, status, machine } = connection;
+      const isLearner = status.canVote && status.role === "non-voter" && status.incarnation === raftNode.incarnation;
+      if (isLearner && !voters.has(peer) && this.canApplyLog(connection))
         members.push({ peer, support: machine, isReachable: true });
     }
     return members;

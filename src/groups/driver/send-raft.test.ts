@@ -4,26 +4,26 @@ import { incarnation, peer, sharedLinks, store } from "../../../test/support/gro
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Envelope, MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";
-import type { Bonds } from "../peers/bonds.ts";
-import { type BondFrame, encodeFrame } from "../peers/frames.ts";
+import { encodeFrame, type MemberFrame } from "../peers/frames.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 import { sendRaft } from "./send-raft.ts";
 
 const [ADA, BOB] = [memberId(peer("ada"), store("ada")), memberId(peer("bob"), store("bob"))];
 const HOME = incarnation("home");
 
 /** The frames that one step's messages to bob become. */
-function framesOf(envelopes: readonly Envelope[]): BondFrame[] {
-  const frames: BondFrame[] = [];
-  const bond = {
+function framesOf(envelopes: readonly Envelope[]): MemberFrame[] {
+  const frames: MemberFrame[] = [];
+  const connection = {
     member: BOB,
     status: { incarnation: HOME },
     raftFrame: (_self: MemberId, _home: unknown, some: readonly Envelope[]) => {
       return { type: "raft", binding: new Uint8Array(32), messages: some.map(({ message }) => message) };
     },
-    send: (frame: BondFrame) => frames.push(frame),
+    send: (frame: MemberFrame) => frames.push(frame),
   };
-  const bonds = { get: () => bond } as unknown as Bonds;
-  const from = { self: ADA, incarnation: HOME, groupId: peer("group"), bonds, sharedLinks: sharedLinks() };
+  const connections = { get: () => connection } as unknown as MemberConnections;
+  const from = { self: ADA, incarnation: HOME, groupId: peer("group"), connections, sharedLinks: sharedLinks() };
   sendRaft({ ...from, isResting: () => false }, envelopes);
   return frames;
 }
@@ -36,7 +36,7 @@ function append(first: number, count: number, bytes: number): Envelope {
   return { from: ADA, to: BOB, message: { type: "append", term: 3, prev, entries, commit: 1, round: 1 } };
 }
 
-const sizeOf = (frame: BondFrame): number => encodeFrame(frame).payload.length;
+const sizeOf = (frame: MemberFrame): number => encodeFrame(frame).payload.length;
 
 test("a step that fills a follower's window is more than one frame, in order", () => {
   const steps = Array.from({ length: LIMITS.inflightBytesMax / LIMITS.appendBytesMax }, (_, i) =>

@@ -3,14 +3,14 @@ import type { UniqueId } from "../../identity/index.ts";
 import { bytesOf, type Envelope, type MemberId, type RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { Bonds } from "../peers/bonds.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 import type { SharedHeartbeatLinks } from "../peers/shared-heartbeat-links.ts";
 
 export interface RaftSender {
   readonly self: MemberId;
   readonly incarnation: IncarnationId;
   readonly groupId: UniqueId;
-  readonly bonds: Bonds;
+  readonly connections: MemberConnections;
   readonly sharedLinks: SharedHeartbeatLinks;
   /** The group has been idle for a second. */
   isResting(): boolean;
@@ -21,15 +21,15 @@ export interface RaftSender {
  * incarnation. Raft resends lost messages.
  */
 export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void {
-  const { self, incarnation, groupId, bonds, sharedLinks } = from;
+  const { self, incarnation, groupId, connections, sharedLinks } = from;
   const mayShare = from.isResting() && envelopes.every(({ message }) => isHeartbeat(message));
   for (let start = 0, end = 0; start < envelopes.length; start = end) {
     end = endOfFrame(envelopes, start);
     const { to } = envelopes[start] as Envelope;
-    const bond = bonds.get(peerOf(to));
-    if (bond?.member !== to || bond.status.incarnation !== incarnation) continue;
-    const frame = bond.raftFrame(self, incarnation, envelopes.slice(start, end));
-    if (!mayShare || !sharedLinks.send(groupId, bond, frame)) bond.send(frame);
+    const connection = connections.get(peerOf(to));
+    if (connection?.member !== to || connection.status.incarnation !== incarnation) continue;
+    const frame = connection.raftFrame(self, incarnation, envelopes.slice(start, end));
+    if (!mayShare || !sharedLinks.send(groupId, connection, frame)) connection.send(frame);
   }
 }
 

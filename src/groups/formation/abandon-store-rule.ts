@@ -9,7 +9,7 @@ import {
   haveOthersLeft,
   isGone,
   isOvertaken,
-  openOnes,
+  joinableIncarnations,
   type Seen,
   servingRival,
   shouldSetAside,
@@ -79,7 +79,7 @@ export class AbandonStoreRule {
       const peer = peerOf(voter);
       if (!lost.isVolatile(voter) || lost.has(voter) || directory.get(peer) !== undefined) continue;
       const known = context.knownVoters.get(peer);
-      if (known !== undefined) context.bonds.probe(peer, known.addresses);
+      if (known !== undefined) context.connections.probe(peer, known.addresses);
     }
   }
 
@@ -114,8 +114,10 @@ export class AbandonStoreRule {
    */
   #successorOf(raftNode: RaftNode): IncarnationId | undefined {
     if (!raftNode.isLeader && !this.isLeaderlessForLong) return undefined;
-    const successors = successorsOf(raftNode, this.#options.context.bonds.all);
-    return successors.length === 0 ? undefined : openOnes(successors, [], this.#options.directory.bootstrapPeers)[0];
+    const successors = successorsOf(raftNode, this.#options.context.connections.all);
+    return successors.length === 0
+      ? undefined
+      : joinableIncarnations(successors, [], this.#options.directory.bootstrapPeers)[0];
   }
 
   /**
@@ -128,7 +130,7 @@ export class AbandonStoreRule {
   isExtinct(raftNode: RaftNode): boolean {
     const { status } = this.#options.self();
     const { timing } = this.#options.context;
-    if (!status.isVolatile || !status.isEligible || !raftNode.isOpen || raftNode.leader !== undefined) return false;
+    if (!status.isVolatile || !status.canVote || !raftNode.isOpen || raftNode.leader !== undefined) return false;
     const others = raftNode.voters.filter((voter) => voter !== raftNode.self);
     if (
       others.length === 0 ||
@@ -137,7 +139,7 @@ export class AbandonStoreRule {
     )
       return false;
     if (this.#seesVoter(raftNode) || this.#awaitsAutoRecovery(raftNode)) return false;
-    return raftNode.role === "reader" || !raftNode.hasCommands;
+    return raftNode.role === "non-voter" || !raftNode.hasCommands;
   }
 
   /**
@@ -164,12 +166,12 @@ export class AbandonStoreRule {
 
   #seesNewMember(incarnation: IncarnationId): boolean {
     const isNew = ({ status }: Seen): boolean =>
-      status.isEligible && (status.incarnation !== incarnation || status.last.index === 0);
+      status.canVote && (status.incarnation !== incarnation || status.last.index === 0);
     return this.#options.others().some(isNew);
   }
 
   #isVoterLost(voter: MemberId): boolean {
-    return this.#options.lost.has(voter) && this.#options.context.bonds.get(peerOf(voter))?.member !== voter;
+    return this.#options.lost.has(voter) && this.#options.context.connections.get(peerOf(voter))?.member !== voter;
   }
 
   /** The voters may have changed since this member last learned of them, so this relies on what the others report. */

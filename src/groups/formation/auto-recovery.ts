@@ -92,17 +92,17 @@ export class AutoRecovery {
   #objectionOfMembers(raftNode: RaftNode): string | undefined {
     const { voters, self, incarnation } = raftNode;
     const { context, lost, recovery, status } = this.#options;
-    const { bonds, selfId, roles } = context;
+    const { connections, selfId, roles } = context;
     const refusal = recovery.refusal();
     if (refusal !== undefined) return refusal.message;
-    if (isOnDisk(raftNode, bonds.all))
+    if (isOnDisk(raftNode, connections.all))
       return "a member keeps it on disk: run `mosaik recover` on its host, with `--data-dir`";
     const isKnown = (voter: (typeof voters)[number]): boolean =>
-      voter === self || bonds.get(peerOf(voter))?.member === voter || lost.has(voter);
+      voter === self || connections.get(peerOf(voter))?.member === voter || lost.has(voter);
     const silent = voters.filter((voter) => !isKnown(voter));
     if (silent.length > 0) return noAnswerFrom(silent.map((voter) => this.#describe(peerOf(voter))));
     const own = { peer: selfId, status: status() };
-    const members = bonds.all.filter((one) => one.status.incarnation === incarnation && roles.mayVote(one));
+    const members = connections.all.filter((one) => one.status.incarnation === incarnation && roles.mayVote(one));
     const first = members.find((one) => isCandidate(one.status) && recoversBefore(one, own));
     return first && `${this.#describe(first.peer)} recovers it`;
   }

@@ -6,7 +6,7 @@ import type { LostMembers } from "./lost-members.ts";
 
 const PROBE_EVERY_MS = 5_000;
 
-type Context = Pick<MemberContext, "bonds" | "groupId" | "env">;
+type Context = Pick<MemberContext, "connections" | "groupId" | "env">;
 
 /**
  * Remembers the members that discovery drops for being unresponsive while the group has no leader. Such a member may have the newest log, or recover the
@@ -42,7 +42,7 @@ export class DroppedMembers {
       isAnyGone ||= isGone;
     }
     for (const entry of directory.inGroup(this.#context.groupId))
-      if (this.#entries.size < LIMITS.bondsMax) this.#entries.set(entry.id, entry);
+      if (this.#entries.size < LIMITS.memberConnectionsMax) this.#entries.set(entry.id, entry);
     return isAnyGone;
   }
 
@@ -51,12 +51,12 @@ export class DroppedMembers {
     const nowMs = this.#context.env.clock.monotonicMs();
     if (nowMs - this.#probedMs < PROBE_EVERY_MS) return;
     this.#probedMs = nowMs;
-    for (const { id, addresses } of this.#dropped) this.#context.bonds.probe(id, addresses);
+    for (const { id, addresses } of this.#dropped) this.#context.connections.probe(id, addresses);
   }
 
   get #dropped(): readonly PeerEntry[] {
     const isDropped = ({ id }: PeerEntry): boolean =>
-      this.#directory.get(id) === undefined && this.#context.bonds.get(id) === undefined;
+      this.#directory.get(id) === undefined && this.#context.connections.get(id) === undefined;
     return [...this.#entries.values()].filter(isDropped);
   }
 }

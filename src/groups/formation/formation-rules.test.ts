@@ -34,12 +34,12 @@ const provisional: Partial<MemberStatus> = { role: "voter", incarnation: low };
 function view(expect: number | undefined, self: number, others: readonly Seen[], known = true): FormationView {
   const eligible = expect !== undefined;
   return {
-    self: seen(self, { isEligible: eligible }),
+    self: seen(self, { canVote: eligible }),
     expect,
     others,
     awaited: [],
     isDiscoveryComplete: known,
-    guides: [],
+    bootstrapPeers: [],
     extinct: [],
     declined: [],
   };
@@ -59,13 +59,13 @@ const rows: readonly (readonly [title: string, view: FormationView, step: unknow
   ["with more than n, the n lowest vote", view(3, 0, [seen(4), seen(2), seen(1), seen(3)]), found([0, 1, 2], 0)],
   ["a founder beyond the lowest names itself", view(2, 3, [seen(0), seen(1), seen(2)]), found([0, 3], 3)],
   [
-    "one that is not bonded yet may be lower",
+    "one that is not connected yet may be lower",
     { ...view(2, 1, [seen(2)]), awaited: [peers[0], peers[3]] as PeerId[] },
     found([1, 2], 1),
   ],
   ["fewer than n wait", view(3, 0, [seen(1)]), { type: "wait" }],
   ["bound members do not count", view(2, 0, [seen(1, provisional)]), { type: "wait" }],
-  ["observers do not count", view(2, 0, [seen(1, { isEligible: false })]), { type: "wait" }],
+  ["observers do not count", view(2, 0, [seen(1, { canVote: false })]), { type: "wait" }],
   ["an observer waits", view(undefined, 0, [seen(1), seen(2), seen(3)]), { type: "wait" }],
   ["alone, after one delay", view(1, 0, []), found([0], 1)],
   ["alone, but somebody is left to ask", view(1, 0, [], false), { type: "wait" }],
@@ -90,42 +90,42 @@ const rows: readonly (readonly [title: string, view: FormationView, step: unknow
   ],
   [
     "of rivals that of the peers at the bootstrap addresses is followed",
-    { ...view(2, 0, [seen(1, open(high)), seen(2, open(low))]), guides: [peers[1], peers[4]] as PeerId[] },
+    { ...view(2, 0, [seen(1, open(high)), seen(2, open(low))]), bootstrapPeers: [peers[1], peers[4]] as PeerId[] },
     { type: "follow", incarnation: high },
   ],
   [
     "bootstrap addresses that lead to two rivals decide nothing",
-    { ...view(2, 0, [seen(1, open(high)), seen(2, open(low))]), guides: [peers[1], peers[2]] as PeerId[] },
+    { ...view(2, 0, [seen(1, open(high)), seen(2, open(low))]), bootstrapPeers: [peers[1], peers[2]] as PeerId[] },
     { type: "undecided", incarnations: [low, high] },
   ],
   [
     "what nobody leads to is followed only if there is nothing else",
-    view(2, 0, [seen(1, open(high)), seen(2, { ...open(low), role: "reader", distance: 16 })]),
+    view(2, 0, [seen(1, open(high)), seen(2, { ...open(low), role: "non-voter", distance: 16 })]),
     { type: "follow", incarnation: high },
   ],
   [
     "what nobody leads to is followed, and not founded against",
-    view(2, 0, [seen(1), seen(2, { ...open(low), role: "reader", distance: 16 })]),
+    view(2, 0, [seen(1), seen(2, { ...open(low), role: "non-voter", distance: 16 })]),
     { type: "follow", incarnation: low },
   ],
   [
     "an observer does not follow again what it left, while nothing of it leads to a voter",
     {
-      ...view(undefined, 0, [seen(1, { ...open(low), role: "reader", distance: 16 })]),
-      self: seen(0, { isEligible: false, left: [low] }),
+      ...view(undefined, 0, [seen(1, { ...open(low), role: "non-voter", distance: 16 })]),
+      self: seen(0, { canVote: false, left: [low] }),
     },
     { type: "wait" },
   ],
   [
     "it does once something of it leads to a voter",
-    { ...view(undefined, 0, [seen(1, open(low))]), self: seen(0, { isEligible: false, left: [low, high] }) },
+    { ...view(undefined, 0, [seen(1, open(low))]), self: seen(0, { canVote: false, left: [low, high] }) },
     { type: "follow", incarnation: low },
   ],
   [
     "what it left and leads to a voter comes before what leads nowhere",
     {
-      ...view(undefined, 0, [seen(1, open(high)), seen(2, { ...open(low), role: "reader", distance: 16 })]),
-      self: seen(0, { isEligible: false, left: [high] }),
+      ...view(undefined, 0, [seen(1, open(high)), seen(2, { ...open(low), role: "non-voter", distance: 16 })]),
+      self: seen(0, { canVote: false, left: [high] }),
     },
     { type: "follow", incarnation: high },
   ],
@@ -163,7 +163,7 @@ const rows: readonly (readonly [title: string, view: FormationView, step: unknow
   ],
   [
     "it does not wait for an observer that cannot restore its backup",
-    restoringView(2, 2, [seen(0), seen(1, { ...restoring, isEligible: false })]),
+    restoringView(2, 2, [seen(0), seen(1, { ...restoring, canVote: false })]),
     found([2], 1),
   ],
   ["it waits beside fewer than n", restoringView(3, 0, [seen(1)]), { type: "wait" }],
@@ -202,7 +202,7 @@ function found(ranks: readonly number[], afterDelays: number): unknown {
 
 const arbitraryStatus: fc.Arbitrary<Partial<MemberStatus>> = fc.oneof(
   { weight: 4, arbitrary: fc.constant({}) },
-  { weight: 1, arbitrary: fc.constant({ isEligible: false }) },
+  { weight: 1, arbitrary: fc.constant({ canVote: false }) },
   { weight: 1, arbitrary: fc.constant(provisional) },
   { weight: 1, arbitrary: fc.constant({ ...provisional, leader: peers[0] }) },
   { weight: 1, arbitrary: fc.constant(open(low)) },
@@ -220,7 +220,7 @@ describe("group formation", () => {
     fc.assert(
       fc.property(company, fc.integer({ min: 1, max: 5 }), (members, expect) => {
         const delays = members
-          .filter(({ status }) => status.role === "free" && status.isEligible)
+          .filter(({ status }) => status.role === "free" && status.canVote)
           .map((self) => {
             const others = members.filter((other) => other !== self);
             return decideFormation({
@@ -229,7 +229,7 @@ describe("group formation", () => {
               others,
               awaited: [],
               isDiscoveryComplete: true,
-              guides: [],
+              bootstrapPeers: [],
               extinct: [],
               declined: [],
             });
@@ -258,7 +258,7 @@ describe("group formation", () => {
               others: list,
               awaited: [],
               isDiscoveryComplete: true,
-              guides: [],
+              bootstrapPeers: [],
               extinct: [],
               declined: [],
             });
@@ -280,7 +280,7 @@ describe("group formation", () => {
             others,
             awaited: [],
             isDiscoveryComplete: true,
-            guides: [],
+            bootstrapPeers: [],
             extinct: [],
             declined: [],
           });
@@ -290,7 +290,7 @@ describe("group formation", () => {
           ok(step.voters.includes(memberId(self.peer, self.status.storeId)));
           for (const voter of step.voters) {
             const member = members.find(({ peer: id, status }) => memberId(id, status.storeId) === voter);
-            ok(member?.status.role === "free" && member.status.isEligible);
+            ok(member?.status.role === "free" && member.status.canVote);
           }
           // Neither a leader nor an open store is reachable.
           ok(others.every(({ status }) => status.leader === undefined && !status.isOpen));
@@ -369,7 +369,7 @@ const setAsideRows: readonly (readonly [title: string, view: Partial<Provisional
   ["one that does not lead does not give way at once", { isGraceOver: false, others: [leading(3, lower)] }, false],
   ["enough members to found anew end it", { others: [seen(1), seen(2)] }, true],
   ["one too few do not", { others: [seen(1)] }, false],
-  ["observers do not count", { others: [seen(1, { isEligible: false }), seen(2)] }, false],
+  ["observers do not count", { others: [seen(1, { canVote: false }), seen(2)] }, false],
   ["if all voters hold the genesis, it opens by itself", { others: [seen(1, bound), seen(2, bound)] }, false],
   [
     "a voter with another store does not hold it",
@@ -425,7 +425,7 @@ describe("an incarnation that was begun from a log", () => {
 
 describe("an observer's incarnation", () => {
   const own = (change: Partial<MemberStatus>): MemberStatus =>
-    statusOf({ ...open(low), role: "reader", isEligible: false, distance: 16, ...change });
+    statusOf({ ...open(low), role: "non-voter", canVote: false, distance: 16, ...change });
   const led: Partial<MemberStatus> = { ...open(high), leader: peers[1] };
 
   it("is gone if nothing of it can be followed, and another one is led", () => {
@@ -446,7 +446,7 @@ describe("an observer's incarnation", () => {
   });
 
   it("is not gone if the member would then follow it again, or nothing", () => {
-    const remembered = { ...led, role: "reader", distance: 16 } as const;
+    const remembered = { ...led, role: "non-voter", distance: 16 } as const;
     equal(isGone(own({}), [seen(1, remembered)]), true);
     equal(isGone(own({ left: [high] }), [seen(1, remembered)]), false, "it left that one, too");
     equal(isGone(own({ left: [high] }), [seen(1, led)]), true, "which leads to a voter again");

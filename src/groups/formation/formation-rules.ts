@@ -29,7 +29,7 @@ export interface FormationView {
   /** A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1` waits for this. */
   readonly isDiscoveryComplete: boolean;
   /** Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was reached by mistake. */
-  readonly guides: readonly PeerId[];
+  readonly bootstrapPeers: readonly PeerId[];
   /** The operator discarded this incarnation in favor of another one. */
   readonly discarded?: IncarnationId | undefined;
   /** Incarnations whose voters are all permanently lost. */
@@ -68,18 +68,22 @@ export type FormationStep =
 export function decideFormation(view: FormationView): FormationStep {
   const kept = view.others.filter(({ status }) => status.incarnation !== view.discarded);
   const others = kept.some(({ status }) => status.isOpen) ? kept : view.others;
-  const open = openOnes(others, view.expect === undefined ? view.self.status.left : view.extinct, view.guides);
+  const open = joinableIncarnations(
+    others,
+    view.expect === undefined ? view.self.status.left : view.extinct,
+    view.bootstrapPeers,
+  );
   const [incarnation] = open;
   if (open.length > 1) return { type: "undecided", incarnations: open };
   if (incarnation !== undefined) return { type: "follow", incarnation };
-  if (view.expect === undefined || !view.self.status.isEligible || view.isRejected === true) return { type: "wait" };
+  if (view.expect === undefined || !view.self.status.canVote || view.isRejected === true) return { type: "wait" };
   const { isRestoring, isAsking } = view.self.status;
   if (isAsking === true) return { type: "wait" };
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
   if (view.others.some((other) => restoresBefore(other, view.self))) return { type: "wait" };
 
-  const free = [view.self, ...view.others.filter(({ status }) => status.role === "free" && status.isEligible)].sort(
+  const free = [view.self, ...view.others.filter(({ status }) => status.role === "free" && status.canVote)].sort(
     byPeer,
   );
   if (view.expect === 1 || isRestoring) {
@@ -93,7 +97,7 @@ export function decideFormation(view: FormationView): FormationStep {
   const answered = free.filter(({ status }) => status.isAsking !== true);
   if (answered.length < view.expect) return { type: "wait" };
   // A member with a lower id that has an incarnation already may be about to name this one, so it counts too.
-  const eligible = [view.self, ...view.others.filter(({ status }) => status.isEligible)];
+  const eligible = [view.self, ...view.others.filter(({ status }) => status.canVote)];
   const rank = rankOf(view.self, eligible) + view.awaited.filter((peer) => peer < view.self.peer).length;
   const initialMembers = answered.slice(0, view.expect);
   // The member that forms the group must be a voter. If it is not among the lowest IDs, it replaces the last one.
@@ -114,7 +118,7 @@ export function mayAcceptGenesis(view: FormationView): boolean {
 /** Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because it is about to lead. */
 function contendersOf({ self, others }: FormationView): number {
   return others.filter(
-    ({ peer, status }) => status.isEligible && (status.role === "free" ? peer < self.peer : status.role === "voter"),
+    ({ peer, status }) => status.canVote && (status.role === "free" ? peer < self.peer : status.role === "voter"),
   ).length;
 }
 
@@ -134,7 +138,7 @@ function areInitialMembersHere(view: FormationView, expect: number, free: number
  */
 export function restoresBefore({ peer, status }: Seen, self: Seen): boolean {
   if (!status.isRestoring || !self.status.isRestoring) return status.isRestoring;
-  return status.isEligible && (status.isOpen || peer < self.peer);
+  return status.canVote && (status.isOpen || peer < self.peer);
 }
 
 function isDeclined({ incarnation, isOpen }: MemberStatus, declined: readonly IncarnationId[]): boolean {
@@ -142,42 +146,42 @@ function isDeclined({ incarnation, isOpen }: MemberStatus, declined: readonly In
 }
 
 /**
- * Finds the open incarnations that a member could follow: none, one, or several if the guides disagree.
+ * Finds the open incarnations that a member could follow: none, one, or several if the bootstrap peers disagree.
  *
  * @param left - incarnations that count only if they lead to a voter again
- * @param guides - the peers at the bootstrap addresses
+ * @param bootstrapPeers - the peers at the bootstrap addresses
  */
-export function openOnes(
+export function joinableIncarnations(
   others: readonly Seen[],
   left: readonly IncarnationId[],
-  guides: readonly PeerId[],
+  bootstrapPeers: readonly PeerId[],
 ): readonly IncarnationId[] {
   const begun = others.filter(({ status }) => status.isOpen && status.origins.length > 0);
   const open = others
     .filter(({ status }) => status.isOpen && !begun.some((later) => isSucceeded(status, later.status)))
-    .filter(({ status }) => !isOutranked(status.incarnation, others, guides))
+    .filter(({ status }) => !isOutranked(status.incarnation, others, bootstrapPeers))
     .flatMap(({ peer, status: { incarnation, distance } }) =>
       incarnation === undefined ? [] : [{ peer, incarnation, distance }],
     );
   const led = open.filter(({ distance }) => distance < DISTANCE_MAX);
   const rest = open.filter(({ incarnation }) => !left.includes(incarnation));
   const all = led.length > 0 ? led : rest;
-  const guided = all.filter(({ peer }) => guides.includes(peer));
-  const named = [...new Set((guided.length > 0 ? guided : all).map(({ incarnation }) => incarnation))].sort();
-  return guided.length > 0 ? named : named.slice(0, 1);
+  const atBootstrap = all.filter(({ peer }) => bootstrapPeers.includes(peer));
+  const named = [...new Set((atBootstrap.length > 0 ? atBootstrap : all).map(({ incarnation }) => incarnation))].sort();
+  return atBootstrap.length > 0 ? named : named.slice(0, 1);
 }
 
 /**
- * True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn. If the guides lead to this
+ * True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn. If the bootstrap peers lead to this
  * incarnation, they must lead to the older one too, because the member that defers may have the address of a different cluster.
  */
 function isOutranked(
   incarnation: IncarnationId | undefined,
   others: readonly Seen[],
-  guides: readonly PeerId[],
+  bootstrapPeers: readonly PeerId[],
 ): boolean {
-  const guided = others.filter(({ peer }) => guides.includes(peer));
-  const relevant = guided.some(({ status }) => status.incarnation === incarnation) ? guided : others;
+  const atBootstrap = others.filter(({ peer }) => bootstrapPeers.includes(peer));
+  const relevant = atBootstrap.some(({ status }) => status.incarnation === incarnation) ? atBootstrap : others;
   const seniorsOf = (one: IncarnationId | undefined): IncarnationId[] =>
     others.flatMap(({ status }) => (status.incarnation === one && status.precedence?.senior) || []);
   const isHere = (senior: IncarnationId): boolean => relevant.some(({ status }) => status.incarnation === senior);
@@ -221,7 +225,7 @@ export function shouldSetAside(view: ProvisionalView): boolean {
       (status.isOpen || status.leader !== undefined),
   );
   if (elsewhere) return true;
-  const eligible = view.others.filter(({ status }) => status.isEligible && !status.isOpen);
+  const eligible = view.others.filter(({ status }) => status.canVote && !status.isOpen);
   return eligible.length + 1 >= view.expect && !holdAll(view);
 }
 
@@ -259,7 +263,7 @@ export function servingRival(incarnation: IncarnationId, others: readonly Seen[]
  */
 export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[]): boolean {
   const membersOf = (id: IncarnationId): number =>
-    others.filter(({ status }) => status.incarnation === id && status.isEligible).length;
+    others.filter(({ status }) => status.incarnation === id && status.canVote).length;
   if (membersOf(incarnation) > 0) return false;
   return others.some(({ status: { incarnation: other, role, isOpen } }) => {
     if (other === undefined || role !== "voter" || !isOpen || !startsWithState(other)) return false;
@@ -328,9 +332,9 @@ function holdAll(view: ProvisionalView): boolean {
  * True if an observer can no longer follow its incarnation, while another one is open and has a leader. This applies only to observers, which never vote, because a
  * majority of voters may still return. The observer leaves only if it will follow the other incarnation, because it might otherwise loop.
  */
-export function isGone(own: MemberStatus, others: readonly Seen[], guides: readonly PeerId[] = []): boolean {
+export function isGone(own: MemberStatus, others: readonly Seen[], bootstrapPeers: readonly PeerId[] = []): boolean {
   if (own.incarnation === undefined || own.distance < DISTANCE_MAX) return false;
-  const [next, another] = openOnes(others, [...own.left, own.incarnation], guides);
+  const [next, another] = joinableIncarnations(others, [...own.left, own.incarnation], bootstrapPeers);
   if (next === undefined || another !== undefined || next === own.incarnation) return false;
   return others.some(({ status }) => status.isOpen && status.incarnation === next && status.leader !== undefined);
 }

@@ -7,7 +7,7 @@ import type { MemberContext } from "../driver/member-context.ts";
  * are dialed again without the usual back-off.
  */
 export class Inquiry {
-  readonly #context: Pick<MemberContext, "bonds" | "groupId">;
+  readonly #context: Pick<MemberContext, "connections" | "groupId">;
   readonly #directory: PeerDirectory;
   readonly #addresses: ReturnType<PeerDirectory["askBootstrap"]>;
   readonly #endHurry: () => void;
@@ -15,11 +15,11 @@ export class Inquiry {
   readonly #members = new Map<PeerId, string>();
 
   /** @param onChange - called when an address has answered. The member already learns of changes to entries and connections */
-  constructor(context: Pick<MemberContext, "bonds" | "groupId">, directory: PeerDirectory, onChange: () => void) {
+  constructor(context: Pick<MemberContext, "connections" | "groupId">, directory: PeerDirectory, onChange: () => void) {
     this.#context = context;
     this.#directory = directory;
     this.#addresses = directory.askBootstrap(context.groupId, onChange);
-    this.#endHurry = context.bonds.hurry();
+    this.#endHurry = context.connections.hurry();
   }
 
   /** The addresses and members that have not answered, as messages name them. */
@@ -33,13 +33,13 @@ export class Inquiry {
   }
 
   get #silentMembers(): Iterable<string> {
-    const { bonds, groupId } = this.#context;
+    const { connections, groupId } = this.#context;
     const directory = this.#directory;
     for (const peer of this.#members.keys())
-      if (directory.get(peer) !== undefined || directory.hasDeparted(peer) || bonds.get(peer) !== undefined)
+      if (directory.get(peer) !== undefined || directory.hasDeparted(peer) || connections.get(peer) !== undefined)
         this.#members.delete(peer);
     for (const entry of directory.inGroup(groupId))
-      if (bonds.isSilent(entry.id)) this.#members.set(entry.id, describePeer(entry.id, entry));
+      if (connections.isSilent(entry.id)) this.#members.set(entry.id, describePeer(entry.id, entry));
     return this.#members.values();
   }
 

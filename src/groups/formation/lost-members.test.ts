@@ -5,13 +5,13 @@ import type { MemberId } from "../../raft/index.ts";
 import { DialError, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 import { memberId } from "../log/member-id.ts";
-import type { Bond } from "../peers/bond.ts";
 import { LOST_REPORTED_MAX } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { LostMembers } from "./lost-members.ts";
 
-function bondOf(name: string, at = name, isVolatile = true): Bond {
+function connectionOf(name: string, at = name, isVolatile = true): MemberConnection {
   const status = statusOf({ storeId: store(at), isVolatile });
-  return { peer: peer(name), member: memberId(peer(name), store(at)), status } as Bond;
+  return { peer: peer(name), member: memberId(peer(name), store(at)), status } as MemberConnection;
 }
 
 const refused = new DialError("unreachable", "refused", Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
@@ -27,28 +27,28 @@ describe("members that kept their store in memory are lost with their process", 
 
   it("after a goodbye, a refused connection, another peer at the address, or another store", () => {
     const ends: readonly ((lost: LostMembers) => void)[] = [
-      (lost) => lost.recordClosed(bondOf("ada"), goodbye),
+      (lost) => lost.recordClosed(connectionOf("ada"), goodbye),
       (lost) => lost.recordAttempt(peer("ada"), refused),
       (lost) => lost.recordAttempt(peer("ada"), taken),
-      (lost) => lost.recordStatus(bondOf("ada", "another store")),
+      (lost) => lost.recordStatus(connectionOf("ada", "another store")),
     ];
     for (const end of ends) {
       const { lost, told } = memory();
-      lost.recordStatus(bondOf("ada"));
-      equal(lost.has(bondOf("ada").member), false);
+      lost.recordStatus(connectionOf("ada"));
+      equal(lost.has(connectionOf("ada").member), false);
       end(lost);
       end(lost);
-      deepEqual(told, [[bondOf("ada").member]]);
+      deepEqual(told, [[connectionOf("ada").member]]);
     }
   });
 
   it("not after silence, a broken link, or if the store is on disk", () => {
     const { lost } = memory();
-    lost.recordStatus(bondOf("ada"));
+    lost.recordStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), silent);
-    lost.recordClosed(bondOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
-    lost.recordStatus(bondOf("bob", "bob", false));
-    lost.recordClosed(bondOf("bob"), goodbye);
+    lost.recordClosed(connectionOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
+    lost.recordStatus(connectionOf("bob", "bob", false));
+    lost.recordClosed(connectionOf("bob"), goodbye);
     lost.recordAttempt(peer("bob"), refused);
     deepEqual(lost.all, []);
   });
@@ -66,15 +66,15 @@ describe("members that kept their store in memory are lost with their process", 
 
   it("until it is seen again", () => {
     const { lost } = memory();
-    lost.recordStatus(bondOf("ada"));
+    lost.recordStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), refused);
-    lost.recordStatus(bondOf("ada"));
+    lost.recordStatus(connectionOf("ada"));
     deepEqual(lost.all, []);
   });
 
   it("remembers the latest", () => {
     const { lost } = memory();
-    const many = Array.from({ length: LOST_REPORTED_MAX + 1 }, (_, i) => bondOf(`${i}`).member);
+    const many = Array.from({ length: LOST_REPORTED_MAX + 1 }, (_, i) => connectionOf(`${i}`).member);
     lost.record(many);
     equal(lost.all.length, LOST_REPORTED_MAX);
     equal(lost.has(many[0] as MemberId), false);

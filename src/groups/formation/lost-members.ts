@@ -4,8 +4,8 @@ import type { MemberId } from "../../raft/index.ts";
 import { isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { Bond } from "../peers/bond.ts";
 import { LOST_REPORTED_MAX } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 /**
  * Tracks in-memory members whose processes have exited. Their votes and logs are permanently lost.
@@ -53,20 +53,20 @@ export class LostMembers {
   }
 
   /** Notes the store that a peer has. */
-  recordStatus({ peer, member, status }: Bond): void {
+  recordStatus({ peer, member, status }: MemberConnection): void {
     // A firewall may have refused connections on its behalf, so that it was wrongly considered lost.
     this.#lost.delete(member);
     this.#exited.delete(peer);
     this.#met.add(member);
-    if (this.#met.size > LIMITS.bondsMax) this.#met.delete(this.#met.keys().next().value as MemberId);
+    if (this.#met.size > LIMITS.memberConnectionsMax) this.#met.delete(this.#met.keys().next().value as MemberId);
     const before = this.#seen.get(peer);
     if (before !== undefined && before !== member) this.record([before]);
     this.#seen.delete(peer);
     if (status.isVolatile) this.#seen.set(peer, member);
-    if (this.#seen.size > LIMITS.bondsMax) this.#seen.delete(this.#seen.keys().next().value as PeerId);
+    if (this.#seen.size > LIMITS.memberConnectionsMax) this.#seen.delete(this.#seen.keys().next().value as PeerId);
   }
 
-  recordClosed({ peer }: Bond, { by, code }: LinkClose): void {
+  recordClosed({ peer }: MemberConnection, { by, code }: LinkClose): void {
     if (by === "peer" && code === CLOSE.gracefulShutdown) this.#markLost(peer);
   }
 
@@ -86,7 +86,8 @@ export class LostMembers {
 
   #markLost(peer: PeerId): void {
     this.#exited.add(peer);
-    if (this.#exited.size > LIMITS.bondsMax) this.#exited.delete(this.#exited.keys().next().value as PeerId);
+    if (this.#exited.size > LIMITS.memberConnectionsMax)
+      this.#exited.delete(this.#exited.keys().next().value as PeerId);
     const member = this.#seen.get(peer);
     if (member !== undefined) this.record([member]);
   }

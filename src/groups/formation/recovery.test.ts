@@ -65,7 +65,7 @@ class Bench {
     networkId: peer("network"),
     runtime,
     compatibility: { own: { format: LOG_FORMAT } },
-    bonds: { awaited: [], all: [] },
+    connections: { awaited: [], all: [] },
     roles: NO_ROLES,
     isLeaving: () => false,
   } as unknown as MemberContext;
@@ -134,7 +134,7 @@ class Bench {
     const recovery = new Recovery({
       context: this.context,
       directory: { isBootstrapped: this.isBootstrapped, bootstrapPeers: [] as readonly PeerId[] } as PeerDirectory,
-      isEligible: true,
+      canVote: true,
       isLoaded: () => true,
       raftNode: () => (this.isAside ? undefined : raftNode),
       others: () => this.others,

@@ -21,12 +21,12 @@ function meet(afterMs: number, precedence: Partial<PrecedenceStatus> | undefined
   let nowMs = 0;
   const peer = UniqueId.from("leader") as PeerId;
   const reported = precedence && { precedence: { isAgeExact: true, ...precedence } as PrecedenceStatus };
-  const serving = { role: "voter", isEligible: true, isServing: true, leader: peer, position: 1 } as const;
-  const bond = { peer, status: statusOf({ incarnation: THEIRS, ...serving, ...reported }) };
-  const all: (typeof bond)[] = [];
+  const serving = { role: "voter", canVote: true, isServing: true, leader: peer, position: 1 } as const;
+  const connection = { peer, status: statusOf({ incarnation: THEIRS, ...serving, ...reported }) };
+  const all: (typeof connection)[] = [];
   const context = {
     env: { clock: { monotonicUs: () => nowMs * 1_000 } },
-    bonds: { all, get: () => all[0] },
+    connections: { all, get: () => all[0] },
     defersToThisNode: () => precedence?.senior === OURS,
   };
   const seniority = new Seniority(context as never, {
@@ -37,8 +37,8 @@ function meet(afterMs: number, precedence: Partial<PrecedenceStatus> | undefined
   const raftNode = { incarnation: OURS, role: "voter", isOpen: false, timeMs: 0 } as RaftNode;
   seniority.update(raftNode);
   nowMs = afterMs;
-  all.push(bond);
-  seniority.record(bond);
+  all.push(connection);
+  seniority.record(connection);
   return (laterMs = 0): boolean => {
     nowMs += laterMs;
     seniority.update(raftNode);

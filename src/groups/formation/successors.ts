@@ -13,7 +13,7 @@ export function successorsOf(raftNode: RaftNode, others: readonly Seen[]): reado
   return others.filter(({ status }) => {
     if (status.origins.length === 0 || !status.isOpen || status.incarnation === incarnation) return false;
     // An observer without a leader may belong to a dead group.
-    if (isLeader ? !status.isServing : !status.isEligible && status.leader === undefined) return false;
+    if (isLeader ? !status.isServing : !status.canVote && status.leader === undefined) return false;
     const end = status.origins.find((origin) => origin.incarnation === incarnation)?.last;
     return end !== undefined && (holdsAllCommands(end, driver.raft) || (!isLeader && !isNewer(driver.raft.last, end)));
   });

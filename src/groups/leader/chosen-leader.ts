@@ -1,13 +1,13 @@
 import type { Term } from "../../raft/index.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 
 /** A leader that transfers leadership because it is shutting down disconnects within this time. */
 const SHUTDOWN_MS = 2_000;
 
 /** True if the member reports which of its leadership transfers were requested, and takes part in spreading leaders. */
-export function supportsSpreading(bond: Bond): boolean {
-  return (bond.link.features & GROUP_FEATURE.spreading) !== 0;
+export function supportsSpreading(connection: MemberConnection): boolean {
+  return (connection.link.features & GROUP_FEATURE.spreading) !== 0;
 }
 
 /** Remembers that a requested transfer chose this member as the leader, until a different member leads. Spreading does not move such a leader. */
@@ -18,7 +18,7 @@ export class ChosenLeader {
   /** The term in which this member last offered to lead, which is not a choice by the application. */
   #offeredIn: Term | undefined;
   /** The last transfer from a version that does not report the reason. */
-  #presumed: { readonly term: Term; readonly by: Bond; readonly atUs: number } | undefined;
+  #presumed: { readonly term: Term; readonly by: MemberConnection; readonly atUs: number } | undefined;
 
   constructor(nowUs: () => number) {
     this.#nowUs = nowUs;
@@ -38,14 +38,14 @@ export class ChosenLeader {
   }
 
   /** The leader of `term` told this member to take over. Before 0.3.0, that counts as requested unless the leader has a visible reason to step down. */
-  onHandedOver(by: Bond, term: Term): void {
+  onHandedOver(by: MemberConnection, term: Term): void {
     const { isLeaving, isReluctant, isFull } = by.status;
     if (supportsSpreading(by) || isLeaving || isReluctant || isFull || term === this.#offeredIn) return;
     this.#presumed = { term, by, atUs: this.#nowUs() };
   }
 
-  onBondDown(bond: Bond): void {
-    if (this.#presumed?.by === bond && this.#nowUs() - this.#presumed.atUs < SHUTDOWN_MS * 1_000)
+  onDisconnected(connection: MemberConnection): void {
+    if (this.#presumed?.by === connection && this.#nowUs() - this.#presumed.atUs < SHUTDOWN_MS * 1_000)
       this.#presumed = undefined;
   }
 

@@ -5,7 +5,7 @@ import { encodeBatch, type NumberedBatch } from "../log/batch-codec.ts";
 import { type CommandSupport, type Support, valueFormOf } from "../log/version-agreement.ts";
 import { defineMachine } from "../machine/define.ts";
 import { runtimeOf } from "../machine/runtime.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { CommandCheck } from "./command-check.ts";
 
 const runtime = runtimeOf(
@@ -55,12 +55,13 @@ function setUp(agreed: Support, expected?: number, support: CommandSupport = [pe
   return { check: new CommandCheck({ runtime, selfId: peer("ada"), compatibility }, duties), taken, ended, wanted };
 }
 
-const bondWith = (machine: Support | undefined): Bond => ({ peer: peer("bob"), machine }) as Bond;
+const connectionWith = (machine: Support | undefined): MemberConnection =>
+  ({ peer: peer("bob"), machine }) as MemberConnection;
 
 describe("commands on their way into a leader's log", () => {
   for (const from of ["its own node", "a member"] as const) {
     const give = ({ check }: ReturnType<typeof setUp>, batches: readonly NumberedBatch[]) =>
-      from === "a member" ? check.fromPeer(bondWith(own), SESSION, batches) : check.fromSelf(SESSION, batches);
+      from === "a member" ? check.fromPeer(connectionWith(own), SESSION, batches) : check.fromSelf(SESSION, batches);
     it(`of ${from} are taken as far as all members can apply them; there the session ends`, () => {
       const at = setUp(dropped);
       const answer = give(at, [batch(1, { add: 1 }), batch(2, { add: 2 }, { scale: 3 }), batch(3, { add: 4 })]);
@@ -94,10 +95,10 @@ describe("commands on their way into a leader's log", () => {
   it("that cannot be decoded end the session, and name members only if an upgrade would help", () => {
     const garbage: NumberedBatch = { number: 1, count: 1, bytes: Uint8Array.of(1, 0xc1), start: 0, end: 2 };
     const same = setUp(own);
-    const refusal = same.check.fromPeer(bondWith(own), SESSION, [garbage]);
+    const refusal = same.check.fromPeer(connectionWith(own), SESSION, [garbage]);
     deepEqual(refusal, { type: "commands-unsupported", session: SESSION, number: 1, members: [] });
     deepEqual([same.taken, same.ended], [[], [SESSION]]);
-    const newer = bondWith({ ...own, version: 3 });
+    const newer = connectionWith({ ...own, version: 3 });
     const answer = setUp(own).check.fromPeer(newer, SESSION, [garbage]);
     deepEqual(answer, { type: "commands-unsupported", session: SESSION, number: 1, members: [peer("cyd")] });
   });

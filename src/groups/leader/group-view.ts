@@ -30,7 +30,7 @@ export interface GroupView extends OrdinalView {
   /** The number of voters that a restored group needs before it serves. */
   readonly votersNeeded?: number | undefined;
   /** True if the peer may vote, and its state machine can apply everything that the group agreed on. Undefined until both are known. */
-  canVote(peer: PeerId): boolean | undefined;
+  isPromotable(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
   readonly roles?: Pick<RolePermissions, "refuses"> | undefined;
   /** True while discovery lists the peer. Discovery drops a killed process after about 10 s. */
@@ -42,14 +42,18 @@ export interface GroupView extends OrdinalView {
 }
 
 /** Members that may be promoted. */
-export function candidatesOf({ others, incarnation, canVote }: Pick<GroupView, "others" | "incarnation" | "canVote">) {
+export function candidatesOf({
+  others,
+  incarnation,
+  isPromotable,
+}: Pick<GroupView, "others" | "incarnation" | "isPromotable">) {
   return others.filter(({ peer, status }) => {
-    return status.incarnation === incarnation && status.isEligible && isStaying(status) && canVote(peer) === true;
+    return status.incarnation === incarnation && status.canVote && isStaying(status) && isPromotable(peer) === true;
   });
 }
 
 /** True if the member can take over from a leader that closes, and then move that leader's vote. */
-export function isHeir(status: MemberStatus): boolean {
+export function canTakeOver(status: MemberStatus): boolean {
   return status.isClosing === false && !status.isLeaving && !status.neverLeads && !status.isFull && !status.isUnfit;
 }
 

@@ -1,13 +1,13 @@
 import type { IncarnationId } from "../../storage/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
 import { ticks } from "../driver/ticks.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 export interface LastResortView {
   /** This member votes in an open incarnation, and knows no leader. */
   readonly isLeaderless: boolean;
   readonly incarnation: IncarnationId;
-  readonly others: readonly Bond[];
+  readonly others: readonly MemberConnection[];
 }
 
 /**
@@ -40,8 +40,8 @@ export class LastResortCampaign {
 }
 
 /** This member could lead if it had a vote. */
-export function couldLead(status: Bond["status"], incarnation: IncarnationId | undefined): boolean {
-  const { role, isEligible, isLeaving, neverLeads } = status;
+export function couldLead(status: MemberConnection["status"], incarnation: IncarnationId | undefined): boolean {
+  const { role, canVote, isLeaving, neverLeads } = status;
   if (status.isUnfit) return false;
-  return status.incarnation === incarnation && role === "reader" && isEligible && !isLeaving && !neverLeads;
+  return status.incarnation === incarnation && role === "non-voter" && canVote && !isLeaving && !neverLeads;
 }

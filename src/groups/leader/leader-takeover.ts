@@ -2,7 +2,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 /** A voter that has just started, or whose leader was replaced, follows a leader within this time. */
 const GRACE_TICKS = 3_000 / TICK_MS;
@@ -13,7 +13,7 @@ const GRACE_FACTOR = 4;
 
 export interface LeaderTakeoverOptions {
   readonly self: MemberId;
-  readonly bondOf: (peer: PeerId) => Bond | undefined;
+  readonly connectionOf: (peer: PeerId) => MemberConnection | undefined;
 }
 
 /**
@@ -33,7 +33,7 @@ export class LeaderTakeover {
 
   /** Counts ticks of a voter that could lead. @param leader - its leader @returns true if that leader should transfer leadership to this member */
   wantsToLead(count: number, leader: PeerId | undefined, voters: readonly MemberId[]): boolean {
-    const isServed = leader !== undefined && this.#options.bondOf(leader)?.status.isServing === true;
+    const isServed = leader !== undefined && this.#options.connectionOf(leader)?.status.isServing === true;
     const others = voters.filter((voter) => voter !== this.#options.self);
     if (!isServed || !others.some((voter) => this.#hasNoLeader(voter))) {
       this.#leaderlessTicks = 0;
@@ -52,8 +52,8 @@ export class LeaderTakeover {
     return status !== undefined && status.leader === undefined;
   }
 
-  #statusOf(voter: MemberId): Bond["status"] | undefined {
-    const bond = this.#options.bondOf(peerOf(voter));
-    return bond?.member === voter ? bond.status : undefined;
+  #statusOf(voter: MemberId): MemberConnection["status"] | undefined {
+    const connection = this.#options.connectionOf(peerOf(voter));
+    return connection?.member === voter ? connection.status : undefined;
   }
 }

@@ -13,7 +13,10 @@ export const CAUGHT_UP_ENTRIES = 1_000;
 /** Members report their progress once per second. Older reports do not count. */
 const REPORTED_TICKS_MAX = 2_500 / TICK_MS;
 
-/** Outages double a peer's waiting time at most this often, so that it regains its vote within ten seconds. A process that crashes sooner gets none. */
+/**
+ * Each outage that costs a peer its vote doubles the time that it must wait for the next one. With at most this many doublings, a peer regains its vote
+ * within ten seconds, but a process that keeps crashing sooner than that never does.
+ */
 const OUTAGE_DOUBLINGS_MAX = 2;
 
 /** The last report of a member, the commit index at that moment, and the ticks since then. */
@@ -23,18 +26,25 @@ interface MemberReport {
   ticks: number;
 }
 
-/** Tracks which learners have caught up in this term, and which of them have waited long enough for a promotion. */
+/**
+ * Tracks which learners have caught up in this term, and which of them can be promoted. A learner must first stay connected and caught up for a
+ * *waiting time*, so that a process that is about to crash or exit does not get a vote.
+ */
 export class LearnerTracker {
   readonly #promoteAfterTicks: number;
+  /** How long each learner has been connected and caught up without a break. */
   readonly #reachableTicks = new Map<MemberId, number>();
   readonly #reports = new Map<PeerId, MemberReport>();
   readonly #removals: Map<PeerId, number>;
-  /** Learners that had caught up when a voter left. They skip the waiting time, because a group of three survives no failure until one is promoted. */
+  /**
+   * Learners that had already caught up when a voter left gracefully. They skip the waiting time, because the two voters that remain of three cannot
+   * survive a failure.
+   */
   #successors = new Set<MemberId>();
-  /** Learners that missed a roll call. They never skip the waiting time, or they would delay those that answer. */
+  /** Learners that did not answer a `LivenessCheck`. They never skip the waiting time, because each new attempt would delay the learners that do answer. */
   readonly #silent = new Set<MemberId>();
 
-  /** @param removals - how often the waiting time of each peer is doubled. It outlives this term of leadership */
+  /** @param removals - how many times each peer's waiting time is doubled. The map is kept across this node's terms as leader */
   constructor(promoteAfterTicks: number, removals: Map<PeerId, number>) {
     this.#promoteAfterTicks = promoteAfterTicks;
     this.#removals = removals;
@@ -48,9 +58,9 @@ export class LearnerTracker {
   /** Counts ticks. @returns the learners that have caught up, most useful first */
   tick(count: number, view: GroupView): readonly MemberId[] {
     this.#trackReports(count, view);
-    const readers = this.#caughtUpLearners(view);
-    this.#countReachableTicks(count, readers);
-    return readers;
+    const learners = this.#caughtUpLearners(view);
+    this.#countReachableTicks(count, learners);
+    return learners;
   }
 
   waitedTicks(member: MemberId): number {
@@ -63,10 +73,13 @@ export class LearnerTracker {
     return this.waitedTicks(member) >= this.#promoteAfterTicks * penalty;
   }
 
-  /** Nothing is served until a restored group has its voters, so they skip the waiting time. It gets none next to a serving rival, or both would serve. */
-  promotable({ votersNeeded, others, incarnation }: GroupView, readers: readonly MemberId[]): readonly MemberId[] {
-    if (votersNeeded === undefined) return readers.filter((member) => this.isReady(member));
-    return others.some(({ status }) => status.isServing && status.incarnation !== incarnation) ? [] : readers;
+  /**
+   * The learners that can be promoted now. A restored group serves nothing until it has enough voters (`votersNeeded`), so its learners skip the waiting
+   * time. But while another incarnation is serving, it promotes no learner, because both would then serve.
+   */
+  promotable({ votersNeeded, others, incarnation }: GroupView, learners: readonly MemberId[]): readonly MemberId[] {
+    if (votersNeeded === undefined) return learners.filter((member) => this.isReady(member));
+    return others.some(({ status }) => status.isServing && status.incarnation !== incarnation) ? [] : learners;
   }
 
   /** True if the learner may get the vote of a closing voter. */
@@ -90,9 +103,10 @@ export class LearnerTracker {
 
   doubleWaitingTime(peer: PeerId, isSwapUndone: boolean): void {
     const doublings = (this.#removals.get(peer) ?? 0) + 1;
-    // A swap that was undone shows that the member does not work as a voter, so those attempts keep getting rarer.
+    // If a swap of votes had to be undone, the member does not work as a voter. Its waiting time then grows without the limit for outages.
     this.#removals.set(peer, isSwapUndone ? doublings : Math.min(doublings, OUTAGE_DOUBLINGS_MAX));
-    if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
+    if (this.#removals.size > LIMITS.memberConnectionsMax)
+      this.#removals.delete(this.#removals.keys().next().value as PeerId);
   }
 
   #trackReports(count: number, { others, commit }: GroupView): void {
@@ -106,8 +120,10 @@ export class LearnerTracker {
   }
 
   /**
-   * Learners that have caught up, most useful first and silent ones last. This includes a peer whose previous store is still a voter: that store counts
-   * as dead and is removed first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
+   * The learners that have caught up, most useful first and unresponsive ones last.
+   *
+   * A peer that came back with a new store is included even if its previous store is still a voter. That store counts as dead and is removed before the
+   * promotion, so no peer ever has two votes.
    */
   #caughtUpLearners(view: GroupView): MemberId[] {
     const { commit, voters, votersNeeded, history } = view;
@@ -116,10 +132,11 @@ export class LearnerTracker {
         view,
         voters.filter((voter) => !history.isClosing(voter)),
       ) > 0;
-    // The vote of a first pod goes to a later pod only if no other member can take it.
+    // While the first pods of a StatefulSet lack votes, its later pods come last, because a scale-down removes them first.
     const isLast = (member: MemberId): boolean => isShort && isLaterPod(view, member);
+    // A restored group has its whole state in the first entry, so a learner without that entry has not caught up, however short the log is.
     return candidatesOf(view)
-      .filter(({ status }) => status.role === "reader")
+      .filter(({ status }) => status.role === "non-voter")
       .filter(({ status }) => votersNeeded === undefined || status.index > 0)
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
@@ -130,7 +147,10 @@ export class LearnerTracker {
       );
   }
 
-  /** Compares a report with the commit index at the time of the report, because under load more is committed between two reports than a learner may lack. */
+  /**
+   * Compares the learner's index with the commit index at the time of its report. Under load, the group commits more than `CAUGHT_UP_ENTRIES` between
+   * two reports, so no learner would ever come close enough to the current commit index.
+   */
   #isCaughtUp(peer: PeerId, commit: Index): boolean {
     const report = this.#reports.get(peer);
     if (report === undefined) return false;
@@ -138,12 +158,12 @@ export class LearnerTracker {
     return report.status.index + CAUGHT_UP_ENTRIES >= (isRecent ? report.commit : commit);
   }
 
-  #countReachableTicks(count: number, readers: readonly MemberId[]): void {
+  #countReachableTicks(count: number, learners: readonly MemberId[]): void {
     for (const member of [...this.#reachableTicks.keys()])
-      if (!readers.includes(member)) this.#reachableTicks.delete(member);
+      if (!learners.includes(member)) this.#reachableTicks.delete(member);
     for (const set of [this.#successors, this.#silent])
-      for (const member of set) if (!readers.includes(member)) set.delete(member);
-    for (const member of readers) this.#reachableTicks.set(member, this.waitedTicks(member) + count);
+      for (const member of set) if (!learners.includes(member)) set.delete(member);
+    for (const member of learners) this.#reachableTicks.set(member, this.waitedTicks(member) + count);
   }
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { peer, store } from "../../../test/support/groups/kit.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { memberId } from "../log/member-id.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { LivenessCheck } from "./liveness-check.ts";
 import type { MembershipChange } from "./voter-change-rule.ts";
 
@@ -17,14 +17,17 @@ const [ADA, BOB, CYD, DAN] = ["ada", "bob", "cyd", "dan"].map((name) => memberId
 /** Ada asks for this change, and these answer. */
 function answerTo(change: MembershipChange, there: readonly MemberId[]): string {
   let request = 0;
-  const bondOf = (member: MemberId) => ({ member, send: (frame: { request: number }) => (request = frame.request) });
+  const connectionOf = (member: MemberId) => ({
+    member,
+    send: (frame: { request: number }) => (request = frame.request),
+  });
   const call = new LivenessCheck(
     ADA,
-    (member) => bondOf(member) as unknown as Bond,
+    (member) => connectionOf(member) as unknown as MemberConnection,
     () => 0,
   );
   call.ask(1, change);
-  for (const member of there) call.onAnswer({ member } as Bond, request);
+  for (const member of there) call.onAnswer({ member } as MemberConnection, request);
   return call.ask(1, change);
 }
 

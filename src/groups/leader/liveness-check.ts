@@ -1,6 +1,6 @@
 import type { MemberId } from "../../raft/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MembershipChange } from "./voter-change-rule.ts";
 
 /** A live member answers within this time. */
@@ -30,15 +30,15 @@ interface Call {
  */
 export class LivenessCheck {
   readonly #self: MemberId;
-  readonly #bondOf: (member: MemberId) => Bond | undefined;
+  readonly #connectionOf: (member: MemberId) => MemberConnection | undefined;
   readonly #nowMs: () => number;
   #call: Call | undefined;
   #requests = 0;
   #unanswered: readonly MemberId[] = [];
 
-  constructor(self: MemberId, bondOf: (member: MemberId) => Bond | undefined, nowMs: () => number) {
+  constructor(self: MemberId, connectionOf: (member: MemberId) => MemberConnection | undefined, nowMs: () => number) {
     this.#self = self;
-    this.#bondOf = bondOf;
+    this.#connectionOf = connectionOf;
     this.#nowMs = nowMs;
   }
 
@@ -73,8 +73,8 @@ export class LivenessCheck {
     return isNewcomerThere ? "asked" : "silent";
   }
 
-  onAnswer(bond: Bond, request: number): void {
-    if (request === this.#call?.request) this.#call.answered.add(bond.member);
+  onAnswer(connection: MemberConnection, request: number): void {
+    if (request === this.#call?.request) this.#call.answered.add(connection.member);
   }
 
   #covers(call: Call, change: MembershipChange): boolean {
@@ -89,7 +89,7 @@ export class LivenessCheck {
     const newcomers = change.newcomer === undefined ? [] : [change.newcomer];
     const asked = new Set([...change.voters, ...newcomers, ...(change.isUrgent === true ? learners : [])]);
     this.#call = { change, request, startMs: this.#nowMs(), asked, answered: new Set(), ticks: 0 };
-    for (const member of asked) if (member !== this.#self) this.#bondOf(member)?.send({ type: "read", request });
+    for (const member of asked) if (member !== this.#self) this.#connectionOf(member)?.send({ type: "read", request });
     return "asked";
   }
 }

@@ -1,6 +1,6 @@
 import { LIMITS, SHUTDOWN } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 
 /** The time that the announcement of the last of the members that close together may take to arrive. */
 const ANNOUNCE_MS = 100;
@@ -8,7 +8,7 @@ const ANNOUNCE_MS = 100;
 interface Reported {
   readonly isVolatile: boolean;
   readonly neverForms: boolean;
-  readonly ordinal: Bond["status"]["ordinal"];
+  readonly ordinal: MemberConnection["status"]["ordinal"];
   /** 0 for versions before 0.4.0. */
   readonly expect: number;
   /** When its close was first seen, on the monotonic clock. */
@@ -36,13 +36,13 @@ export class MemberHistory {
 
   record(
     member: MemberId,
-    status: Pick<Bond["status"], "isVolatile" | "neverForms" | "ordinal" | "expect" | "isClosing">,
+    status: Pick<MemberConnection["status"], "isVolatile" | "neverForms" | "ordinal" | "expect" | "isClosing">,
   ): void {
     const { isVolatile, neverForms = false, ordinal, expect = 0, isClosing = false } = status;
     const closingSinceMs = isClosing ? (this.#members.get(member)?.closingSinceMs ?? this.#nowMs()) : undefined;
     this.#members.delete(member);
     this.#members.set(member, { isVolatile, neverForms, ordinal, expect, closingSinceMs });
-    if (this.#members.size <= LIMITS.bondsMax) return;
+    if (this.#members.size <= LIMITS.memberConnectionsMax) return;
     const oldest = [...this.#members.keys()].find((one) => !this.#voters().includes(one));
     this.#members.delete(oldest as MemberId);
   }

@@ -10,7 +10,7 @@ import type { VoterHealth } from "./voter-health.ts";
 interface Findings {
   readonly disks: DiskView;
   /** The learners that have caught up. */
-  readonly readers: readonly MemberId[];
+  readonly learners: readonly MemberId[];
   readonly leaving: ReadonlySet<MemberId>;
   readonly isAnyUnfit: boolean;
   /** The closing voters that keep their votes. */
@@ -63,12 +63,12 @@ export class Vacancies {
    * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this learner would allow more voters. A slot
    * that needs yet another learner does not count, because one node's startup must not depend on another's.
    */
-  update(view: GroupView, { disks, readers, leaving, isAnyUnfit, kept }: Findings): void {
+  update(view: GroupView, { disks, learners, leaving, isAnyUnfit, kept }: Findings): void {
     const { self, voters, maxVoters, floor, roles } = view;
     const missing = this.#health.missing(view, leaving);
-    const spares = readers.filter((member) => this.#learners.isReady(member));
-    const hasRoomFor = (learners: readonly MemberId[]): boolean =>
-      voters.length < votersTarget(voters.length + addable(disks, [...new Set(learners)]).length, maxVoters, floor);
+    const promotable = learners.filter((member) => this.#learners.isReady(member));
+    const hasRoomFor = (added: readonly MemberId[]): boolean =>
+      voters.length < votersTarget(voters.length + addable(disks, [...new Set(added)]).length, maxVoters, floor);
     // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
     // later, hence one heartbeat less.
     const unheardBy = (member: MemberId): MemberId[] => {
@@ -78,10 +78,10 @@ export class Vacancies {
     const isVacant = (member: MemberId): boolean =>
       (isAnyUnfit && mayReplace(disks, self, member)) ||
       [...missing, ...unheardBy(member)].some((voter) => !kept.includes(voter) && mayReplace(disks, voter, member)) ||
-      hasRoomFor([...spares, member]);
+      hasRoomFor([...promotable, member]);
     // A member that lost its vote while it was away may not know that yet.
     const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));
-    this.#isGrowing = hasRoomFor(spares);
+    this.#isGrowing = hasRoomFor(promotable);
     if (this.#standIns.size > 0) {
       // A dead voter that no learner can replace is not worth waiting for.
       const hopeless = candidates.length > 0 ? [] : this.#health.dead(view);
@@ -92,7 +92,9 @@ export class Vacancies {
     this.#isComplete = voters.every(isThere) && !hasRoomFor(candidates.map(memberOf));
     if (roles !== undefined || this.#barred.size > 0)
       this.#barred = new Set(view.others.map(({ peer }) => peer).filter((peer) => roles?.refuses("vote", peer)));
-    this.#unknown = new Set(view.others.map(({ peer }) => peer).filter((peer) => view.canVote(peer) === undefined));
+    this.#unknown = new Set(
+      view.others.map(({ peer }) => peer).filter((peer) => view.isPromotable(peer) === undefined),
+    );
     this.#vacancies = new Set(candidates.filter((seen) => isVacant(memberOf(seen))).map(({ peer }) => peer));
   }
 }

@@ -17,7 +17,7 @@ function swapOf(
   const claims = new Map(ids(voters + learners).map((id) => [id, claimOf(id)]));
   const view = { self: voters[0] as MemberId, voters: ids(voters), floor: 3, volatile: new Set(ids(inMemory)), claims };
   const swap = findSwap({ ...view, ordinalOf: () => undefined }, ids(learners));
-  return swap && [swap.newcomer, swap.displaced, ...swap.heirs].join("");
+  return swap && [swap.newcomer, swap.displaced, ...swap.nextLeaders].join("");
 }
 
 const NEVER_FORMS = { neverForms: true };

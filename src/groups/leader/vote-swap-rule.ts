@@ -25,7 +25,7 @@ export interface Swap {
   readonly newcomer: MemberId;
   readonly displaced: MemberId;
   /** If the leader is displaced: the voters that could lead instead, best first. Only another leader can remove it. */
-  readonly heirs: readonly MemberId[];
+  readonly nextLeaders: readonly MemberId[];
 }
 
 type Claim = Pick<VoteClaim, "neverForms" | "rank"> & { readonly ordinal: number | undefined };
@@ -52,11 +52,11 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
   const bestFirst = (members: readonly MemberId[]): MemberId[] =>
     members.filter((member) => claims.has(member)).sort((a, b) => byClaim(claimOf(view, a), claimOf(view, b)));
   const ranked = bestFirst(voters);
-  const heirs = ranked.filter((voter) => voter !== self && claimOf(view, voter).isWilling);
-  const movable = ranked.filter((voter) => voter !== self || heirs.length > 0);
+  const nextLeaders = ranked.filter((voter) => voter !== self && claimOf(view, voter).isWilling);
+  const movable = ranked.filter((voter) => voter !== self || nextLeaders.length > 0);
   for (const newcomer of bestFirst(learners)) {
     const displaced = movable.findLast((voter) => mayDisplace(view, newcomer, voter));
-    if (displaced !== undefined) return { newcomer, displaced, heirs: displaced === self ? heirs : [] };
+    if (displaced !== undefined) return { newcomer, displaced, nextLeaders: displaced === self ? nextLeaders : [] };
   }
   return undefined;
 }

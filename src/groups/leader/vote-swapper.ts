@@ -24,7 +24,7 @@ export interface SwapperView extends MembershipView, SwapView {
 export class VoteSwapper {
   #inFlight: { readonly added: MembershipChange; ticks: number } | undefined;
   #isExpected = false;
-  #heirs: readonly MemberId[] = [];
+  #nextLeaders: readonly MemberId[] = [];
   #transferWaitTicks = 0;
 
   /** The group has one voter more on purpose. */
@@ -38,14 +38,14 @@ export class VoteSwapper {
   }
 
   /** The voters to which the leader should transfer leadership now, best first, because its own vote is the next to move. */
-  get heirs(): readonly MemberId[] {
-    return this.#heirs;
+  get nextLeaders(): readonly MemberId[] {
+    return this.#nextLeaders;
   }
 
   /** Counts ticks. @param isOtherDue - a different change of the voters is due, which comes first @returns the step that is due */
   tick(count: number, view: SwapperView, isOtherDue: boolean): MembershipChange | undefined {
     const { voters, healthy, learners, claimants } = view;
-    this.#heirs = [];
+    this.#nextLeaders = [];
     this.#transferWaitTicks -= count;
     this.#isExpected = learners.length > 0 && findSwap(view, learners) !== undefined;
     if (this.#inFlight !== undefined) this.#inFlight.ticks += count;
@@ -57,7 +57,7 @@ export class VoteSwapper {
       const { newcomer, displaced } = swap;
       return { type: "add", member: newcomer, newcomer, voters: [...voters, newcomer].sort(), displaced };
     }
-    if (this.#transferWaitTicks <= 0) this.#heirs = swap.heirs;
+    if (this.#transferWaitTicks <= 0) this.#nextLeaders = swap.nextLeaders;
     return undefined;
   }
 

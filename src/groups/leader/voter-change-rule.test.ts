@@ -10,14 +10,19 @@ const set = (...names: string[]): Set<MemberId> => new Set(ids(...names));
 const FIVE = ids("a", "b", "c", "d", "e");
 
 function closes(closing: string[], successors: string[] = []) {
-  return { closing: set(...closing), due: set(...closing), successors: ids(...successors), heirs: set(...successors) };
+  return {
+    closing: set(...closing),
+    due: set(...closing),
+    successors: ids(...successors),
+    nextLeaders: set(...successors),
+  };
 }
 
 function view(change: Partial<MembershipView>): MembershipView {
   return {
     self: "a" as MemberId,
     voters: ids("a", "b", "c"),
-    spares: [],
+    promotable: [],
     dead: new Set(),
     leaving: new Set(),
     writtenOff: new Set(),
@@ -31,47 +36,51 @@ function view(change: Partial<MembershipView>): MembershipView {
 
 const rows: readonly (readonly [title: string, view: Partial<MembershipView>, expected: string])[] = [
   ["a full group stays as it is", {}, "none"],
-  ["one spare waits for the next odd number", { spares: ids("d") }, "none"],
-  ["two spares make five", { spares: ids("d", "e") }, "add d -> a b c d"],
-  ["nobody is added while a voter is missing", { spares: ids("d", "e"), heard: set("a", "b", "d", "e") }, "none"],
+  ["one spare waits for the next odd number", { promotable: ids("d") }, "none"],
+  ["two promotable make five", { promotable: ids("d", "e") }, "add d -> a b c d"],
+  ["nobody is added while a voter is missing", { promotable: ids("d", "e"), heard: set("a", "b", "d", "e") }, "none"],
   [
     "an even number is completed although a voter is missing",
-    { voters: ids("a", "b", "c", "d"), spares: ids("e"), heard: set("a", "b", "c", "e") },
+    { voters: ids("a", "b", "c", "d"), promotable: ids("e"), heard: set("a", "b", "c", "e") },
     "add e -> a b c d e",
   ],
-  ["an even number is completed", { voters: ids("a", "b", "c", "d"), spares: ids("e") }, "add e -> a b c d e"],
-  ["no more than the most", { voters: ids("a", "b", "c", "d", "e"), spares: ids("f", "g") }, "none"],
+  ["an even number is completed", { voters: ids("a", "b", "c", "d"), promotable: ids("e") }, "add e -> a b c d e"],
+  ["no more than the most", { voters: ids("a", "b", "c", "d", "e"), promotable: ids("f", "g") }, "none"],
   [
     "of more voters than any group may have, a silent one goes",
     { voters: ids("a", "b", "c", "d", "e", "f"), heard: set("a", "d", "e") },
     "remove b -> a c d e f",
   ],
   ["a dead voter stays while nobody can follow it", { dead: set("c") }, "none"],
-  ["a dead voter goes when a spare is there", { dead: set("c"), spares: ids("d") }, "remove c -> a b"],
+  ["a dead voter goes when a spare is there", { dead: set("c"), promotable: ids("d") }, "remove c -> a b"],
   ["above the floor, a dead voter goes without a spare", { voters: FIVE, dead: set("e") }, "remove e -> a b c d"],
   ["a floor of five keeps it", { voters: FIVE, dead: set("e"), floor: 5 }, "none"],
   [
     "below the floor, a spare is added before the next dead voter goes",
-    { voters: ids("a", "b", "c", "d"), dead: set("d"), spares: ids("f"), floor: 5 },
+    { voters: ids("a", "b", "c", "d"), dead: set("d"), promotable: ids("f"), floor: 5 },
     "add f -> a b c d f",
   ],
-  ["a floor of four is reached again", { spares: ids("d"), floor: 4 }, "add d -> a b c d"],
+  ["a floor of four is reached again", { promotable: ids("d"), floor: 4 }, "add d -> a b c d"],
   ["a closing voter goes above the floor", { voters: FIVE, closes: closes(["e"]) }, "remove e -> a b c d"],
   ["but not in the first second", { voters: FIVE, closes: { ...closes(["e"]), due: set() } }, "none"],
   ["and not if all close", { voters: FIVE, closes: closes(["a", "b", "c", "d", "e"]) }, "none"],
   ["at the floor, its successor comes first", { closes: closes(["c"], ["d"]) }, "add d -> a b c d"],
   ["even while a voter is missing", { closes: closes(["c"], ["d"]), heard: set("a", "c", "d") }, "add d -> a b c d"],
   ["without a successor, it keeps its vote", { closes: closes(["c"]) }, "none"],
-  ["members without a disk do not enlarge a group on disk", { spares: ids("d", "e"), volatile: set("d", "e") }, "none"],
-  ["or replace a voter on disk", { dead: set("c"), spares: ids("d"), volatile: set("d") }, "none"],
+  [
+    "members without a disk do not enlarge a group on disk",
+    { promotable: ids("d", "e"), volatile: set("d", "e") },
+    "none",
+  ],
+  ["or replace a voter on disk", { dead: set("c"), promotable: ids("d"), volatile: set("d") }, "none"],
   ["or succeed one", { closes: closes(["c"], ["d"]), volatile: set("d") }, "none"],
-  ["but they replace each other", { dead: set("c"), spares: ids("d"), volatile: set("c", "d") }, "remove c -> a b"],
-  ["and fill the floor", { voters: ids("a", "b"), spares: ids("d"), volatile: set("d") }, "add d -> a b d"],
-  ["if most voters stay on disk", { voters: ids("a"), spares: ids("d", "e"), volatile: set("d", "e") }, "none"],
+  ["but they replace each other", { dead: set("c"), promotable: ids("d"), volatile: set("c", "d") }, "remove c -> a b"],
+  ["and fill the floor", { voters: ids("a", "b"), promotable: ids("d"), volatile: set("d") }, "add d -> a b d"],
+  ["if most voters stay on disk", { voters: ids("a"), promotable: ids("d", "e"), volatile: set("d", "e") }, "none"],
   ["a group does not shrink into memory", { voters: FIVE, dead: set("c"), volatile: set("d", "e") }, "none"],
-  ["and the spare follows", { voters: ids("a", "b"), spares: ids("d") }, "add d -> a b d"],
+  ["and the spare follows", { voters: ids("a", "b"), promotable: ids("d") }, "add d -> a b d"],
   ["who asks to go, goes without a spare", { leaving: set("b") }, "remove b -> a c"],
-  ["who leaves goes before the dead", { leaving: set("b"), dead: set("c"), spares: ids("d") }, "remove b -> a c"],
+  ["who leaves goes before the dead", { leaving: set("b"), dead: set("c"), promotable: ids("d") }, "remove b -> a c"],
   ["who is written off goes without a spare", { writtenOff: set("c") }, "remove c -> a b"],
   [
     "of several that are written off one goes at a time",
@@ -85,11 +94,11 @@ const rows: readonly (readonly [title: string, view: Partial<MembershipView>, ex
   ["the last voter stays", { voters: ids("a"), leaving: set("a") }, "none"],
   [
     "a last voter that leaves takes any spare",
-    { voters: ids("a"), leaving: set("a"), spares: ids("d") },
+    { voters: ids("a"), leaving: set("a"), promotable: ids("d") },
     "add d -> a d",
   ],
-  ["a lone voter waits for two spares", { voters: ids("a"), spares: ids("d") }, "none"],
-  ["no change without a majority of the new voters", { dead: set("c"), spares: ids("d"), heard: set("a") }, "none"],
+  ["a lone voter waits for two promotable", { voters: ids("a"), promotable: ids("d") }, "none"],
+  ["no change without a majority of the new voters", { dead: set("c"), promotable: ids("d"), heard: set("a") }, "none"],
   ["nothing by a leader that hears nobody", { leaving: set("b"), heard: set("a") }, "none"],
 ];
 
@@ -119,11 +128,11 @@ describe("the voters of a group", () => {
     const names = ["a", "b", "c", "d", "e", "f"];
     const some = fc.subarray(names);
     fc.assert(
-      fc.property(some, some, some, some, some, some, (others, spares, dead, leaving, lost, heard) => {
+      fc.property(some, some, some, some, some, some, (others, promotable, dead, leaving, lost, heard) => {
         const voters = ids(...new Set(["a", ...others])).sort();
         const given = view({
           voters,
-          spares: ids(...spares).filter((spare) => !voters.includes(spare)),
+          promotable: ids(...promotable).filter((spare) => !voters.includes(spare)),
           dead: set(...dead),
           leaving: set(...leaving),
           writtenOff: set(...lost),
@@ -136,7 +145,7 @@ describe("the voters of a group", () => {
         equal(change.voters.includes("a" as MemberId), true);
         const isAsked = given.leaving.has(change.member) || given.writtenOff.has(change.member);
         const isSurplus = voters.length > LIMITS.votersMax || (given.dead.has(change.member) && voters.length > 3);
-        if (change.type === "remove") equal(isAsked || isSurplus || given.spares.length > 0, true);
+        if (change.type === "remove") equal(isAsked || isSurplus || given.promotable.length > 0, true);
       }),
       { numRuns: 5_000 },
     );

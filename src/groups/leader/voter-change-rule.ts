@@ -10,7 +10,7 @@ export interface MembershipView {
   readonly self: MemberId;
   readonly voters: readonly MemberId[];
   /** Learners that could be promoted now, best first. They have caught up and have been connected long enough. */
-  readonly spares: readonly MemberId[];
+  readonly promotable: readonly MemberId[];
   /** Voters that have been unresponsive for too long, or whose peer now has a different store. */
   readonly dead: ReadonlySet<MemberId>;
   /** Voters that asked to leave. */
@@ -44,10 +44,10 @@ export interface Closes {
   readonly closing: ReadonlySet<MemberId>;
   /** Those of them that started so long ago that all members which close together with them are known. */
   readonly due: ReadonlySet<MemberId>;
-  /** Learners that stay and have caught up, best first. Unlike `spares`, they need not have been connected for long. */
+  /** Learners that stay and have caught up, best first. Unlike `promotable`, they need not have been connected for long. */
   readonly successors: readonly MemberId[];
   /** Members that stay, may lead, and move votes as the leader, which versions before 0.4.0 do not. */
-  readonly heirs: ReadonlySet<MemberId>;
+  readonly nextLeaders: ReadonlySet<MemberId>;
 }
 
 /** What a leader needs to replace voters that have lost the role `vote`. */
@@ -160,10 +160,10 @@ function upkeep(view: MembershipView): MembershipChange | undefined {
 }
 
 function replacement(view: MembershipView): MembershipChange | undefined {
-  const { self, voters, dead, spares, volatile } = view;
+  const { self, voters, dead, promotable, volatile } = view;
   const gone = voters.filter((voter) => voter !== self && dead.has(voter));
   if (gone.length === 0) return undefined;
-  for (const newcomer of spares.toSorted((a, b) => Number(volatile.has(a)) - Number(volatile.has(b)))) {
+  for (const newcomer of promotable.toSorted((a, b) => Number(volatile.has(a)) - Number(volatile.has(b)))) {
     const former = voterOfPeer(voters, newcomer);
     const voter = gone.find((one) => (former ?? one) === one && mayReplace(view, one, newcomer));
     if (voter !== undefined) return removal(voters, voter, newcomer);
@@ -191,16 +191,16 @@ function shrinking(view: MembershipView, unwanted: ReadonlySet<MemberId>): Membe
 function handover(view: MembershipView): MembershipChange | undefined {
   const { self, voters, heard, closes } = view;
   if (closes === undefined) return undefined;
-  const { due, heirs } = closes;
+  const { due, nextLeaders } = closes;
   const removed = shrinking(view, due);
   if (removed !== undefined) return { ...removed, isUrgent: true };
   if (voters.length > LIMITS.votersMax) return undefined;
   const successors = addable(view, withoutVote(voters, closes.successors));
-  const needsHeir = closes.closing.has(self) && !voters.some((voter) => heirs.has(voter));
-  const heir = needsHeir ? successors.find((member) => heirs.has(member)) : undefined;
+  const needsNextLeader = closes.closing.has(self) && !voters.some((voter) => nextLeaders.has(voter));
+  const nextLeader = needsNextLeader ? successors.find((member) => nextLeaders.has(member)) : undefined;
   // At the floor, a voter that has already exited is replaced once it counts as dead.
   const isOtherDue = voters.some((voter) => voter !== self && due.has(voter) && heard.has(voter));
-  const member = isOtherDue ? (heir ?? successors[0]) : due.has(self) ? heir : undefined;
+  const member = isOtherDue ? (nextLeader ?? successors[0]) : due.has(self) ? nextLeader : undefined;
   return member && { ...added(voters, member), isUrgent: true };
 }
 
@@ -230,14 +230,14 @@ function growth(view: MembershipView): MembershipChange | undefined {
   // A leader that wants to leave does not count itself, because another member must take over.
   const staying = voters.length - (asked.has(self) && voters.includes(self) ? 1 : 0);
   const closing = voters.length >= floor ? (closes?.closing.size ?? 0) : 0;
-  const members = staying + addable(view, withoutVote(voters, view.spares)).length - closing;
+  const members = staying + addable(view, withoutVote(voters, view.promotable)).length - closing;
   const needed = members >= votersNeeded ? votersNeeded : 0;
   return staying < Math.max(needed, votersTarget(members, maxVoters, floor)) ? addition(view) : undefined;
 }
 
 function addition(view: MembershipView): MembershipChange | undefined {
-  const { voters, spares, heard } = view;
-  const [member] = addable(view, withoutVote(voters, spares));
+  const { voters, promotable, heard } = view;
+  const [member] = addable(view, withoutVote(voters, promotable));
   if (member === undefined) return undefined;
   // Four voters need three alive, so a missing voter must come back or be replaced before the fourth is added.
   if (voters.length % 2 === 1 && !voters.every((voter) => heard.has(voter))) return undefined;

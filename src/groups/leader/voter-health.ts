@@ -7,6 +7,7 @@ import { type GroupView, memberOf } from "./group-view.ts";
 
 /** A voter whose last answer is at most this old counts as responsive. */
 const HEARD_HEARTBEATS = 2;
+/** Replaces `HEARD_HEARTBEATS` while a voter is closing. See `heard`. */
 const BUSY_HEARTBEATS = 8;
 /** A voter is missing after this many unanswered heartbeats. */
 const MISSED_HEARTBEATS = 4;
@@ -19,7 +20,10 @@ export interface VoterHealthTiming {
   readonly removeDeadAfterTicks: number;
 }
 
-/** Classifies the voters of one term by how long they have been unresponsive. */
+/**
+ * Classifies the voters of one term by how long they have been unresponsive: `heard` voters count towards a quorum in a change of the voters, `missing`
+ * ones open a slot for a learner, and `dead` ones may lose their vote.
+ */
 export class VoterHealth {
   readonly #timing: VoterHealthTiming;
   /** Ticks since each voter without a disk lost its connection. */
@@ -39,7 +43,10 @@ export class VoterHealth {
     for (const member of gone) this.#goneTicks.set(member, (this.#goneTicks.get(member) ?? 0) + count);
   }
 
-  /** The other voters that answered just now. A close cannot wait for a quiet moment, so a busy voter counts for longer then, while it is connected. */
+  /**
+   * The other voters that answered within the last few heartbeats. A closing voter has little time to pass on its vote, and cannot wait until no voter
+   * is busy. So during a close, an older answer also counts, provided that its voter is still connected.
+   */
   heard({ voters, progress, others, history }: GroupView): readonly MemberId[] {
     const isAnyClosing =
       others.some(({ status }) => status.isClosing === true) && voters.some((one) => history.isClosing(one));
@@ -53,8 +60,8 @@ export class VoterHealth {
   }
 
   /**
-   * The voters that are missing or about to be. Right after an election, all count as missing until each has had time to answer. Raft counts the current
-   * ticks later, so that time is one heartbeat longer.
+   * The voters that are unresponsive, disconnected, leaving or closing. A new leader does not know yet which voters answer, so it returns all of them
+   * until `MISSED_HEARTBEATS` have passed. It waits one heartbeat more, because Raft adds the current ticks to `silentTicks` only after this call.
    */
   missing({ self, voters, progress, others, history }: GroupView, leaving: ReadonlySet<MemberId>): readonly MemberId[] {
     const { heartbeatTicks } = this.#timing;
@@ -66,6 +73,7 @@ export class VoterHealth {
     return voters.filter((voter) => !there.includes(voter) || leaving.has(voter) || history.isClosing(voter));
   }
 
+  /** The voters that cannot come back with the same store, or that have been unresponsive for `removeDeadAfterTicks`. */
   dead({ progress, others, roles }: GroupView): MemberId[] {
     return progress
       .filter(({ member, silentTicks }) => {
@@ -82,8 +90,10 @@ export class VoterHealth {
   }
 
   /**
-   * A voter whose connection just broke must keep its vote. So an unresponsive voter counts as lost only if a learner would replace it anyway, or if discovery
-   * no longer lists its node.
+   * Answers an operator's request to remove a voter. A voter whose connection has only just broken must keep its vote, so the removal is `due` only if
+   * the voter is `dead`, or if it is unresponsive and discovery no longer lists its node.
+   *
+   * @returns the answer, and for `heard-lately` the time until the voter counts as dead
    */
   removalAnswerFor(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } {
     const { heartbeatTicks, removeDeadAfterTicks } = this.#timing;

@@ -17,7 +17,7 @@ const member = (name: string, at = name): MemberId => memberId(peer(name), store
 const [ada, bob, cyd] = [member("ada"), member("bob"), member("cyd")];
 
 function seen(name: string, change: Partial<MemberStatus> = {}, at = name): GroupView["others"][number] {
-  const status = statusOf({ storeId: store(at), incarnation: INCARNATION, role: "reader", index: 100, ...change });
+  const status = statusOf({ storeId: store(at), incarnation: INCARNATION, role: "non-voter", index: 100, ...change });
   return { peer: peer(name), status };
 }
 
@@ -34,7 +34,7 @@ function view(change: Partial<GroupView>): GroupView {
     incarnation: INCARNATION,
     commit: 100,
     isLeaving: false,
-    canVote: () => true,
+    isPromotable: () => true,
     history: HISTORY,
     neverLeads: false,
     floor: 3,
@@ -77,7 +77,7 @@ describe("a leader looks after its voters", () => {
     equal(firstChange(new VoterManager(TIMING, new Map()), view({ others: others.slice(0, 3) })), undefined);
   });
 
-  it("promotes a learner immediately after a voter left, unless it missed a roll call", () => {
+  it("promotes a learner immediately after a voter left, unless it missed a liveness check", () => {
     for (const [isSilent, ticks] of [
       [false, 1],
       [true, 4],
@@ -92,7 +92,7 @@ describe("a leader looks after its voters", () => {
     }
   });
 
-  it("prefers spares that may lead", () => {
+  it("prefers promotable that may lead", () => {
     const [first, second] = ["dan", "eve"].sort((a, b) => (member(a) < member(b) ? -1 : 1)) as [string, string];
     const others = [...view({}).others, seen(first, { neverLeads: true }), seen(second)];
     deepEqual(firstChange(new VoterManager(TIMING, new Map()), view({ others })), [4, `add ${short(member(second))}`]);
@@ -100,7 +100,7 @@ describe("a leader looks after its voters", () => {
 
   it("passes over observers, laggards, members that leave, and those of another incarnation", () => {
     const unfit: readonly Partial<MemberStatus>[] = [
-      { isEligible: false },
+      { canVote: false },
       { isLeaving: true },
       { incarnation: store("another") as unknown as IncarnationId },
       { role: "free", incarnation: undefined },
@@ -176,7 +176,7 @@ describe("a leader looks after its voters", () => {
   it("a store that is lost counts for no majority, though it answered a moment ago: a silent voter is not removed beside it", () => {
     // Members are checked in order of arrival.
     const [one, two] = ["bob", "cyd"].sort((a, b) => (member(a) < member(b) ? -1 : 1)) as [string, string];
-    const others = [seen(one, { role: "voter" }), seen(two, { role: "reader" }, "another store")];
+    const others = [seen(one, { role: "voter" }), seen(two, { role: "non-voter" }, "another store")];
     const lost = follower(member(two), 1);
     const silent = follower(member(one), TIMING.removeDeadAfterTicks);
     equal(firstChange(new VoterManager(TIMING, new Map()), view({ others, progress: [silent, lost] })), undefined);
@@ -224,9 +224,9 @@ describe("a leader knows for whom a vote is vacant", () => {
   });
 
   it("sends nothing to a new member that has not announced its state machine yet", () => {
-    const canVote = (one: string): boolean | undefined => (one === peer("dan") ? undefined : true);
+    const isPromotable = (one: string): boolean | undefined => (one === peer("dan") ? undefined : true);
     const others = [...voters, seen("dan"), seen("eve")];
-    const given = { others, canVote, voters: [ada, bob].sort(), progress: [follower(bob)] };
+    const given = { others, isPromotable, voters: [ada, bob].sort(), progress: [follower(bob)] };
     equal(isVacant("dan", given), undefined);
     equal(isVacant("eve", given), true);
   });
@@ -281,9 +281,9 @@ describe("a leader knows for whom a vote is vacant", () => {
   });
 
   it("for no observer, and for none that cannot take part", () => {
-    const others = [seen("bob", { role: "voter" }), seen("dan"), seen("eve", { isEligible: false })];
+    const others = [seen("bob", { role: "voter" }), seen("dan"), seen("eve", { canVote: false })];
     equal(isVacant("eve", { others }), false);
-    equal(isVacant("dan", { others, canVote: () => false }), false);
+    equal(isVacant("dan", { others, isPromotable: () => false }), false);
   });
 });
 

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { RemovalAnswer } from "../peers/frame-codecs.ts";
-import { candidatesOf, diskViewOf, type GroupView, isHeir, memberOf } from "./group-view.ts";
+import { candidatesOf, canTakeOver, diskViewOf, type GroupView, memberOf } from "./group-view.ts";
 import { CAUGHT_UP_ENTRIES, LearnerTracker } from "./learner-tracker.ts";
 import { isFirstPod, podsKeepingVotes } from "./ordinal-rule.ts";
 import { RemovalRequests } from "./removal-requests.ts";
@@ -57,12 +57,12 @@ export class VoterManager {
   tick(count: number, view: GroupView): MembershipChange | undefined {
     this.#health.tick(count, view);
     this.#leaving = this.#leavingVoters(view);
-    const readers = this.learners.tick(count, view);
+    const learners = this.learners.tick(count, view);
     const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
     const disks = diskViewOf(view);
     this.vacancies.update(view, {
       disks,
-      readers,
+      learners,
       leaving: this.#leaving,
       isAnyUnfit: unfit.size > 0,
       kept: this.#kept,
@@ -71,13 +71,13 @@ export class VoterManager {
     const heard = this.#health.heard(view);
     const dead = new Set(this.#health.dead(view));
     // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
-    const living = [view.self, ...heard, ...readers].filter((member) => !dead.has(member));
+    const living = [view.self, ...heard, ...learners].filter((member) => !dead.has(member));
     const membership: MembershipView = {
       ...disks,
       self: view.self,
-      closes: this.#closesOf(view, readers, living),
+      closes: this.#closesOf(view, learners, living),
       keptPods: this.#kept.filter((voter) => isFirstPod(view, voter)),
-      spares: this.learners.promotable(view, readers),
+      promotable: this.learners.promotable(view, learners),
       votersNeeded: view.votersNeeded,
       dead,
       leaving: this.#leaving,
@@ -96,7 +96,7 @@ export class VoterManager {
     };
     this.#isMovingVotes = mayMoveVotes(view, membership);
     const change = decideMembership(membership);
-    const swapStep = this.swapper.tick(count, this.#swapperView(view, membership, readers), change !== undefined);
+    const swapStep = this.swapper.tick(count, this.#swapperView(view, membership, learners), change !== undefined);
     return change ?? swapStep;
   }
 
@@ -133,12 +133,12 @@ export class VoterManager {
     const healthy = [self, ...upToDate.map(({ member }) => member)].filter(
       (voter) => membership.heard.has(voter) && claims.has(voter),
     );
-    const claimants = membership.spares.filter((one) => this.learners.waitedTicks(one) >= SWAP_AFTER_TICKS);
+    const claimants = membership.promotable.filter((one) => this.learners.waitedTicks(one) >= SWAP_AFTER_TICKS);
     return { ...membership, claims, ordinalOf, learners, claimants, healthy: new Set(healthy) };
   }
 
   /** A member without a disk leaves once it has recorded its work, which takes precedence. */
-  #closesOf(view: GroupView, readers: readonly MemberId[], living: readonly MemberId[]): Closes | undefined {
+  #closesOf(view: GroupView, learners: readonly MemberId[], living: readonly MemberId[]): Closes | undefined {
     const { voters, history, others } = view;
     const all = voters.filter((voter) => history.isClosing(voter) && !this.#leaving.has(voter));
     const staying = voters.filter(
@@ -146,7 +146,7 @@ export class VoterManager {
     );
     const mayKeep = all.length > 0 && staying.length * 2 > voters.length;
     const irreplaceable = (closing: readonly MemberId[]): MemberId | undefined =>
-      irreplaceableVoter({ ...view, closing, learners: readers }, history);
+      irreplaceableVoter({ ...view, closing, learners }, history);
     const pods = all.filter((voter) => isFirstPod(view, voter) && !history.isVolatile(voter));
     this.#kept =
       pods.length > 0
@@ -157,12 +157,12 @@ export class VoterManager {
     // A voter that would keep its vote by itself is due only with the others, because the whole fleet may be stopping.
     const isDue = (voter: MemberId): boolean =>
       (irreplaceable([voter]) === voter ? closing : [voter]).every((one) => history.isCloseDue(one));
-    const heirs = others.filter(({ status }) => isHeir(status)).map(memberOf);
+    const nextLeaders = others.filter(({ status }) => canTakeOver(status)).map(memberOf);
     return {
       closing: new Set(closing),
       due: new Set(closing.filter(isDue)),
-      successors: readers.filter((member) => this.learners.maySucceed(member)),
-      heirs: new Set(heirs.filter((member) => living.includes(member) || !voters.includes(member))),
+      successors: learners.filter((member) => this.learners.maySucceed(member)),
+      nextLeaders: new Set(nextLeaders.filter((member) => living.includes(member) || !voters.includes(member))),
     };
   }
 
@@ -189,5 +189,5 @@ function mayMoveVotes(view: GroupView, membership: MembershipView): boolean {
     .filter((member) => !voters.includes(member));
   const heard = new Set([view.self, ...view.others.map(memberOf)].filter((member) => !dead.has(member)));
   const later = { ...closes, due: closes.closing, successors: learners };
-  return decideMembership({ ...membership, spares: learners, heard, closes: later }) !== undefined;
+  return decideMembership({ ...membership, promotable: learners, heard, closes: later }) !== undefined;
 }

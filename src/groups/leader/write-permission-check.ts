@@ -4,7 +4,7 @@ import type { MemberId } from "../../raft/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { type NumberedBatch, readCommands } from "../log/batch-codec.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { BondFrame } from "../peers/frames.ts";
+import type { MemberFrame } from "../peers/frames.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 
 /**
@@ -14,7 +14,7 @@ import type { LeaderDuties } from "./leader-duties.ts";
  * - `undecided`: it drops the request, which the author repeats within a second.
  * - A frame: it rejects the request, and sends that frame to the author.
  */
-export type AuthorVerdict = "allowed" | "undecided" | Extract<BondFrame, { type: "write-refused" }>;
+export type AuthorVerdict = "allowed" | "undecided" | Extract<MemberFrame, { type: "write-refused" }>;
 
 type Context = Pick<MemberContext, "roles" | "runtime" | "compatibility">;
 type Duties = Pick<LeaderDuties, "isServing" | "endSessionsOf">;

@@ -48,7 +48,7 @@ const SILENT_QUIET_MS = 500;
 /** A dead voter is replaced within this time. */
 const VOTE_QUIET_MS = 60_000;
 
-export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
+export interface HealthOptions extends MemberOptions, Pick<MemberContext, "connections" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
   readonly formation: Pick<
@@ -105,7 +105,7 @@ export class Health {
     return this.#unreachableVoters.map(peerOf);
   }
 
-  /** Only another `look` notices that an unresponsive voter is back, or that a warning is due. */
+  /** Only another `refresh` notices that an unresponsive voter is back, or that a warning is due. */
   get needsCheck(): boolean {
     if (this.#pair.isPending || this.lagging.isPending || this.#fileProblems.needsCheck) return true;
     const isSuspect = (voter: MemberId): boolean =>
@@ -145,8 +145,10 @@ export class Health {
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
     if (barrier !== undefined) return { code: "waiting", text: barrier };
     if (this.#isHeldByObserver) return heldByObserver(group);
-    const eligible = this.#options.bonds.all.filter(({ status }) => status.isEligible);
-    const members = eligible.filter((bond) => roles.mayVote(bond) && bond.status.neverForms !== true).length;
+    const eligible = this.#options.connections.all.filter(({ status }) => status.canVote);
+    const members = eligible.filter(
+      (connection) => roles.mayVote(connection) && connection.status.neverForms !== true,
+    ).length;
     const known = directory.inGroup(groupId).length - (eligible.length - members);
     const isCounted = this.#options.member.raftNode !== undefined && !isObserver;
     const voters = isCounted ? this.#awaitedVoters : undefined;
@@ -186,7 +188,7 @@ export class Health {
    */
   refresh(state: GroupState | undefined, isReady: boolean): void {
     const { problems } = this.#options;
-    this.#silentVoters.refresh(this.#options.member.raftNode, this.#options.bonds.all);
+    this.#silentVoters.refresh(this.#options.member.raftNode, this.#options.connections.all);
     this.#recordConnectedVoters();
     if (state !== "online" || isReady) problems.end("waiting", "vote");
     else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
@@ -268,14 +270,16 @@ export class Health {
 
   /** The reason why a free member does not form the group, if that is not a lack of members, a rule or a backup that was refused. */
   get #formingWaitReason(): OfflineReason | undefined {
-    const { group, expect, neverForms, formation, bonds, roles } = this.#options;
+    const { group, expect, neverForms, formation, connections, roles } = this.#options;
     if (formation.isUndecided) return { code: "waiting", text: undecidedText(group) };
     if (expect === undefined || this.#roleProblems.barrier !== undefined) return undefined;
     if (formation.restore.reason?.isRefused === true) return undefined;
     const { silent } = formation.wait;
     if (neverForms) return { code: "waiting", text: neverFormsText(group, silent, formation.restore.isWaiting) };
     if (formation.lostStore.isLost) return this.#lostStoreReason;
-    const others = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.neverForms !== true);
+    const others = connections.all.filter(
+      (connection) => roles.mayVote(connection) && connection.status.neverForms !== true,
+    );
     const asking = others
       .filter(({ status }) => status.isAsking === true)
       .map(({ peer }) => this.#peerDisplayName(peer));
@@ -286,8 +290,8 @@ export class Health {
 
   /** Undefined while the group is being restored, or if this member is about to join it. */
   get #lostStoreReason(): OfflineReason | undefined {
-    const { group, formation, bonds, runtime } = this.#options;
-    if (formation.restore.isWaiting || bonds.all.some(({ status }) => status.isRestoring || status.isOpen))
+    const { group, formation, connections, runtime } = this.#options;
+    if (formation.restore.isWaiting || connections.all.some(({ status }) => status.isRestoring || status.isOpen))
       return undefined;
     return { code: "store-lost", text: storeLostText(group, formation.lostStore.path, runtime.file?.previousPath) };
   }
@@ -306,7 +310,7 @@ export class Health {
     const here = this.#options.formation.restore.reason;
     if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
     const self = this.#selfStatus();
-    const other = this.#options.bonds.all.find((bond) => restoresBefore(bond, self));
+    const other = this.#options.connections.all.find((connection) => restoresBefore(connection, self));
     if (other === undefined) return here && { code: "waiting", text: here.text };
     const who = this.#peerDisplayName(other.peer);
     return {
@@ -317,11 +321,11 @@ export class Health {
 
   /** The reason to wait if the group was restored, and still lacks some of its first voters. */
   get #voterWaitReason(): OfflineReason | undefined {
-    const { group, bonds, roles } = this.#options;
+    const { group, connections, roles } = this.#options;
     const raftNode = this.#options.member.raftNode;
     const needed = raftNode?.duties.restoreGate.votersNeeded;
     if (raftNode === undefined || needed === undefined || !this.#hasMajority) return undefined;
-    const members = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
+    const members = connections.all.filter((connection) => roles.mayVote(connection) && connection.status.canVote);
     const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#peerDisplayName(peer));
     const absent = needed - 1 - members.length;
     if (absent > 0) awaited.push(`${absent} more to start`);
@@ -333,20 +337,20 @@ export class Health {
   get #isHeldByObserver(): boolean {
     const raftNode = this.#options.member.raftNode;
     if (raftNode === undefined || raftNode.leader !== undefined || this.votersConnected > 0) return false;
-    const statuses = [this.#selfStatus(), ...this.#options.bonds.all]
+    const statuses = [this.#selfStatus(), ...this.#options.connections.all]
       .map(({ status }) => status)
       .filter(({ incarnation }) => incarnation === raftNode.incarnation);
-    const members = statuses.filter(({ isEligible }) => isEligible);
+    const members = statuses.filter(({ canVote }) => canVote);
     if (members.length === 0 || members.some(({ isVolatile, last }) => !isVolatile || last.index > 0)) return false;
     return statuses.some(({ last, distance }) => last.index > 0 && distance >= DISTANCE_MAX);
   }
 
   /** Undefined for a member that is about to join a recovered group, because it needs no operator. */
   get #servingRival(): ServingRival | undefined {
-    const { member, bonds } = this.#options;
+    const { member, connections } = this.#options;
     const { raftNode } = member;
-    if (raftNode?.isOpen !== true || isYielding(raftNode, bonds.all)) return undefined;
-    const [rival] = servingElsewhere(raftNode.incarnation, bonds.all);
+    if (raftNode?.isOpen !== true || isYielding(raftNode, connections.all)) return undefined;
+    const [rival] = servingElsewhere(raftNode.incarnation, connections.all);
     if (rival === undefined) return undefined;
     const hasState = startsWithState(rival.status.incarnation) || rival.status.origins.length > 0;
     return { who: this.#peerDisplayName(rival.peer), hasState, own: raftNode.incarnation };
@@ -390,10 +394,10 @@ export class Health {
 
   /** How long to wait before logging that these voters are missing. */
   #logDelayMsOf(missing: readonly PeerId[]): number {
-    const { env, bonds } = this.#options;
+    const { env, connections } = this.#options;
     const quietMs = missing.map((peer) => {
-      const bond = bonds.get(peer);
-      if (bond !== undefined && this.#silentVoters.has(bond.member)) return 0;
+      const connection = connections.get(peer);
+      if (connection !== undefined && this.#silentVoters.has(connection.member)) return 0;
       const end = this.#closed.get(peer);
       // No recorded close means that there has been no connection yet, as when all nodes start together.
       if (end === undefined || end.isOrderly) return RESTART_QUIET_MS;
@@ -403,7 +407,7 @@ export class Health {
   }
 
   #reportSplitBrain(): void {
-    const { problems, group, bonds } = this.#options;
+    const { problems, group, connections } = this.#options;
     const rivals = this.#options.rivals();
     for (const gone of [...this.#rivals].filter((one) => !rivals.includes(one))) {
       this.#rivals.delete(gone);
@@ -411,11 +415,13 @@ export class Health {
     }
     for (const theirs of rivals) {
       this.#rivals.add(theirs);
-      const there = bonds.all.find(({ status }) => status.incarnation === theirs);
+      const there = connections.all.find(({ status }) => status.incarnation === theirs);
       const who = there === undefined ? "elsewhere" : `on ${this.#peerDisplayName(there.peer)}`;
       const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#options.member.raftNode?.incarnation} here, ${theirs} ${who}`;
       const fix = "choose an incarnation to drop, then rejoin its members with `discard` set to that incarnation's ID";
-      const hasLeader = bonds.all.some(({ status }) => status.incarnation === theirs && status.leader !== undefined);
+      const hasLeader = connections.all.some(
+        ({ status }) => status.incarnation === theirs && status.leader !== undefined,
+      );
       const stale = `group \`${group}\` has a second incarnation ${who}, which has no leader (${theirs}): follow the advice of that node's \`no-quorum\` problem`;
       const isServing = this.#options.member.raftNode?.leader !== undefined;
       problems.begin("rival", theirs, isServing && !hasLeader ? stale : `${both}; ${fix}`, { isLogged: true });
@@ -438,14 +444,16 @@ export class Health {
 
   /** The advice if a majority is connected, but all of it joined with `leadership: "never"`. */
   get #noCandidateAdvice(): string | undefined {
-    const { group, timing, bonds } = this.#options;
+    const { group, timing, connections } = this.#options;
     const raftNode = this.#options.member.raftNode;
     const here = (raftNode?.voters ?? []).filter((voter) => this.#isVoterReachable(voter));
     const mayLead = (voter: MemberId): boolean =>
-      voter === raftNode?.self ? timing.neverLeads !== true : bonds.get(peerOf(voter))?.status.neverLeads !== true;
+      voter === raftNode?.self
+        ? timing.neverLeads !== true
+        : connections.get(peerOf(voter))?.status.neverLeads !== true;
     if (here.length * 2 <= this.voterCount || here.some(mayLead)) return undefined;
     // This member gets a vote soon, and can lead then.
-    if (bonds.all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
+    if (connections.all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
     const missing = this.#missingVoters.map(({ who }) => who).sort();
     const start = missing.length === 0 ? "" : `restart ${missing.join(" or ")}, or `;
     const one = raftNode?.isOpen === true ? "start one more member" : "restart one of the connected voters";
@@ -480,9 +488,9 @@ export class Health {
 
   /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
   #isVoterReachable(voter: MemberId): boolean {
-    const { bonds, directory, isObserver } = this.#options;
+    const { connections, directory, isObserver } = this.#options;
     if (voter === this.#options.member.raftNode?.self) return true;
-    if (bonds.get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
+    if (connections.get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
     return isObserver && directory.get(peerOf(voter)) !== undefined;
   }
 

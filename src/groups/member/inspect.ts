@@ -1,13 +1,14 @@
 import { peerOf } from "../log/member-id.ts";
 import { GROUP_ROLES } from "../peers/access-rule-options.ts";
+import type { MemberStatus } from "../peers/member-status-codec.ts";
 import type { GroupMember } from "./group-member.ts";
 
-/** The state of a member as plain JSON, for `inspect()`. */
+/** The state of a member as plain JSON, for `inspect()`. Applications read its keys, so they do not follow renames in the code. */
 export function inspectMember(member: GroupMember): object {
-  const { raftNode, bonds, proposer, reads, events } = member;
+  const { raftNode, connections, proposer, reads, events } = member;
   return {
     state: member.state,
-    ...member.status(),
+    ...shown(member.status()),
     voters: raftNode?.voters.map(peerOf) ?? [],
     commit: raftNode?.commit ?? 0,
     applied: raftNode?.replica.index ?? 0,
@@ -23,10 +24,10 @@ export function inspectMember(member: GroupMember): object {
     commands: proposer.pending,
     reads: reads.pending,
     roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownVerdict(role).type])),
-    secrets: { count: bonds.secrets.all.length, peersWithoutFirst: bonds.secrets.withoutFirst },
-    bonds: bonds.all.map(({ peer, status, machine, link, sinceUs }) => ({
+    secrets: { count: connections.secrets.all.length, peersWithoutFirst: connections.secrets.withoutFirst },
+    bonds: connections.all.map(({ peer, status, machine, link, sinceUs }) => ({
       peer,
-      status,
+      status: shown(status),
       machine,
       sinceUs,
       queuedBytes: link.queuedBytes,
@@ -35,4 +36,8 @@ export function inspectMember(member: GroupMember): object {
     rivals: events.rivals,
     counters: { ...events.counters },
   };
+}
+
+function shown({ canVote, ...status }: MemberStatus): object {
+  return { ...status, role: status.role === "non-voter" ? "reader" : status.role, isEligible: canVote };
 }

@@ -9,7 +9,7 @@ const STALLED_MS = 30_000;
 /** A longer gap between two checks means that this process was frozen, which proves nothing about the others. */
 const CHECK_GAP_MS_MAX = 2_000;
 
-type Context = Pick<MemberContext, "env" | "name" | "selfId" | "bonds" | "directory" | "problems">;
+type Context = Pick<MemberContext, "env" | "name" | "selfId" | "connections" | "directory" | "problems">;
 
 interface Lag {
   /** The last entry that the voter has stored. */
@@ -73,7 +73,7 @@ export class LaggingVoters {
     const behind = new Map<MemberId, Index>();
     for (const { member, match } of raft.progress()) if (match < raft.last.index) behind.set(member, match);
     const stored = Math.min(raft.durable, raft.commit);
-    const isAhead = this.#context.bonds.all.some(
+    const isAhead = this.#context.connections.all.some(
       ({ status }) => status.incarnation === incarnation && status.isServing && status.index > stored,
     );
     if (role === "voter" && raft.role !== "leader" && isAhead) behind.set(self, stored);

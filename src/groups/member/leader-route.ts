@@ -4,25 +4,25 @@ import type { Term } from "../../raft/index.ts";
 import type { Proposer } from "../driver/proposer.ts";
 import type { ReadRequests } from "../driver/read-requests.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { Bonds } from "../peers/bonds.ts";
-import type { BondFrame } from "../peers/frames.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
 /** Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while there is no leader. */
 export class LeaderRoute {
   readonly #selfId: PeerId;
-  readonly #bonds: Pick<Bonds, "get">;
+  readonly #connections: Pick<MemberConnections, "get">;
   readonly #proposer: Proposer;
   readonly #reads: ReadRequests;
   /** The current route. A new term or connection creates a new route, because commands on the old one may be lost. */
-  #to: RaftNode | Bond | undefined;
+  #to: RaftNode | MemberConnection | undefined;
   #term: Term = 0;
 
-  constructor(selfId: PeerId, bonds: Pick<Bonds, "get">, proposer: Proposer, reads: ReadRequests) {
+  constructor(selfId: PeerId, connections: Pick<MemberConnections, "get">, proposer: Proposer, reads: ReadRequests) {
     this.#selfId = selfId;
-    this.#bonds = bonds;
+    this.#connections = connections;
     this.#proposer = proposer;
     this.#reads = reads;
   }
@@ -31,19 +31,23 @@ export class LeaderRoute {
   onView({ raftNode, isServing, term, leader }: MemberView): void {
     if (raftNode !== undefined && isServing)
       return this.#switchRouteIfChanged(raftNode, term, () => this.#routeToSelf(raftNode));
-    const bond = leader === undefined || leader === this.#selfId ? undefined : this.#bonds.get(leader);
-    if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
+    const connection = leader === undefined || leader === this.#selfId ? undefined : this.#connections.get(leader);
+    if (
+      connection === undefined ||
+      !connection.status.isServing ||
+      connection.status.incarnation !== raftNode?.incarnation
+    ) {
       return this.#switchRouteIfChanged(undefined, 0, () => this.#clearRoute());
     }
-    this.#switchRouteIfChanged(bond, bond.status.term, () => this.#routeToPeer(bond, raftNode));
+    this.#switchRouteIfChanged(connection, connection.status.term, () => this.#routeToPeer(connection, raftNode));
   }
 
   /** Accepts a reply if it comes from the member that was asked. */
-  onFrame(bond: Bond, frame: BondFrame): void {
-    if (bond === this.#to) this.#onLeaderReply(frame);
+  onFrame(connection: MemberConnection, frame: MemberFrame): void {
+    if (connection === this.#to) this.#onLeaderReply(frame);
   }
 
-  #onLeaderReply(frame: BondFrame): void {
+  #onLeaderReply(frame: MemberFrame): void {
     if (frame.type === "commands-refused") this.#proposer.onRefused(frame.session, frame.expected);
     else if (frame.type === "commands-unsupported")
       this.#proposer.onUnsupported(frame.session, frame.number, frame.members);
@@ -51,7 +55,7 @@ export class LeaderRoute {
     else if (frame.type === "read-reply") this.#reads.onReply(frame.request, frame.index);
   }
 
-  #switchRouteIfChanged(to: RaftNode | Bond | undefined, term: Term, follow: () => void): void {
+  #switchRouteIfChanged(to: RaftNode | MemberConnection | undefined, term: Term, follow: () => void): void {
     if (to === this.#to && term === this.#term) return;
     this.#to = to;
     this.#term = term;
@@ -89,21 +93,21 @@ export class LeaderRoute {
     return verdict === "allowed";
   }
 
-  #routeToPeer(bond: Bond, raftNode: RaftNode | undefined): void {
-    this.#reads.setRoute((request) => bond.send({ type: "read", request }));
+  #routeToPeer(connection: MemberConnection, raftNode: RaftNode | undefined): void {
+    this.#reads.setRoute((request) => connection.send({ type: "read", request }));
     this.#proposer.setRoute({
       get isFull() {
-        return bond.isSlow;
+        return connection.isSlow;
       },
       get noRoomAt() {
-        return bond.status.isFull ? "" : undefined;
+        return connection.status.isFull ? "" : undefined;
       },
       get isHeld() {
         return raftNode?.writeHold.holder !== undefined;
       },
-      openSession: (key) => bond.send({ type: "open-session", key }),
-      closeSession: (key) => bond.send({ type: "close-session", key }),
-      send: (session, batches) => bond.send({ type: "commands", session, batches }),
+      openSession: (key) => connection.send({ type: "open-session", key }),
+      closeSession: (key) => connection.send({ type: "close-session", key }),
+      send: (session, batches) => connection.send({ type: "commands", session, batches }),
     });
   }
 

@@ -2,17 +2,17 @@ import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { incarnation, NO_ROLES, peer, statusOf } from "../../../test/support/groups/kit.ts";
 import { ConditionWaits, Scope, VirtualWorld } from "../../env/index.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { Bonds } from "../peers/bonds.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { LeaveProtocol } from "./leave-protocol.ts";
 
 const OURS = incarnation("ours");
 
-/** A leader of that term, over a bond. */
-function leading(name: string, term: number): Bond {
+/** A leader of that term, over a connection. */
+function leading(name: string, term: number): MemberConnection {
   const status = statusOf({ incarnation: OURS, role: "voter", isOpen: true, leader: peer(name), term });
-  return { peer: peer(name), status } as Bond;
+  return { peer: peer(name), status } as MemberConnection;
 }
 
 describe("a reader that leaves", () => {
@@ -22,12 +22,12 @@ describe("a reader that leaves", () => {
     let hasLeft = false;
     await world.run(async () => {
       const env = world.env("cyd");
-      const raftNode = { role: "reader", incarnation: OURS, leader: peer("bob"), voters: [] } as unknown as RaftNode;
+      const raftNode = { role: "non-voter", incarnation: OURS, leader: peer("bob"), voters: [] } as unknown as RaftNode;
       const conditions = new ConditionWaits("the group");
       const leaveProtocol = new LeaveProtocol({
         roles: NO_ROLES,
         scope: new Scope(env, () => {}),
-        bonds: { all: [deposed, leader] } as unknown as Bonds,
+        connections: { all: [deposed, leader] } as unknown as MemberConnections,
         conditions,
         selfId: peer("cyd"),
         isObserver: false,

@@ -9,7 +9,7 @@ import type { DeployReadiness } from "./deploy-readiness.ts";
 /** A member that has just joined sees a successor before it hears from its own leader. */
 const QUIET_MS = 1_000;
 
-interface PrecedenceOptions extends Pick<MemberContext, "name" | "bonds" | "problems"> {
+interface PrecedenceOptions extends Pick<MemberContext, "name" | "connections" | "problems"> {
   readonly formation: Pick<GroupFormation, "seniority" | "merging">;
   readonly readiness: Pick<DeployReadiness, "isReached">;
 }
@@ -62,7 +62,7 @@ export class Precedence {
     if (raftNode !== this.#raftNode) this.#isRejoining ||= this.isOutranked;
     this.#raftNode = raftNode;
     this.#options.formation.seniority.update(raftNode);
-    this.#isYielding = raftNode !== undefined && isYielding(raftNode, this.#options.bonds.all);
+    this.#isYielding = raftNode !== undefined && isYielding(raftNode, this.#options.connections.all);
     this.updateProblem();
   }
 

@@ -3,10 +3,10 @@ import type { PeerId } from "../../identity/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import { type GroupRole, RULE_BIT } from "../peers/access-rule-options.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { Bonds } from "../peers/bonds.ts";
 import { REFUSED_US, type RejectedMember } from "../peers/formation-blockers.ts";
 import { fixOfMismatch } from "../peers/handshake.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
+import type { MemberConnections } from "../peers/member-connections.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
@@ -24,7 +24,7 @@ export interface RoleProblemsOptions {
   readonly selfId: PeerId;
   readonly roles: RolePermissions;
   readonly problems: GroupProblems;
-  readonly bonds: Bonds;
+  readonly connections: MemberConnections;
   readonly runtime: Pick<MachineRuntime, "file">;
   readonly member: OwningMember;
   readonly describe: (peer: PeerId) => string;
@@ -46,10 +46,10 @@ export class RoleProblems {
 
   /** Why a rule keeps this member from the others. Undefined if none does. */
   get barrier(): string | undefined {
-    const { roles, selfId, group, bonds, describe } = this.#options;
+    const { roles, selfId, group, connections, describe } = this.#options;
     const own = roles.verdictOf("member", selfId);
     if (own.type === "refused") return this.#notAdmittedText(own.reason);
-    const [first] = bonds.keptApart;
+    const [first] = connections.keptApart;
     return first && whyApart(first, describe(first.peer), group, this.#options.runtime.file !== undefined);
   }
 
@@ -77,13 +77,15 @@ export class RoleProblems {
 
   /** Ineligible voters that no member can replace. An observer knows too few members to detect this. */
   #ineligibleVoterProblems(): readonly Found[] {
-    const { roles, group, selfId, describe, bonds } = this.#options;
+    const { roles, group, selfId, describe, connections } = this.#options;
     const raftNode = this.#options.member.raftNode;
-    if (raftNode === undefined || bonds.isObserver) return [];
+    if (raftNode === undefined || connections.isObserver) return [];
     const voters = raftNode.voters.map(peerOf);
-    const isSpare = (bond: Bond): boolean =>
-      !voters.includes(bond.peer) && bond.status.incarnation === raftNode.incarnation && roles.mayVote(bond);
-    if (bonds.all.some(isSpare) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
+    const isLearner = (connection: MemberConnection): boolean =>
+      !voters.includes(connection.peer) &&
+      connection.status.incarnation === raftNode.incarnation &&
+      roles.mayVote(connection);
+    if (connections.all.some(isLearner) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
     return voters.flatMap((peer): Found[] => {
       const verdict = roles.verdictOf("vote", peer);
       if (verdict.type !== "refused") return [];
@@ -95,27 +97,27 @@ export class RoleProblems {
 
   /** Voters that would not enforce a rule of this node if they led. */
   #laxVoterProblems(): readonly Found[] {
-    const { roles, group, describe, bonds } = this.#options;
+    const { roles, group, describe, connections } = this.#options;
     return (this.#options.member.raftNode?.voters ?? []).flatMap((voter): Found[] => {
-      const bond = bonds.get(peerOf(voter));
-      if (bond === undefined) return [];
-      const lacking = OPTIONS.filter(([role]) => roles.has(role) && (bond.status.rules & RULE_BIT[role]) === 0);
+      const connection = connections.get(peerOf(voter));
+      if (connection === undefined) return [];
+      const lacking = OPTIONS.filter(([role]) => roles.has(role) && (connection.status.rules & RULE_BIT[role]) === 0);
       if (lacking.length === 0) return [];
       const options = lacking.map(([, option]) => option).join(", ");
       const fix =
-        (bond.link.features & GROUP_FEATURE.roles) === 0
+        (connection.link.features & GROUP_FEATURE.roles) === 0
           ? "runs an older version: upgrade it"
           : "joined without the rule: configure it with the same `require`";
-      const text = `group \`${group}\` does not enforce ${options}, because voter ${describe(bond.peer)} ${fix}`;
-      return [[bond.peer, text]];
+      const text = `group \`${group}\` does not enforce ${options}, because voter ${describe(connection.peer)} ${fix}`;
+      return [[connection.peer, text]];
     });
   }
 }
 
-function whyApart({ why, mismatch, isStray }: RejectedMember, who: string, group: string, hasFile: boolean): string {
+function whyApart({ why, mismatch, hasNoGroup }: RejectedMember, who: string, group: string, hasFile: boolean): string {
   if (mismatch !== undefined) {
     const fix = fixOfMismatch(mismatch, hasFile);
-    const wait = isStray
+    const wait = hasNoGroup
       ? ""
       : `. If that node has stopped, this node waits for up to ${REFUSED_US / 1e6} s before it forms a group, because that node may restart with the group's data`;
     return `${who} and this node have different state machines for group \`${group}\` (${mismatch}): ${fix}${wait}`;

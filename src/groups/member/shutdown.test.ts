@@ -15,7 +15,7 @@ it("a listener for the end finds the member closed, however it ends", async () =
         logger: silentLogger,
         isDurable: true,
         scope: new Scope(env, () => {}),
-        bonds: { close: async () => {} } as unknown as ShutdownOptions["bonds"],
+        connections: { close: async () => {} } as unknown as ShutdownOptions["connections"],
         leaveProtocol: {
           leave: async () => {},
           handOver: async () => {},

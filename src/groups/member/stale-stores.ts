@@ -4,8 +4,8 @@ import { type Index, type MemberId, majority } from "../../raft/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { memberId, peerOf, storeOf } from "../log/member-id.ts";
-import type { Bond } from "../peers/bond.ts";
 import { quarantineReason, type StaleVerdict } from "../peers/known-stores.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
@@ -56,7 +56,7 @@ export class StaleStores {
   onHello(peer: PeerId, { storeId, incarnation }: MemberStatus): StaleVerdict {
     const raftNode = this.#raftNode();
     const member = memberId(peer, storeId);
-    const connected = this.#context.bonds.get(peer)?.member;
+    const connected = this.#context.connections.get(peer)?.member;
     // Two processes with one identity would otherwise keep displacing each other, with a new store each time.
     if (connected !== undefined && connected !== member) return "duplicate";
     // This member knows nothing about the quorum of a different incarnation.
@@ -70,7 +70,7 @@ export class StaleStores {
     return connected === undefined ? "accept" : "duplicate";
   }
 
-  onAnswer({ member }: Bond, request: number): void {
+  onAnswer({ member }: MemberConnection, request: number): void {
     if (request <= FIRST_REQUEST) return;
     for (const suspicion of this.#suspicions.values())
       if (suspicion.request === request) suspicion.answered.add(member);
@@ -81,13 +81,13 @@ export class StaleStores {
     const raftNode = this.#raftNode();
     if (raftNode?.isLeader !== true) return;
     for (const { member, state } of raftNode.driver.raft.progress()) {
-      const bond = state === "rolled-back" ? this.#bondOf(raftNode, member) : undefined;
-      if (bond !== undefined) this.#onRolledBack(raftNode, bond);
+      const connection = state === "rolled-back" ? this.#connectionOf(raftNode, member) : undefined;
+      if (connection !== undefined) this.#onRolledBack(raftNode, connection);
     }
   }
 
-  #onRolledBack(raftNode: RaftNode, bond: Bond): void {
-    const { member, status } = bond;
+  #onRolledBack(raftNode: RaftNode, connection: MemberConnection): void {
+    const { member, status } = connection;
     const suspicion = this.#suspect(raftNode, member);
     const verdict = this.#decide(raftNode, member, suspicion);
     // A follower may have fetched the entries just after its rejection. Its status shows that before its answer arrives.
@@ -99,10 +99,10 @@ export class StaleStores {
     if (suspicion.seenMs - suspicion.verdictMs < VERDICT_EVERY_MS) return;
     suspicion.verdictMs = suspicion.seenMs;
     this.#context.logger.warn(
-      { group: this.#context.name, peer: bond.peer },
+      { group: this.#context.name, peer: connection.peer },
       `rejecting ${this.#describe(member)}: ${LACKS_ENTRIES}`,
     );
-    void bond.close(CLOSE.groupStaleStore, quarantineReason(LACKS_ENTRIES, storeOf(member)));
+    void connection.close(CLOSE.groupStaleStore, quarantineReason(LACKS_ENTRIES, storeOf(member)));
   }
 
   /** Records evidence against a store. A new suspicion polls the voters, because an open connection does not prove that its peer is alive. */
@@ -136,7 +136,7 @@ export class StaleStores {
     const { request, answered, seenMs } = suspicion;
     suspicion.polledMs = seenMs;
     for (const voter of raftNode.voters)
-      if (!answered.has(voter)) this.#bondOf(raftNode, voter)?.send({ type: "read", request });
+      if (!answered.has(voter)) this.#connectionOf(raftNode, voter)?.send({ type: "read", request });
   }
 
   #decide(raftNode: RaftNode, member: MemberId, suspicion: Suspicion): StaleVerdict {
@@ -155,7 +155,7 @@ export class StaleStores {
   #isDependable(raftNode: RaftNode, voter: MemberId): boolean {
     const { diskSpace, isLeaving, closeStage } = this.#context;
     if (voter === raftNode.self) return !diskSpace.isFull && !isLeaving() && closeStage() === "open";
-    const status = this.#bondOf(raftNode, voter)?.status;
+    const status = this.#connectionOf(raftNode, voter)?.status;
     if (status === undefined || status.isFull || !isStaying(status)) return false;
     return !this.#suspicions.has(voter) && !this.#accepted.has(voter);
   }
@@ -169,9 +169,11 @@ export class StaleStores {
     this.#context.problems.begin("store-rolled-back", peerOf(member), text, { lastsMs: REPORTED_MS });
   }
 
-  #bondOf({ incarnation }: RaftNode, member: MemberId): Bond | undefined {
-    const bond = this.#context.bonds.get(peerOf(member));
-    return bond?.member === member && bond.isOpen && bond.status.incarnation === incarnation ? bond : undefined;
+  #connectionOf({ incarnation }: RaftNode, member: MemberId): MemberConnection | undefined {
+    const connection = this.#context.connections.get(peerOf(member));
+    return connection?.member === member && connection.isOpen && connection.status.incarnation === incarnation
+      ? connection
+      : undefined;
   }
 
   #describe(member: MemberId): string {

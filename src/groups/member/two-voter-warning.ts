@@ -4,7 +4,7 @@ import type { RaftNode } from "../raft-node/raft-node.ts";
 /** A group of three passes through two members while it forms, and in a rolling deploy. That takes less than this. */
 const SETTLED_US = 120_000_000;
 
-type Context = Pick<MemberContext, "env" | "logger" | "bonds" | "roles" | "expect" | "maxVoters" | "isObserver">;
+type Context = Pick<MemberContext, "env" | "logger" | "connections" | "roles" | "expect" | "maxVoters" | "isObserver">;
 
 /**
  * Warns about a group that has only two members that may vote, because a single failure can stop it.
@@ -48,10 +48,11 @@ export class TwoVoterWarning {
 
   /** The leader keeps the number of voters odd if it can, so the second member may be a learner. */
   #hasTwoEligibleMembers({ voters, incarnation }: RaftNode): boolean {
-    const { bonds, roles, maxVoters, isObserver } = this.#context;
+    const { connections, roles, maxVoters, isObserver } = this.#context;
     if (isObserver || voters.length > 2 || (voters.length === 1 && maxVoters < 3)) return false;
-    const others = bonds.all.filter(
-      (bond) => bond.status.isEligible && bond.status.incarnation === incarnation && roles.mayVote(bond),
+    const others = connections.all.filter(
+      (connection) =>
+        connection.status.canVote && connection.status.incarnation === incarnation && roles.mayVote(connection),
     );
     return others.length === 1;
   }

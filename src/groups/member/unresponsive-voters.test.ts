@@ -4,7 +4,7 @@ import { clockOf } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 
@@ -20,7 +20,7 @@ function silentSeconds(answers: readonly number[], until: number): readonly numb
     const last = answers.filter((answer) => answer <= second).at(-1) ?? 0;
     const progress = () => [{ member: BOB, silentTicks: ((second - last) * 1_000) / TICK_MS }];
     const raftNode = { isLeader: true, voters: [BOB], driver: { raft: { progress } } } as unknown as RaftNode;
-    voters.refresh(raftNode, [{ member: BOB, link: { receivedBytes: 0 } } as Bond]);
+    voters.refresh(raftNode, [{ member: BOB, link: { receivedBytes: 0 } } as MemberConnection]);
     if (voters.has(BOB)) found.push(second);
   }
   return found;

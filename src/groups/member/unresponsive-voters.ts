@@ -2,7 +2,7 @@ import { type Clock, LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
 /** Voters answer every heartbeat. One counts as unresponsive after both this time and this many heartbeats. */
@@ -60,12 +60,12 @@ export class UnresponsiveVoters {
   }
 
   /** Called at least once a second, unless the group hibernates. */
-  refresh(raftNode: RaftNode | undefined, bonds: readonly Bond[]): void {
+  refresh(raftNode: RaftNode | undefined, connections: readonly MemberConnection[]): void {
     const nowUs = this.#clock.monotonicUs();
     const wasFrozen = nowUs - this.#checkedUs > CHECKS_MAX_US;
     const wereSilent = [...this.#heard.keys()].filter((voter) => this.has(voter));
     this.#checkedUs = nowUs;
-    const voters = bonds.filter(({ member }) => raftNode?.voters.includes(member) === true);
+    const voters = connections.filter(({ member }) => raftNode?.voters.includes(member) === true);
     for (const voter of this.#heard.keys())
       if (!voters.some(({ member }) => member === voter)) this.#heard.delete(voter);
     for (const [voter, untilUs] of this.#doubts)

@@ -2,7 +2,7 @@ import { equal } from "node:assert/strict";
 import { it } from "node:test";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import { awaitAnswer } from "./await-answer.ts";
-import type { Bond } from "./bond.ts";
+import type { MemberConnection } from "./member-connection.ts";
 
 /** How long `awaitAnswer` waits for a peer whose link makes this change each 100 ms, until `untilMs`. */
 async function waitedMs(
@@ -22,7 +22,9 @@ async function waitedMs(
     };
     const startUs = env.clock.monotonicUs();
     step();
-    await new Promise<void>((onSilence) => awaitAnswer({ link } as Bond, { scope, silentMs: 1_000, onSilence }));
+    await new Promise<void>((onSilence) =>
+      awaitAnswer({ link } as MemberConnection, { scope, silentMs: 1_000, onSilence }),
+    );
     isOver = true;
     const ms = (env.clock.monotonicUs() - startUs) / 1_000;
     await scope.close();

@@ -1,5 +1,5 @@
 import type { Scope, Timer } from "../../env/index.ts";
-import type { Bond } from "./bond.ts";
+import type { MemberConnection } from "./member-connection.ts";
 
 /** Upper bound of the wait, so that a peer cannot prolong it by trickling bytes. */
 const FRAME_MS_MAX = 120_000;
@@ -14,7 +14,7 @@ export interface AnswerWaitOptions {
  * Calls `onTimeout` when the peer has sent nothing for `silentMs`. The caller cancels the timer when the answer arrives.
  * A partly received frame counts as activity, because on a slow link the answer is either that frame or queued behind it.
  */
-export function awaitAnswer({ link }: Bond, { scope, silentMs, onSilence }: AnswerWaitOptions): Timer {
+export function awaitAnswer({ link }: MemberConnection, { scope, silentMs, onSilence }: AnswerWaitOptions): Timer {
   let { receivedBytes } = link;
   let leftMs = FRAME_MS_MAX;
   const check = (): void => {

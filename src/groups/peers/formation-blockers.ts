@@ -18,7 +18,7 @@ export interface RejectedMember {
    */
   readonly why: "refusing" | "serving" | "unheard" | "undecided";
   /** The rejecting member has no incarnation, so the rejection expires when it leaves. */
-  readonly isStray?: boolean;
+  readonly hasNoGroup?: boolean;
   /** Set if the cause is the state machines. The text says how they differ. */
   readonly mismatch?: string;
 }
@@ -28,11 +28,14 @@ export class FormationBlockers {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
   /** Rejections by members without an incarnation. They hold no data, so they count only while the member is advertised. */
-  readonly #straysUs = new Map<PeerId, number>();
+  readonly #refusingWithoutGroupUs = new Map<PeerId, number>();
   readonly #servingUs = new Map<PeerId, number>();
   /** The time of the last hello from each member that this node rejects. */
   readonly #heardUs = new Map<PeerId, number>();
-  readonly #mismatches = new Map<PeerId, { readonly atUs: number; readonly text: string; readonly isStray: boolean }>();
+  readonly #mismatches = new Map<
+    PeerId,
+    { readonly atUs: number; readonly text: string; readonly hasNoGroup: boolean }
+  >();
 
   readonly #expect: number;
 
@@ -44,21 +47,21 @@ export class FormationBlockers {
 
   /** @param refused - the advertised members that this node rejects */
   keptApart(refused: readonly PeerId[], isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
-    const strays = this.#recentPeers(this.#straysUs).filter(
+    const withoutGroup = this.#recentPeers(this.#refusingWithoutGroupUs).filter(
       (peer) => isAdvertised(peer) && !this.#refusingUs.has(peer),
     );
     const heard = new Set(this.#recentPeers(this.#heardUs));
     return [
       ...this.#membersWithOtherMachine(isAdvertised),
       ...this.#recentPeers(this.#refusingUs).map((peer): RejectedMember => ({ peer, why: "refusing" })),
-      ...strays.map((peer): RejectedMember => ({ peer, why: "refusing", isStray: true })),
+      ...withoutGroup.map((peer): RejectedMember => ({ peer, why: "refusing", hasNoGroup: true })),
       ...this.#recentPeers(this.#servingUs).map((peer): RejectedMember => ({ peer, why: "serving" })),
       ...refused.filter((peer) => !heard.has(peer)).map((peer): RejectedMember => ({ peer, why: "unheard" })),
     ];
   }
 
   onRefusedBy(peer: PeerId, reason: string): void {
-    this.#recordPeer(reason.endsWith(NO_GROUP_YET) ? this.#straysUs : this.#refusingUs, peer);
+    this.#recordPeer(reason.endsWith(NO_GROUP_YET) ? this.#refusingWithoutGroupUs : this.#refusingUs, peer);
   }
 
   /** Called with the hello of a member that this node rejects. @param isOpen - its incarnation accepts commands */
@@ -67,36 +70,36 @@ export class FormationBlockers {
     if (isOpen) this.#recordPeer(this.#servingUs, peer);
   }
 
-  /** Called when either side rejects the other's state machine. @param isStray - the peer has no incarnation */
-  onOtherMachine(peer: PeerId, reason: string, isStray: boolean): void {
-    if (!this.#mismatches.has(peer) && this.#mismatches.size >= LIMITS.bondsMax) return;
+  /** Called when either side rejects the other's state machine. @param hasNoGroup - the peer has no incarnation */
+  onOtherMachine(peer: PeerId, reason: string, hasNoGroup: boolean): void {
+    if (!this.#mismatches.has(peer) && this.#mismatches.size >= LIMITS.memberConnectionsMax) return;
     // The reason may come from the peer, so it is reduced to one line.
     const text = reason.replace(/\p{Cc}/gu, " ");
-    this.#mismatches.set(peer, { atUs: this.#clock.monotonicUs(), text, isStray });
+    this.#mismatches.set(peer, { atUs: this.#clock.monotonicUs(), text, hasNoGroup });
   }
 
-  onBonded(peer: PeerId): void {
+  onConnected(peer: PeerId): void {
     this.#mismatches.delete(peer);
     this.#refusingUs.delete(peer);
-    this.#straysUs.delete(peer);
+    this.#refusingWithoutGroupUs.delete(peer);
     this.#servingUs.delete(peer);
     this.#heardUs.delete(peer);
   }
 
   #membersWithOtherMachine(isAdvertised: (peer: PeerId) => boolean): readonly RejectedMember[] {
     const apart: RejectedMember[] = [];
-    for (const [peer, { atUs, text, isStray }] of this.#mismatches) {
+    for (const [peer, { atUs, text, hasNoGroup }] of this.#mismatches) {
       if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#mismatches.delete(peer);
-      else if (!isStray || isAdvertised(peer)) apart.push({ peer, why: "refusing", isStray, mismatch: text });
+      else if (!hasNoGroup || isAdvertised(peer)) apart.push({ peer, why: "refusing", hasNoGroup, mismatch: text });
     }
     // Of two sides without a group, at most one can have `expect` members while the other has fewer, so a few misconfigured nodes need not block it.
-    const isOtherSide = ({ isStray, mismatch = "" }: RejectedMember): boolean =>
-      isStray === true && isAboutNames(mismatch);
+    const isOtherSide = ({ hasNoGroup, mismatch = "" }: RejectedMember): boolean =>
+      hasNoGroup === true && isAboutNames(mismatch);
     return apart.filter(isOtherSide).length < this.#expect ? apart.filter((member) => !isOtherSide(member)) : apart;
   }
 
   #recordPeer(timesUs: Map<PeerId, number>, peer: PeerId): void {
-    if (timesUs.has(peer) || timesUs.size < LIMITS.bondsMax) timesUs.set(peer, this.#clock.monotonicUs());
+    if (timesUs.has(peer) || timesUs.size < LIMITS.memberConnectionsMax) timesUs.set(peer, this.#clock.monotonicUs());
   }
 
   #recentPeers(timesUs: Map<PeerId, number>): readonly PeerId[] {

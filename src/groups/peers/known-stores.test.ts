@@ -72,7 +72,7 @@ describe("the memory of openings", () => {
 
   it("is bounded: the peer seen last is forgotten last", () => {
     const knownStores = having(opened("ab"));
-    for (let i = 1; i < LIMITS.bondsMax; i++) knownStores.remember(peer(`peer ${i}`), STORE, opened("ab"));
+    for (let i = 1; i < LIMITS.memberConnectionsMax; i++) knownStores.remember(peer(`peer ${i}`), STORE, opened("ab"));
     knownStores.remember(ADA, STORE, opened("abc"));
     knownStores.remember(peer("one more"), STORE, opened("ab"));
     match(knownStores.refusalOf(ADA, STORE, opened("abx")) ?? "", /history differs/);

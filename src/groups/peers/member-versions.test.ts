@@ -45,7 +45,7 @@ describe("what peers were seen with", () => {
 
   it("is bounded, whatever peers report", () => {
     const { clock, versions } = bench();
-    for (let i = 0; i <= LIMITS.bondsMax; i++) versions.record(peer(`peer ${i}`), support(1, 1));
+    for (let i = 0; i <= LIMITS.memberConnectionsMax; i++) versions.record(peer(`peer ${i}`), support(1, 1));
     equal(versions.lastOf(peer("peer 0")), undefined);
     deepEqual(versions.lastOf(peer("peer 1")), support(1, 1));
     clock.ms = 500;

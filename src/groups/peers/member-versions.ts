@@ -43,7 +43,7 @@ export class MemberVersions {
     this.onGone(peer);
     this.#last.delete(peer);
     this.#last.set(peer, support);
-    forgetOldest(this.#last, LIMITS.bondsMax);
+    forgetOldest(this.#last, LIMITS.memberConnectionsMax);
   }
 
   /** Called when a peer has disconnected. Its last report is kept. */

@@ -4,7 +4,7 @@ import { incarnation, peer, statusOf } from "../../../test/support/groups/kit.ts
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { VirtualWorld } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
-import type { Bond } from "./bond.ts";
+import type { MemberConnection } from "./member-connection.ts";
 import { ObserverPeers } from "./observer-peers.ts";
 
 const GROUP = hash("group");
@@ -15,7 +15,7 @@ class Bench {
   readonly env = this.world.env("ada");
   readonly leader = peer("leader");
   isLed = false;
-  bonds: readonly Bond[] = [];
+  connections: readonly MemberConnection[] = [];
   readonly observerPeers = new ObserverPeers({
     env: this.env,
     selfId: peer("ada"),
@@ -27,12 +27,12 @@ class Bench {
     status: () =>
       statusOf({
         incarnation: incarnation("one"),
-        role: "reader",
-        isEligible: false,
+        role: "non-voter",
+        canVote: false,
         distance: 2,
         leader: this.isLed ? this.leader : undefined,
       }),
-    bonds: () => this.bonds,
+    connections: () => this.connections,
     trying: () => new Set<PeerId>(),
   });
 
@@ -71,7 +71,7 @@ describe("an observer", () => {
       bench.isLed = true;
       observerPeers.visit(leader);
       equal(observerPeers.next(), leader);
-      observerPeers.onBonded(leader);
+      observerPeers.onConnected(leader);
       await bench.sleep(20_000);
       bench.isLed = false;
       equal(observerPeers.next(), leader);
@@ -83,9 +83,9 @@ describe("an observer", () => {
 
   it("dials outgoing connections, however many incoming ones lead nowhere", () => {
     const bench = new Bench();
-    bench.bonds = Array.from({ length: 8 }, (_, i) => {
-      const bond = { peer: peer(`founder ${i}`), link: { isInitiator: false }, status: statusOf({}), sinceUs: 0 };
-      return bond as unknown as Bond;
+    bench.connections = Array.from({ length: 8 }, (_, i) => {
+      const connection = { peer: peer(`founder ${i}`), link: { isInitiator: false }, status: statusOf({}), sinceUs: 0 };
+      return connection as unknown as MemberConnection;
     });
     equal(bench.observerPeers.next(), bench.leader);
   });

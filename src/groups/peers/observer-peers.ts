@@ -1,7 +1,7 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { backoffMs, type Env } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import type { Bond } from "./bond.ts";
+import type { MemberConnection } from "./member-connection.ts";
 import { DISTANCE_MAX, type MemberStatus } from "./member-status-codec.ts";
 
 /** An observer dials peers until it has this many outgoing connections. */
@@ -29,7 +29,7 @@ export interface ObserverPeersOptions {
   readonly group: UniqueId;
   readonly directory: PeerDirectory;
   readonly status: () => MemberStatus;
-  readonly bonds: () => readonly Bond[];
+  readonly connections: () => readonly MemberConnection[];
   /** Default: all peers are admitted. */
   readonly isAdmitted?: (peer: PeerId) => boolean;
   /** Peers that are being dialled. */
@@ -65,7 +65,7 @@ export class ObserverPeers {
     this.#leader = { peer: leader, wantedUs: this.#nowUs() };
   }
 
-  onBonded(peer: PeerId): void {
+  onConnected(peer: PeerId): void {
     this.#failedPeers.delete(peer);
     if (this.#visited === peer) this.#visited = undefined;
   }
@@ -82,9 +82,10 @@ export class ObserverPeers {
 
   /** The peer to dial next. Undefined if none is needed now. */
   next(): PeerId | undefined {
-    const bonds = this.#options.bonds();
+    const connections = this.#options.connections();
     const trying = this.#options.trying();
-    const isKnown = (peer: PeerId): boolean => trying.has(peer) || bonds.some((bond) => bond.peer === peer);
+    const isKnown = (peer: PeerId): boolean =>
+      trying.has(peer) || connections.some((connection) => connection.peer === peer);
     const leader = this.#needsLeaderLink ? this.#leader?.peer : undefined;
     if (
       leader !== undefined &&
@@ -96,10 +97,12 @@ export class ObserverPeers {
     }
 
     const own = this.#options.status();
-    const chosen = bonds.filter(isOwnDial).length + trying.size;
-    const hasWay = bonds.some((bond) => leadsToVoter(bond.status, own));
-    const needsVoter = !bonds.some((bond) => bond.peer !== own.leader && isVoterFor(bond.status, own));
-    const leaderHere = bonds.some(({ peer }) => peer === own.leader);
+    const chosen = connections.filter(isOwnDial).length + trying.size;
+    const hasWay = connections.some((connection) => leadsToVoter(connection.status, own));
+    const needsVoter = !connections.some(
+      (connection) => connection.peer !== own.leader && isVoterFor(connection.status, own),
+    );
+    const leaderHere = connections.some(({ peer }) => peer === own.leader);
     if (chosen >= WANTED_MAX || (chosen >= WANTED && hasWay && !(needsVoter && leaderHere))) return undefined;
     const isOpenTo = (peer: PeerId): boolean =>
       peer !== own.leader && peer !== this.#options.selfId && !isKnown(peer) && this.#isBackoffOver(peer);
@@ -112,17 +115,22 @@ export class ObserverPeers {
   }
 
   /** The next connection to close, or undefined if all may stay. */
-  nextToClose(): Bond | undefined {
-    const bonds = this.#options.bonds();
+  nextToClose(): MemberConnection | undefined {
+    const connections = this.#options.connections();
     const own = this.#options.status();
     const nowUs = this.#nowUs();
-    const leader = bonds.find(({ peer }) => peer === own.leader);
+    const leader = connections.find(({ peer }) => peer === own.leader);
     const isIdle = leader !== undefined && !this.#needsLeaderLink && nowUs - leader.sinceUs > IDLE_US;
     // An observer at a distance above 1 fetches its entries from a member other than the leader.
-    if (isIdle && (own.distance > 1 || bonds.some((bond) => bond !== leader && isVoterFor(bond.status, own))))
+    if (
+      isIdle &&
+      (own.distance > 1 ||
+        connections.some((connection) => connection !== leader && isVoterFor(connection.status, own)))
+    )
       return leader;
-    const chosen = bonds.filter(isOwnDial);
-    const isStuck = chosen.length >= WANTED_MAX && !bonds.some((bond) => leadsToVoter(bond.status, own));
+    const chosen = connections.filter(isOwnDial);
+    const isStuck =
+      chosen.length >= WANTED_MAX && !connections.some((connection) => leadsToVoter(connection.status, own));
     if (!isStuck || nowUs - this.#exchangedUs < EXCHANGE_US) return undefined;
     this.#exchangedUs = nowUs;
     return this.#pickRandom(chosen);
@@ -158,7 +166,7 @@ export class ObserverPeers {
 }
 
 /** True if this observer dialled it. Incoming connections do not count, however many there are. */
-function isOwnDial({ link }: Bond): boolean {
+function isOwnDial({ link }: MemberConnection): boolean {
   return link.isInitiator;
 }
 
@@ -167,11 +175,11 @@ function isOwnDial({ link }: Bond): boolean {
  * incarnation, a potential initial member counts too.
  */
 function leadsToVoter(status: MemberStatus, own: MemberStatus): boolean {
-  if (own.incarnation === undefined) return status.isEligible || status.distance < DISTANCE_MAX;
+  if (own.incarnation === undefined) return status.canVote || status.distance < DISTANCE_MAX;
   return status.incarnation === own.incarnation && status.distance < DISTANCE_MAX && status.distance <= own.distance;
 }
 
 function isVoterFor(status: MemberStatus, own: MemberStatus): boolean {
-  if (own.incarnation === undefined) return status.isEligible;
+  if (own.incarnation === undefined) return status.canVote;
   return status.incarnation === own.incarnation && status.role === "voter";
 }

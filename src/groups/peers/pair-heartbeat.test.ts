@@ -1,8 +1,8 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualWorld } from "../../env/index.ts";
-import type { Bond } from "./bond.ts";
 import type { SeatOffer } from "./heartbeat-frame-codec.ts";
+import type { MemberConnection } from "./member-connection.ts";
 import { PairHeartbeat, type Seat } from "./pair-heartbeat.ts";
 
 test("a follower that got its seat in a reply wakes when the peer falls silent", async () => {
@@ -18,7 +18,7 @@ test("a follower that got its seat in a reply wakes when the peer falls silent",
     env,
     timers: env,
     isLower: false,
-    pickBond: () => undefined,
+    pickConnection: () => undefined,
     onOffer: (_, seatFor) => {
       const sleeper = { intervalMs: 150, wake };
       seat = seatFor(sleeper);
@@ -28,7 +28,15 @@ test("a follower that got its seat in a reply wakes when the peer falls silent",
   });
   await world.run(async () => {
     const changes = [{ type: "offer", since: 1, seat: 1, offer: {} as SeatOffer }] as const;
-    heartbeat.onBeat({} as Bond, { type: "beat", from: 7, to: 0, number: 1, echo: 0, wantsReply: false, changes });
+    heartbeat.onBeat({} as MemberConnection, {
+      type: "beat",
+      from: 7,
+      to: 0,
+      number: 1,
+      echo: 0,
+      wantsReply: false,
+      changes,
+    });
     await new Promise<void>((resolve) => env.after(500, resolve));
   });
   equal(states.join(), "asleep,awake");

@@ -1,7 +1,7 @@
 import { type Env, LIMITS, type Timer } from "../../env/index.ts";
 import { HibernationHeartbeat } from "../../raft/index.ts";
-import type { Bond } from "./bond.ts";
 import type { BeatFrame, SeatOffer } from "./heartbeat-frame-codec.ts";
+import type { MemberConnection } from "./member-connection.ts";
 
 /** All groups wake if no beat of the last this many intervals has been echoed. */
 export const SILENT_BEATS = 3;
@@ -35,7 +35,10 @@ export interface PairHeartbeatOptions {
   /** This node's peer id is the lower one. */
   readonly isLower: boolean;
   /** Picks a link to the peer, another one than `failed` if possible. */
-  pickBond(current: Bond | undefined, failed: Bond | undefined): Bond | undefined;
+  pickConnection(
+    current: MemberConnection | undefined,
+    failed: MemberConnection | undefined,
+  ): MemberConnection | undefined;
   /** Returns the follower if it hibernates now. */
   onOffer(offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined;
 }
@@ -53,7 +56,7 @@ export class PairHeartbeat {
   #intervalMs = FIRST_INTERVAL_MS;
   /** The peer does not count as silent before this time, because beats have only just started or become more frequent. */
   #graceMs = 0;
-  #bond: Bond | undefined;
+  #connection: MemberConnection | undefined;
   #isReplyDue = false;
   #hasNewOffers = false;
   #timer: Timer | undefined;
@@ -92,12 +95,12 @@ export class PairHeartbeat {
     };
   }
 
-  onBeat(bond: Bond, frame: BeatFrame): void {
+  onBeat(connection: MemberConnection, frame: BeatFrame): void {
     const nowMs = this.#nowMs;
     if (!this.#rest.onBeat(frame, nowMs)) return;
     this.#isReplyDue = false;
     if (frame.wantsReply) {
-      this.#bond = bond;
+      this.#connection = connection;
       this.#sendBeat(nowMs, false);
     }
     // A reply can carry an offer too, and its seat needs a timer to notice silence.
@@ -150,16 +153,16 @@ export class PairHeartbeat {
     this.#hasNewOffers = false;
     if (!this.#rest.needsBeats) return;
     if (nowMs + EARLY_MS >= this.#timeoutAtMs) return this.#rest.reset();
-    this.#sendBeat(nowMs, true, isRetry ? this.#bond : undefined);
+    this.#sendBeat(nowMs, true, isRetry ? this.#connection : undefined);
     this.#isReplyDue = true;
     this.#scheduleNextBeat(nowMs);
   }
 
-  #sendBeat(nowMs: number, wantsReply: boolean, failed?: Bond): void {
+  #sendBeat(nowMs: number, wantsReply: boolean, failed?: MemberConnection): void {
     if (this.#rest.session.changes.length > LIMITS.seatChangesMax) return this.#rest.reset();
     const { from, to, number, echo, changes } = this.#rest.beat(nowMs);
-    this.#bond = this.#options.pickBond(this.#bond, failed);
-    this.#bond?.send({ type: "beat", from, to, number, echo, wantsReply, changes });
+    this.#connection = this.#options.pickConnection(this.#connection, failed);
+    this.#connection?.send({ type: "beat", from, to, number, echo, wantsReply, changes });
   }
 
   /** Sets the timer after a beat was sent. The node with the leaders sends first, or the lower one if both have some. */

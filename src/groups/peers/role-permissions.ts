@@ -30,7 +30,7 @@ export interface RolePermissionsOptions {
 /** The fields of a connected member that determine whether it may vote. */
 interface Candidate {
   readonly peer: PeerId;
-  readonly status: { readonly isEligible: boolean; readonly isUnfit: boolean };
+  readonly status: { readonly canVote: boolean; readonly isUnfit: boolean };
 }
 
 /**
@@ -91,7 +91,7 @@ export class RolePermissions {
 
   /** True if both the member's own rule and this node's rule allow it to form the group or vote. */
   mayVote({ peer, status }: Candidate): boolean {
-    return status.isEligible && !status.isUnfit && this.admits("vote", peer);
+    return status.canVote && !status.isUnfit && this.admits("vote", peer);
   }
 
   /** Whether a peer may remove a voter or transfer leadership. Writers may, and so may voters, which control both anyway. */

@@ -1,7 +1,7 @@
 import type { Scope } from "../../env/index.ts";
 import { HeldProofs, type PeerId, type Secret, SecretProofs, UniqueId } from "../../identity/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
-import type { Bond } from "./bond.ts";
+import type { MemberConnection } from "./member-connection.ts";
 
 /** Grace period for the proof of a member that switches to a new secret at the same time as this one. */
 const CUT_AFTER_MS = 500;
@@ -26,7 +26,7 @@ export interface SecretProofTrackerOptions {
 export class SecretProofTracker {
   readonly proofs: SecretProofs;
   readonly #options: SecretProofTrackerOptions;
-  readonly #held = new Map<Bond, HeldProofs>();
+  readonly #held = new Map<MemberConnection, HeldProofs>();
   #wereReplaced = false;
 
   constructor(options: SecretProofTrackerOptions) {
@@ -51,45 +51,51 @@ export class SecretProofTracker {
   }
 
   /** @param proof - the proof from the member's hello */
-  add(bond: Bond, proof: Uint8Array): void {
-    const { peer, link } = bond;
-    this.#held.set(bond, new HeldProofs(peer, () => this.exported(link, link.isInitiator ? "accept" : "dial"), proof));
+  add(connection: MemberConnection, proof: Uint8Array): void {
+    const { peer, link } = connection;
+    this.#held.set(
+      connection,
+      new HeldProofs(peer, () => this.exported(link, link.isInitiator ? "accept" : "dial"), proof),
+    );
   }
 
   /** Called after the first frame is sent on a new connection. The secrets may have changed during the handshake. */
-  onOpen(bond: Bond): void {
-    if (this.all.length > 1 || this.#wereReplaced) this.#resendProofs(bond);
+  onOpen(connection: MemberConnection): void {
+    if (this.all.length > 1 || this.#wereReplaced) this.#resendProofs(connection);
   }
 
-  onProofs(bond: Bond, proofs: Uint8Array): void {
-    this.#held.get(bond)?.take(proofs);
+  onProofs(connection: MemberConnection, proofs: Uint8Array): void {
+    this.#held.get(connection)?.take(proofs);
   }
 
-  remove(bond: Bond): void {
-    this.#held.delete(bond);
+  remove(connection: MemberConnection): void {
+    this.#held.delete(connection);
   }
 
   /** Replaces the secrets, and closes connections that have proved none of the new ones. */
   replace(secrets: readonly Secret[]): void {
     this.proofs.replace(secrets);
     this.#wereReplaced = true;
-    for (const bond of this.#held.keys()) this.#resendProofs(bond);
+    for (const connection of this.#held.keys()) this.#resendProofs(connection);
   }
 
-  #resendProofs(bond: Bond): void {
-    const { link } = bond;
+  #resendProofs(connection: MemberConnection): void {
+    const { link } = connection;
     if (!link.isOpen) return;
     const proofs = this.proofs.proveAll(this.exported(link, link.isInitiator ? "dial" : "accept"));
-    bond.send({ type: "secret-proofs", proofs });
-    if (!this.#lacksCurrentSecret(bond)) return;
+    connection.send({ type: "secret-proofs", proofs });
+    if (!this.#lacksCurrentSecret(connection)) return;
     this.#options.scope.after(CUT_AFTER_MS, () => {
-      if (this.#lacksCurrentSecret(bond))
-        void bond.close(CLOSE.groupInvalidProof, "the group secret used for this connection is no longer accepted");
+      if (this.#lacksCurrentSecret(connection))
+        void connection.close(
+          CLOSE.groupInvalidProof,
+          "the group secret used for this connection is no longer accepted",
+        );
     });
   }
 
-  #lacksCurrentSecret(bond: Bond): boolean {
-    const held = this.#held.get(bond);
-    return held !== undefined && bond.link.isOpen && !this.all.some((secret) => held.proves(secret));
+  #lacksCurrentSecret(connection: MemberConnection): boolean {
+    const held = this.#held.get(connection);
+    return held !== undefined && connection.link.isOpen && !this.all.some((secret) => held.proves(secret));
   }
 }

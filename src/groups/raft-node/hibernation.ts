@@ -4,8 +4,8 @@ import type { MemberContext } from "../driver/member-context.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { Bond } from "../peers/bond.ts";
 import type { SeatOffer } from "../peers/heartbeat-frame-codec.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { type Seat, SILENT_BEATS, type Sleeper } from "../peers/pair-heartbeat.ts";
 
 /** A group hibernates after it has been idle this long, or for an election timeout. The reports that follow a command are done by then. */
@@ -57,24 +57,25 @@ export class Hibernation implements Sleeper {
     const followers = [];
     for (const member of driver.raft.voters) {
       if (member === self) continue;
-      const bond = context.bonds.get(peerOf(member));
-      const heartbeat = bond?.member === member ? context.sharedLinks.heartbeatOf(bond) : undefined;
-      if (bond === undefined || heartbeat?.hasRoom !== true) return;
-      followers.push({ bond, heartbeat });
+      const connection = context.connections.get(peerOf(member));
+      const heartbeat = connection?.member === member ? context.sharedLinks.heartbeatOf(connection) : undefined;
+      if (connection === undefined || heartbeat?.hasRoom !== true) return;
+      followers.push({ connection, heartbeat });
     }
     const seats = new Map<MemberId, Seat>();
-    for (const { bond, heartbeat } of followers) {
-      const { binding } = bond.raftFrame(self, incarnation, []);
-      seats.set(bond.member, heartbeat.offer({ group: context.groupId, binding, last: driver.raft.last }, this));
+    for (const { connection, heartbeat } of followers) {
+      const { binding } = connection.raftFrame(self, incarnation, []);
+      seats.set(connection.member, heartbeat.offer({ group: context.groupId, binding, last: driver.raft.last }, this));
     }
     this.#hibernate(seats);
   }
 
   /** The leader asks this member to hibernate. @returns undefined if it declines */
-  onOffer(bond: Bond, offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined {
+  onOffer(connection: MemberConnection, offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined {
     const { driver, self, incarnation } = this.#node;
     const { leader, term, last } = driver.raft;
-    if (!bond.isOpen || !bond.isBound(offer, self, incarnation) || leader !== bond.member) return undefined;
+    if (!connection.isOpen || !connection.isBound(offer, self, incarnation) || leader !== connection.member)
+      return undefined;
     if (term !== offer.last.term || last.index !== offer.last.index || !this.#mayHibernate) return undefined;
     this.#hibernate(new Map([[leader, seatFor(this)]]));
     return this;

@@ -1,8 +1,8 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { incarnation, peer } from "../../../test/support/groups/kit.ts";
-import type { Bond } from "../peers/bond.ts";
-import type { BondFrame } from "../peers/frames.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { FailedCommands } from "../replica/failed-commands.ts";
 import type { Replica } from "../replica/replica.ts";
 import { OutcomeAnswers } from "./outcome-answers.ts";
@@ -20,16 +20,16 @@ test("a member that is rebuilding its state reports immediately what took effect
     hadEffect: () => false,
   });
   const told: unknown[] = [];
-  const bond = {
+  const connection = {
     peer: peer("bob"),
-    send: (frame: BondFrame) => {
+    send: (frame: MemberFrame) => {
       if (frame.type === "outcomes") told.push([frame.request, frame.applied]);
     },
-  } as unknown as Bond;
+  } as unknown as MemberConnection;
   const [failed, applied, later] = [5, 7, 12].map((index) => ({ index, ordinal: 0 })) as [Place, Place, Place];
-  replies.onAsk({ bond, request: 1, failed: [failed, applied] });
-  replies.onAsk({ bond, request: 2, failed: [failed] });
-  replies.onAsk({ bond, request: 3, failed: [later] });
+  replies.onAsk({ connection, request: 1, failed: [failed, applied] });
+  replies.onAsk({ connection, request: 2, failed: [failed] });
+  replies.onAsk({ connection, request: 3, failed: [later] });
   deepEqual(told, [[1, [applied]]]);
   isSound = true;
   replies.update();

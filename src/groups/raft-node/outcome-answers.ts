@@ -1,6 +1,6 @@
 import type { IncarnationId } from "../../storage/index.ts";
 import type { CommandPlace } from "../log/failure-records.ts";
-import type { Bond } from "../peers/bond.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { FailedCommands } from "../replica/failed-commands.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -8,7 +8,7 @@ import type { Replica } from "../replica/replica.ts";
 const QUESTIONS_MAX = 256;
 
 interface Question {
-  readonly bond: Bond;
+  readonly connection: MemberConnection;
   readonly request: number;
   readonly failed: readonly CommandPlace[];
 }
@@ -46,8 +46,8 @@ export class OutcomeAnswers {
     if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter((question) => !this.#answerIfKnown(question));
   }
 
-  onBondDown(bond: Bond): void {
-    this.#waiting = this.#waiting.filter((question) => question.bond !== bond);
+  onDisconnected(connection: MemberConnection): void {
+    this.#waiting = this.#waiting.filter((question) => question.connection !== connection);
   }
 
   /**
@@ -56,11 +56,11 @@ export class OutcomeAnswers {
    *
    * @returns false if the question has to wait
    */
-  #answerIfKnown({ bond, request, failed }: Question): boolean {
+  #answerIfKnown({ connection, request, failed }: Question): boolean {
     const applied = failed.filter((place) => this.#tookEffect(place));
     const isSure = applied.length > 0 || (this.#isSound() && failed.every((place) => this.#isOutcomeKnown(place)));
     if (!isSure) return false;
-    bond.send({ type: "outcomes", incarnation: this.#incarnation, request, applied });
+    connection.send({ type: "outcomes", incarnation: this.#incarnation, request, applied });
     return true;
   }
 

@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { it } from "node:test";
-import { RELEASED_FORMAT } from "../log/version-agreement.ts";
-import type { Bond } from "../peers/bond.ts";
+import { FORMAT_OF_0_1_0 } from "../log/version-agreement.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { FailedCommand } from "../replica/replica.ts";
 import { ANSWER_TICKS, OutcomeQuestions } from "./outcome-questions.ts";
 
@@ -12,8 +12,10 @@ const failure = (index: number): FailedCommand => ({
   command: "x",
   thrown: undefined,
 });
-const bondOf = (peer: string, format?: number, position = 0) =>
-  ({ peer, machine: { format }, status: { position } }) as unknown as Bond & { status: { position: number } };
+const connectionOf = (peer: string, format?: number, position = 0) =>
+  ({ peer, machine: { format }, status: { position } }) as unknown as MemberConnection & {
+    status: { position: number };
+  };
 
 class Bench {
   readonly heard: string[] = [];
@@ -30,7 +32,7 @@ class Bench {
   }
 }
 
-const [ada, bob] = [bondOf("ada"), bondOf("bob")];
+const [ada, bob] = [connectionOf("ada"), connectionOf("bob")];
 
 it("agrees once all members answer no, or immediately if there is no member to ask", () => {
   const bench = new Bench();
@@ -66,7 +68,7 @@ it("an answer to an earlier question is none to the next", () => {
 it("does not wait for who is gone or silent", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5)], [ada, bob]);
-  bench.inquiries.onBondDown(ada);
+  bench.inquiries.onDisconnected(ada);
   bench.wait(ANSWER_TICKS - 1);
   deepEqual(bench.heard, []);
   bench.wait(1);
@@ -77,9 +79,9 @@ it("asks who came back again, though it had answered", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5)], [ada, bob]);
   bench.inquiries.onAnswer(ada, 1, []);
-  bench.inquiries.onBondDown(ada);
-  const again = bondOf("ada");
-  bench.inquiries.onBond(again);
+  bench.inquiries.onDisconnected(ada);
+  const again = connectionOf("ada");
+  bench.inquiries.onConnection(again);
   bench.inquiries.onAnswer(bob, 1, []);
   deepEqual(bench.heard, []);
   bench.inquiries.onAnswer(again, 1, [{ index: 5, ordinal: 0 }]);
@@ -93,7 +95,7 @@ it("asks who came back again, though it had answered", () => {
 
 it("sees by its position whether a 0.1.0 member applied a command", () => {
   const bench = new Bench();
-  const released = bondOf("cyd", RELEASED_FORMAT, 4);
+  const released = connectionOf("cyd", FORMAT_OF_0_1_0, 4);
   bench.inquiries.begin([failure(5)], [released]);
   bench.wait(ANSWER_TICKS);
   deepEqual(bench.heard, []);
@@ -108,7 +110,7 @@ it("sees by its position whether a 0.1.0 member applied a command", () => {
 
 it("waits once for a 0.1.0 member that halted, and again when it continues", () => {
   const bench = new Bench();
-  const released = bondOf("cyd", RELEASED_FORMAT, 4);
+  const released = connectionOf("cyd", FORMAT_OF_0_1_0, 4);
   bench.inquiries.begin([failure(5)], [released]);
   bench.wait(2 * ANSWER_TICKS);
   bench.inquiries.begin([failure(6)], [released]);

@@ -1,17 +1,17 @@
 import { TICK_MS } from "../driver/ticks.ts";
 import type { CommandPlace } from "../log/failure-records.ts";
-import { RELEASED_FORMAT } from "../log/version-agreement.ts";
-import type { Bond } from "../peers/bond.ts";
+import { FORMAT_OF_0_1_0 } from "../log/version-agreement.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { FailedCommand } from "../replica/replica.ts";
 
 /** A member is unreachable if it does not answer within this time. */
 export const ANSWER_TICKS = 1_000 / TICK_MS;
 /** 0.1.0 members do not answer. Their position, reported once per second, shows whether they applied a command. */
-const RELEASED_ANSWER_TICKS = 1_500 / TICK_MS;
+const ANSWER_TICKS_OF_0_1_0 = 1_500 / TICK_MS;
 
 export interface OutcomeQuestionsOptions<F extends FailedCommand> {
   /** Sends the question. */
-  readonly ask: (bond: Bond, request: number, failures: readonly F[]) => void;
+  readonly ask: (connection: MemberConnection, request: number, failures: readonly F[]) => void;
   /** All connected members report that the commands had no effect. */
   readonly onAgreed: (failures: readonly F[]) => void;
   /** A member reports that the command took effect. */
@@ -21,7 +21,7 @@ export interface OutcomeQuestionsOptions<F extends FailedCommand> {
 interface Inquiry<F> {
   readonly failures: readonly F[];
   /** Each member that has to answer, with the tick of the question. */
-  readonly waitingFor: Map<Bond, number>;
+  readonly waitingFor: Map<MemberConnection, number>;
 }
 
 /** Asks several members whether commands took effect on them. */
@@ -29,7 +29,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
   readonly #options: OutcomeQuestionsOptions<F>;
   readonly #inFlight = new Map<number, Inquiry<F>>();
   /** 0.1.0 members that are stuck at a position. Most have halted, so later questions do not wait for them. */
-  readonly #stuck = new Map<Bond, number>();
+  readonly #stuck = new Map<MemberConnection, number>();
   #lastRequest = 0;
   #tick = 0;
 
@@ -37,16 +37,16 @@ export class OutcomeQuestions<F extends FailedCommand> {
     this.#options = options;
   }
 
-  begin(failures: readonly F[], asked: readonly Bond[]): void {
+  begin(failures: readonly F[], asked: readonly MemberConnection[]): void {
     const request = ++this.#lastRequest;
     this.#inFlight.set(request, { failures, waitingFor: new Map() });
-    for (const bond of asked) this.#askMember(bond, request);
+    for (const connection of asked) this.#askMember(connection, request);
     this.#finishIfAnswered(request);
   }
 
-  onAnswer(bond: Bond, request: number, applied: readonly CommandPlace[]): void {
+  onAnswer(connection: MemberConnection, request: number, applied: readonly CommandPlace[]): void {
     const inquiry = this.#inFlight.get(request);
-    if (inquiry?.waitingFor.delete(bond) !== true) return;
+    if (inquiry?.waitingFor.delete(connection) !== true) return;
     const took = inquiry.failures.find((failure) => applied.some((place) => isSame(place, failure)));
     if (took === undefined) return this.#finishIfAnswered(request);
     this.#inFlight.delete(request);
@@ -54,14 +54,14 @@ export class OutcomeQuestions<F extends FailedCommand> {
   }
 
   /** Asks a member that just connected. It may have answered before and forgotten. */
-  onBond(bond: Bond): void {
-    for (const request of this.#inFlight.keys()) this.#askMember(bond, request);
+  onConnection(connection: MemberConnection): void {
+    for (const request of this.#inFlight.keys()) this.#askMember(connection, request);
   }
 
-  onBondDown(bond: Bond): void {
-    this.#stuck.delete(bond);
+  onDisconnected(connection: MemberConnection): void {
+    this.#stuck.delete(connection);
     for (const [request, { waitingFor }] of [...this.#inFlight])
-      if (waitingFor.delete(bond)) this.#finishIfAnswered(request);
+      if (waitingFor.delete(connection)) this.#finishIfAnswered(request);
   }
 
   tick(count: number): void {
@@ -73,11 +73,11 @@ export class OutcomeQuestions<F extends FailedCommand> {
     this.#inFlight.clear();
   }
 
-  #askMember(bond: Bond, request: number): void {
+  #askMember(connection: MemberConnection, request: number): void {
     const inquiry = this.#inFlight.get(request);
     if (inquiry === undefined) return;
-    inquiry.waitingFor.set(bond, this.#tick);
-    this.#options.ask(bond, request, inquiry.failures);
+    inquiry.waitingFor.set(connection, this.#tick);
+    this.#options.ask(connection, request, inquiry.failures);
   }
 
   /** Concludes a question once all members have answered or timed out. */
@@ -85,18 +85,18 @@ export class OutcomeQuestions<F extends FailedCommand> {
     const inquiry = this.#inFlight.get(request);
     if (inquiry === undefined) return;
     const { failures, waitingFor } = inquiry;
-    for (const [bond, sinceTick] of waitingFor) {
-      const isReleased = bond.machine?.format === RELEASED_FORMAT;
-      const applied = isReleased && failures.find(({ position }) => bond.status.position >= position);
+    for (const [connection, sinceTick] of waitingFor) {
+      const isVersion010 = connection.machine?.format === FORMAT_OF_0_1_0;
+      const applied = isVersion010 && failures.find(({ position }) => connection.status.position >= position);
       if (applied) {
         this.#inFlight.delete(request);
         return this.#options.onApplied(applied);
       }
-      const ticks = isReleased ? RELEASED_ANSWER_TICKS : ANSWER_TICKS;
-      const { position } = bond.status;
-      if (this.#tick - sinceTick < ticks && this.#stuck.get(bond) !== position) continue;
-      waitingFor.delete(bond);
-      if (isReleased) this.#stuck.set(bond, position);
+      const ticks = isVersion010 ? ANSWER_TICKS_OF_0_1_0 : ANSWER_TICKS;
+      const { position } = connection.status;
+      if (this.#tick - sinceTick < ticks && this.#stuck.get(connection) !== position) continue;
+      waitingFor.delete(connection);
+      if (isVersion010) this.#stuck.set(connection, position);
     }
     if (waitingFor.size > 0) return;
     this.#inFlight.delete(request);

@@ -29,7 +29,7 @@ async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<
       runtime: { version: 1 },
       logger: silentLogger,
       snapshotEveryEntries: 16,
-      bonds: { all: [] },
+      connections: { all: [] },
       diskSpace: {},
       onStorageFailure: (cause: unknown) => failures.push(cause),
     } as unknown as MemberContext;

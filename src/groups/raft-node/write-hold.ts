@@ -23,12 +23,12 @@ export class WriteHold {
 
   /** The member for which writes wait. It is the leader if this member does not see the cause. */
   get holder(): PeerId | undefined {
-    const { runtime, selfId, bonds, roles } = this.#context;
+    const { runtime, selfId, connections, roles } = this.#context;
     const { incarnation, replica, leader } = this.#node;
     if (runtime.file === undefined || (replica.agreed?.version ?? 0) < VERSION_MIN) return undefined;
     if (runtime.file.holdsWrites || this.#isLogPinned()) return selfId;
     let relay: PeerId | undefined;
-    for (const { peer, status } of bonds.all) {
+    for (const { peer, status } of connections.all) {
       if (status.holdsWrites !== true || status.incarnation !== incarnation) continue;
       // Two leaders must not repeat each other's report, and a member that may only read must not stop writes.
       if (!status.isServing && !roles.refuses("write", peer)) return peer;
@@ -43,6 +43,6 @@ export class WriteHold {
   }
 
   tick(): void {
-    if (this.#context.isObserver && this.isReported) this.#context.bonds.connectToLeader(this.#node.leader);
+    if (this.#context.isObserver && this.isReported) this.#context.connections.connectToLeader(this.#node.leader);
   }
 }

@@ -146,10 +146,12 @@ function reportCollections(group: UniqueId, node: ReportedNode): CollectionsRepo
 }
 
 /** Unreachable followers do not count as lagging, because they are reported as a separate problem. */
-function lagOf({ raftNode, bonds }: JoinedMember["member"]): number | undefined {
+function lagOf({ raftNode, connections }: JoinedMember["member"]): number | undefined {
   if (raftNode?.isLeader !== true) return undefined;
   const { commit, voters, progress } = raftNode.driver.raft.status();
-  const here = progress.filter(({ member }) => voters.includes(member) && bonds.get(peerOf(member)) !== undefined);
+  const here = progress.filter(
+    ({ member }) => voters.includes(member) && connections.get(peerOf(member)) !== undefined,
+  );
   return Math.max(0, ...here.map(({ match }) => commit - match));
 }
 

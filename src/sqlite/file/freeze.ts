@@ -41,7 +41,7 @@ export class Freeze {
     return share <= 1;
   }
 
-  /** @throws Damage */
+  /** @throws Corruption */
   read(from: number, length: number): Uint8Array {
     const to = Math.min(this.bytes, from + length);
     this.#scrubber ??= new Scrubber(this.#file, this.bytes);

@@ -3,7 +3,7 @@ import { runRead } from "../sql/commands.ts";
 import { SqlConnection } from "../sql/connection.ts";
 import { journalOf } from "../sql/file-system.ts";
 import { REFERRING_TO_OWN, RESERVED } from "../sql/guard.ts";
-import { refusalOr, SqlRefusal, Trouble, type Value } from "../sql/outcome.ts";
+import { HostFailure, refusalOr, SqlRefusal, type Value } from "../sql/outcome.ts";
 import { CheckedFiles } from "./checked-files.ts";
 import { type FailedStatement, type PlainConnection, quoted, succeeds, UnusableFile } from "./plain-connection.ts";
 import type { Sqlite } from "./stored-database.ts";
@@ -53,7 +53,7 @@ export function checkUsable({ module, files, random }: Sqlite, name: string): vo
     checkStatements(db);
   } catch (cause) {
     // The file has passed its check, so a schema that seems corrupt now is one that a member's limits reject.
-    if (!(cause instanceof SqlRefusal || (cause instanceof Trouble && cause.isDamage))) throw cause;
+    if (!(cause instanceof SqlRefusal || (cause instanceof HostFailure && cause.isCorruption))) throw cause;
     throw new UnusableFile(`exceeds a limit of mosaik: ${cause.message.replace("malformed database ", "")}`);
   } finally {
     db?.box.drop();

@@ -2,7 +2,7 @@
 import type { SyncFile } from "../../storage/index.ts";
 import { SqlConnection } from "../sql/connection.ts";
 import { journalOf, TEMPORARY } from "../sql/file-system.ts";
-import { Damage, PAGE_BYTES, readVerified, verifiedSize } from "../sql/pages.ts";
+import { Corruption, PAGE_BYTES, readVerified, verifiedSize } from "../sql/pages.ts";
 import { CheckedFiles } from "./checked-files.ts";
 import { convertFile } from "./import-file.ts";
 import { type Mark, readMark } from "./own-tables.ts";
@@ -53,7 +53,7 @@ export class IncomingFiles {
     const { module, files, random } = this.#sqlite;
     const name = this.nameOf(id);
     const incoming = this.#open.get(id);
-    if (incoming === undefined || verifiedSize(incoming.file) !== incoming.bytes) throw new Damage("is incomplete");
+    if (incoming === undefined || verifiedSize(incoming.file) !== incoming.bytes) throw new Corruption("is incomplete");
     incoming.file.sync();
     this.#close(id);
     const db = new SqlConnection(module, new CheckedFiles(files, name), name, random);

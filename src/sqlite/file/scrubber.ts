@@ -1,6 +1,6 @@
 /** Blanks the unused bytes of a file as it is read, because they hold rows that were deleted. The layout is that of sqlite.org/fileformat.html. */
 import type { SyncFile } from "../../storage/index.ts";
-import { Damage, HEADER, PAGE_BYTES, readPages, readVerified, stamp, TRAILER_BYTES } from "../sql/pages.ts";
+import { Corruption, HEADER, PAGE_BYTES, readPages, readVerified, stamp, TRAILER_BYTES } from "../sql/pages.ts";
 
 const USABLE_BYTES = PAGE_BYTES - TRAILER_BYTES;
 const FIRST_TRUNK_AT = 32;
@@ -17,7 +17,7 @@ export class Scrubber {
   /** By page number. */
   readonly #uses: Uint8Array;
 
-  /** The file must not change any more. @throws Damage */
+  /** The file must not change any more. @throws Corruption */
   constructor(file: SyncFile, bytes: number) {
     this.#file = file;
     this.#uses = new Uint8Array(bytes / PAGE_BYTES + 1);
@@ -29,7 +29,7 @@ export class Scrubber {
     }
   }
 
-  /** Reads any range within the file, and verifies the pages that it touches. @throws Damage */
+  /** Reads any range within the file, and verifies the pages that it touches. @throws Corruption */
   read(from: number, to: number): Buffer {
     const skipped = Math.floor(from / PAGE_BYTES);
     const pages = readVerified(this.#file, skipped * PAGE_BYTES, Math.ceil(to / PAGE_BYTES) * PAGE_BYTES);
@@ -41,7 +41,7 @@ export class Scrubber {
   }
 
   #markFree(number: number, use: number): void {
-    if (this.#uses[number] !== IN_USE) throw new Damage("has an invalid list of free pages");
+    if (this.#uses[number] !== IN_USE) throw new Corruption("has an invalid list of free pages");
     this.#uses[number] = use;
   }
 

@@ -48,8 +48,8 @@ export class SqlRefusal {
 }
 
 /** This member's disk, file or memory has failed, which says nothing about the statement. The connection must be dropped. */
-export class Trouble extends Error {
-  isDamage = false;
+export class HostFailure extends Error {
+  isCorruption = false;
 }
 
 export function refusalOr<T>(run: () => T): T | SqlRefusal {

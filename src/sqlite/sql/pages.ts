@@ -16,7 +16,7 @@ const CHECKSUM_AT = PAGE_BYTES - 4;
 export const LOCK_PAGE = 2 ** 30 / PAGE_BYTES + 1;
 
 /** The file is wrong, so trying again does not help. The message continues "the database file ...". */
-export class Damage extends Error {}
+export class Corruption extends Error {}
 
 export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
@@ -40,27 +40,27 @@ export function setJournalMode(firstPage: Buffer, mode: number): void {
   firstPage.fill(mode, HEADER.journalMode, HEADER.journalMode + 2);
 }
 
-/** Fills `into` with whole pages, starting with page `first`. @throws Damage */
+/** Fills `into` with whole pages, starting with page `first`. @throws Corruption */
 export function readPages(file: SyncFile, first: number, into: Buffer): Buffer {
-  if (file.read(into, (first - 1) * PAGE_BYTES) < into.length) throw new Damage("is truncated");
+  if (file.read(into, (first - 1) * PAGE_BYTES) < into.length) throw new Corruption("is truncated");
   for (let at = 0, number = first; at < into.length; at += PAGE_BYTES, number++) {
     if (number !== LOCK_PAGE && !isIntact(into.subarray(at, at + PAGE_BYTES), number))
-      throw new Damage(`has a wrong checksum in page ${number}`);
+      throw new Corruption(`has a wrong checksum in page ${number}`);
   }
   return into;
 }
 
-/** Reads any range within the file, and verifies the pages that it touches. @throws Damage */
+/** Reads any range within the file, and verifies the pages that it touches. @throws Corruption */
 export function readVerified(file: SyncFile, from: number, to: number): Buffer {
   const skipped = Math.floor(from / PAGE_BYTES);
   const pages = Buffer.alloc((Math.ceil(to / PAGE_BYTES) - skipped) * PAGE_BYTES);
   return readPages(file, skipped + 1, pages).subarray(from - skipped * PAGE_BYTES, to - skipped * PAGE_BYTES);
 }
 
-/** The size of the file according to its header. @throws Damage if the file is shorter */
+/** The size of the file according to its header. @throws Corruption if the file is shorter */
 export function verifiedSize(file: SyncFile): number {
   const bytes = readVerified(file, 0, HEADER.end).readUInt32BE(HEADER.pages) * PAGE_BYTES;
-  if (file.size() < bytes) throw new Damage("is truncated");
+  if (file.size() < bytes) throw new Corruption("is truncated");
   return bytes;
 }
 

@@ -1,6 +1,6 @@
 /** Turns SQLite's result codes into rejections and failures. */
 import { NO_LAST_ROWID } from "./last-rowid.ts";
-import { SqlRefusal, Trouble } from "./outcome.ts";
+import { HostFailure, SqlRefusal } from "./outcome.ts";
 
 /** By the extended code if it is listed, or else the primary one: the name without `SQLITE_`, and the reason unless that is `sql`. */
 const CODES: Readonly<Record<number, readonly [name: string, reason?: string]>> = {
@@ -47,12 +47,12 @@ const UNNAMED_VIOLATIONS: readonly (readonly [code: string, start: string, reaso
   ["SQLITE_ERROR", NO_LAST_ROWID, "not-allowed"],
 ];
 
-export function errorOf(code: number, message: string): SqlRefusal | Trouble {
+export function errorOf(code: number, message: string): SqlRefusal | HostFailure {
   const primary = code & 0xff;
-  if (primary === IOERR || primary === CANTOPEN) return new Trouble(message);
+  if (primary === IOERR || primary === CANTOPEN) return new HostFailure(message);
   // The application can break an index of FTS5, for example by deleting the wrong text. It is then broken on all members.
-  const isDamage = (primary === CORRUPT && code !== CORRUPT_VTAB) || primary === NOTADB;
-  if (isDamage) return Object.assign(new Trouble(message), { isDamage });
+  const isCorruption = (primary === CORRUPT && code !== CORRUPT_VTAB) || primary === NOTADB;
+  if (isCorruption) return Object.assign(new HostFailure(message), { isCorruption });
   const [name, reason = "sql"] = CODES[code] ?? CODES[primary] ?? ["ERROR"];
   return new SqlRefusal(reason, message, `SQLITE_${name}`);
 }

@@ -102,12 +102,12 @@ test("a session's command and its parts of a snapshot keep their bytes", () => {
   const write = {
     ...{ client: 2 ** 52 + 5, call: 1_025, settled: 1_025, first: 1_025, doubtful: [], isRepeated: false },
     ...{ waitMs: undefined, wallMs: 7, session: { hash: "0123456789abcdef", notAfterMs: 1_030_000 } },
-    ...{ notes: [], operations: [replicas.push("list", 1)] },
+    ...{ preconditions: [], operations: [replicas.push("list", 1)] },
   };
   const [codec, writer] = [writeCodec(OPERATION_TYPES), new ByteWriter()];
   codec.write(writer, write);
   replicas.write(write.operations, write);
-  replicas.write([], { ...write, call: 1_026, notes: [replicas.note("map", "a", 9)] });
+  replicas.write([], { ...write, call: 1_026, preconditions: [replicas.precondition("map", "a", 9)] });
   deepEqual([hex(writer.finish()), Array.from(captureState(replicas.state), hex)], [command, parts]);
 
   deepEqual(codec.read(new ByteReader(fromHex(command)), command.length / 2), write);
@@ -122,7 +122,7 @@ test("version 4 keeps a call's hash in these bytes, and gateways of all versions
   const write = {
     ...{ client: 2 ** 52 + 5, call: 1_025, settled: 1_025, first: 1_025, doubtful: [], isRepeated: false },
     ...{ waitMs: undefined, wallMs: 7, session: { hash: "0123456789abcdef", notAfterMs: 1_030_000, callHash } },
-    ...{ notes: [], operations: [] },
+    ...{ preconditions: [], operations: [] },
   };
   const [codec, writer] = [writeCodec(OPERATION_TYPES), new ByteWriter()];
   codec.write(writer, write);

@@ -60,7 +60,7 @@ function commandsOf(): readonly string[] {
   const runtime = runtimeOf(collectionsMachine());
   return OPERATIONS.map((operation, at) => {
     const call = at + 1;
-    const notes = [{ type: "key", collection: "map", key: "absent", position: 0 }];
+    const preconditions = [{ type: "key", collection: "map", key: "absent", position: 0 }];
     const write = {
       client: 77,
       call,
@@ -68,7 +68,7 @@ function commandsOf(): readonly string[] {
       doubtful: [],
       first: call,
       isRepeated: false,
-      notes,
+      preconditions,
       operations: [operation],
     };
     const writer = new ByteWriter();

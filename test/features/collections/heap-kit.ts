@@ -37,7 +37,7 @@ function filled(operationOf: Shape, count: number): CollectionsState {
   const writer = new ByteWriter();
   for (let call = 1; call <= count; call++) {
     const operations = [operationOf(call, count)].flat();
-    const write = { client: CLIENT, call, settled: call - 1, first: call, doubtful: [], notes: [], operations };
+    const write = { client: CLIENT, call, settled: call - 1, first: call, doubtful: [], preconditions: [], operations };
     runtime.writeCommand(writer, write);
     const bytes = writer.finish();
     const command = runtime.readCommand(new ByteReader(bytes), bytes.length);

@@ -47,7 +47,7 @@ const CLIENT = 2 ** 47;
 
 function encode(write: Pick<Write, "call" | "settled" | "operations"> & Partial<Write>) {
   const writer = new ByteWriter();
-  const whole = { client: CLIENT, doubtful: [], first: write.call, isRepeated: false, notes: [], ...write };
+  const whole = { client: CLIENT, doubtful: [], first: write.call, isRepeated: false, preconditions: [], ...write };
   runtimeOf(collectionsMachine()).writeCommand(writer, whole);
   return writer.finish();
 }
@@ -142,7 +142,7 @@ const other = fc.constantFrom<Partial<Write>>(
   { first: 1 },
   { doubtful: [1] },
   // A repeated conflict puts the call in the line, where it delays other writes to the key.
-  { client: 5, isRepeated: true, notes: [{ type: "key", collection: "one", key: "a", position: 999 }] },
+  { client: 5, isRepeated: true, preconditions: [{ type: "key", collection: "one", key: "a", position: 999 }] },
 );
 interface Entry {
   afterMs: number;

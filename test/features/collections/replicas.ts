@@ -54,7 +54,7 @@ export class Replicas {
       doubtful: [],
       first: call,
       isRepeated: false,
-      notes: [],
+      preconditions: [],
       operations,
       ...more,
     };
@@ -72,7 +72,7 @@ export class Replicas {
     return answerOf(first as CommandOutcome);
   }
 
-  note(collection: string, key: Key, position: number): Precondition {
+  precondition(collection: string, key: Key, position: number): Precondition {
     return { type: "key", collection, key, position };
   }
 

@@ -261,7 +261,10 @@ test("places of dead processes leave the line from version 2 on, even if no writ
   for (const version of [1, 2]) {
     const replicas = new Replicas();
     replicas.version = version;
-    replicas.write([replicas.put("map", "a", 1)], { isRepeated: true, notes: [replicas.note("map", "a", 7)] });
+    replicas.write([replicas.put("map", "a", 1)], {
+      isRepeated: true,
+      preconditions: [replicas.precondition("map", "a", 7)],
+    });
     replicas.timeMs += 3_000;
     replicas.write([replicas.put("map", "b", 1)], { client: 2 });
     equal(replicas.state.line.size, version === 1 ? 1 : 0);

@@ -3,7 +3,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { MosaikError } from "../../../src/env/index.ts";
 import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { defineMachine, type Group, type GroupCode, type LeadershipPreference } from "../../../src/groups/index.ts";
-import { RELEASED_FORMAT } from "../../../src/groups/log/version-agreement.ts";
+import { FORMAT_OF_0_1_0 } from "../../../src/groups/log/version-agreement.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { type AnyMachine, scenario } from "../../support/groups/nodes.ts";
 
@@ -18,7 +18,7 @@ const WithoutTriple = defineMachine("sum", { version: 2, state, commands: { add,
 /** This code, but with a short time after which no deploy is taken back. */
 const SETTLED_SOON = { ...THIS_CODE, settleMs: 500 };
 /** While such a member is reachable, the group immediately agrees on all commands that it can apply, sent or not. */
-const RELEASED = { ...SETTLED_SOON, logFormat: RELEASED_FORMAT };
+const RELEASED = { ...SETTLED_SOON, logFormat: FORMAT_OF_0_1_0 };
 
 interface Inspected {
   readonly agreed?: { readonly version: number; readonly commands: readonly string[] };

@@ -3,12 +3,12 @@ import { LIMITS, silentLogger } from "../../../src/env/index.ts";
 import { defineStateMachine, GROUP_PROTOCOL } from "../../../src/groups/index.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import {
-  type BondFrame,
   decodeFrame,
   decodeHello,
   encodeFrame,
   encodeHello,
   FRAME,
+  type MemberFrame,
 } from "../../../src/groups/peers/frames.ts";
 import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { hashBytes, Identity, type PeerId, UniqueId } from "../../../src/identity/index.ts";
@@ -24,7 +24,7 @@ import fc from "../../support/property.ts";
 /** A hostile peer that may be in the group, and has all that it needs to bond. */
 class Mallory {
   static #count = 0;
-  readonly frames: BondFrame[] = [];
+  readonly frames: MemberFrame[] = [];
   readonly link: Link;
   readonly target: MemberStatus;
   readonly #self: MemberStatus & { readonly peer: PeerId };
@@ -63,9 +63,9 @@ class Mallory {
     const status: MemberStatus = {
       storeId: store("of mallory"),
       incarnation: group?.incarnation,
-      role: "reader",
+      role: "non-voter",
       isOpen: true,
-      isEligible: true,
+      canVote: true,
       isServing: false,
       isLeaving: false,
       isReluctant: false,
@@ -115,7 +115,7 @@ class Mallory {
     });
   }
 
-  send(frame: BondFrame): void {
+  send(frame: MemberFrame): void {
     const { kind, payload } = encodeFrame(frame);
     this.link.send(kind, payload);
   }

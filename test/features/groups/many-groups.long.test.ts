@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
-import { RELEASED_FORMAT } from "../../../src/groups/log/version-agreement.ts";
+import { FORMAT_OF_0_1_0 } from "../../../src/groups/log/version-agreement.ts";
 import { hashBytes, Identity } from "../../../src/identity/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
@@ -93,7 +93,7 @@ scenario(
   async (nodes) => {
     await nodes.start("ada");
     await nodes.start("bob");
-    await nodes.start("cyd", { code: { ...THIS_CODE, features: 0, logFormat: RELEASED_FORMAT } });
+    await nodes.start("cyd", { code: { ...THIS_CODE, features: 0, logFormat: FORMAT_OF_0_1_0 } });
     const groups = ["ada", "bob", "cyd"].map((name) => joinAll(nodes, name, 20));
     await nodes.within(20_000, online(groups.flat()), "forming");
     for (const [index, group] of groups.flat().entries())

@@ -8,7 +8,7 @@ import {
   type OpenOptions,
   type RoleOptions,
 } from "../../../src/groups/index.ts";
-import { LOG_FORMAT, RELEASED_FORMAT } from "../../../src/groups/log/version-agreement.ts";
+import { FORMAT_OF_0_1_0, LOG_FORMAT } from "../../../src/groups/log/version-agreement.ts";
 import { SimDisk, simStorageFactory } from "../../../src/storage/sim/sim-disk.ts";
 import { type NodeOptions, type Nodes, scenario } from "../../support/groups/nodes.ts";
 
@@ -52,7 +52,7 @@ const TUNING = {
 const SETTLE_MS = 3_000;
 const CODE: GroupCode = { ...THIS_CODE, settleMs: SETTLE_MS };
 /** Code that sends, reads and agrees to what 0.1.0 does. */
-const RELEASED: GroupCode = { ...CODE, logFormat: RELEASED_FORMAT };
+const RELEASED: GroupCode = { ...CODE, logFormat: FORMAT_OF_0_1_0 };
 
 /** Nodes that come back with other code. On disk they are the same peers, in memory they are new ones. */
 class Deploys {
@@ -468,7 +468,7 @@ scenario(
       }
     }
     await nodes.sleep(2 * SETTLE_MS);
-    deepEqual(agreedIn(nodes, "ada"), { format: RELEASED_FORMAT, version: 1, commands: ["add", "take"] });
+    deepEqual(agreedIn(nodes, "ada"), { format: FORMAT_OF_0_1_0, version: 1, commands: ["add", "take"] });
     const cyd = await deploys.replace("cyd", Wider);
     equal((await cyd.query("value")).result, sum);
     await nodes.within(

@@ -5,8 +5,8 @@ import { ConditionWaits, Scope, VirtualWorld } from "../../../src/env/index.ts";
 import type { JoinedMember, KnownVoters } from "../../../src/groups/index.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import { LeaveProtocol } from "../../../src/groups/member/leave-protocol.ts";
-import type { Bond } from "../../../src/groups/peers/bond.ts";
-import type { Bonds } from "../../../src/groups/peers/bonds.ts";
+import type { MemberConnection } from "../../../src/groups/peers/member-connection.ts";
+import type { MemberConnections } from "../../../src/groups/peers/member-connections.ts";
 import type { RaftNode } from "../../../src/groups/raft-node/raft-node.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
 import { lead } from "../../../src/operate/transfer-leadership.ts";
@@ -27,7 +27,7 @@ async function leadFrom(
     conditions.notify();
   };
   const status = statusOf({ role: "voter" });
-  const bonds = new Map(connected.map((name) => [peer(name), { member: memberOf(name), status, send }]));
+  const connections = new Map(connected.map((name) => [peer(name), { member: memberOf(name), status, send }]));
   const conditions = new ConditionWaits("the group");
   const network = {
     directory: { selfId: peer("dan"), get: (id: PeerId) => names.get(id) } as unknown as PeerDirectory,
@@ -38,10 +38,10 @@ async function leadFrom(
     const leaveProtocol = new LeaveProtocol({
       roles: NO_ROLES,
       scope: new Scope(world.env("dan"), () => {}),
-      bonds: {
-        get: (id: PeerId) => bonds.get(id) as Bond | undefined,
+      connections: {
+        get: (id: PeerId) => connections.get(id) as MemberConnection | undefined,
         connectToLeader: () => {},
-      } as unknown as Bonds,
+      } as unknown as MemberConnections,
       conditions,
       selfId: peer("dan"),
       isObserver,
@@ -52,9 +52,9 @@ async function leadFrom(
     });
     const member = {
       raftNode,
-      bonds,
+      connections,
       leaveProtocol,
-      status: () => statusOf({ isEligible: !isObserver }),
+      status: () => statusOf({ canVote: !isObserver }),
       get leader() {
         return raftNode.leader;
       },

@@ -133,7 +133,15 @@ class Run {
     const { state } = this;
     const [before, captured, bytesBefore] = [this.#snapshot, captureState(state), state.bytes];
     const call = state.position + 1;
-    const header = { client: 1, call, settled: call - 1, doubtful: [], first: call, isRepeated: false, notes: [] };
+    const header = {
+      client: 1,
+      call,
+      settled: call - 1,
+      doubtful: [],
+      first: call,
+      isRepeated: false,
+      preconditions: [],
+    };
     const writer = new ByteWriter();
     CODEC.write(writer, { ...header, wallMs, operations });
     const bytes = writer.finish();

@@ -1,7 +1,7 @@
 import type { CommandBatch } from "../../../src/groups/log/batch-codec.ts";
 import type { SessionRecord } from "../../../src/groups/log/session-table.ts";
 import type { Support } from "../../../src/groups/log/version-agreement.ts";
-import type { BondFrame, BondHello } from "../../../src/groups/peers/frames.ts";
+import type { MemberFrame, MemberHello } from "../../../src/groups/peers/frames.ts";
 import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
 import { hash, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../../src/raft/index.ts";
@@ -27,7 +27,7 @@ const FREE: MemberStatus = {
   incarnation: undefined,
   role: "free",
   isOpen: false,
-  isEligible: true,
+  canVote: true,
   isServing: false,
   isLeaving: false,
   isReluctant: false,
@@ -64,7 +64,7 @@ const LEADER: MemberStatus = {
   distance: 0,
 };
 
-export const HELLO: BondHello = {
+export const HELLO: MemberHello = {
   group: id("group"),
   proof: new Uint8Array(32).fill(5),
   machine: { name: "stock", version: 2, codec: "msgpack/1" },
@@ -94,7 +94,7 @@ const MESSAGES: readonly RaftMessage[] = [
 const bound = { incarnation: id("incarnation") };
 
 /** By name; each kind at least once. */
-export const FRAMES: Readonly<Record<string, BondFrame>> = {
+export const FRAMES: Readonly<Record<string, MemberFrame>> = {
   "status, free": { type: "status", status: FREE },
   "status, leader": { type: "status", status: LEADER },
   genesis: { type: "genesis", entry: entry(1, 1, 1, bytes(1, 2, 3)) },

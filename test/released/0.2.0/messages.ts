@@ -7,8 +7,8 @@ import * as noOps from "../../../src/groups/log/failure-records.ts";
 import * as sessions from "../../../src/groups/log/session-table.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { RULE_BIT } from "../../../src/groups/peers/access-rule-options.ts";
-import { GROUP_PROTOCOL } from "../../../src/groups/peers/bonds.ts";
 import * as group from "../../../src/groups/peers/frames.ts";
+import { GROUP_PROTOCOL } from "../../../src/groups/peers/member-connections.ts";
 import { GROUP_FEATURE } from "../../../src/groups/peers/shared-heartbeat-links.ts";
 import * as snapshots from "../../../src/groups/replica/snapshot-format.ts";
 import {
@@ -46,12 +46,12 @@ const PLACES = [
 ];
 const cause = Object.assign(new Error("no such item"), { stack: "Error: no such item\n    at add" });
 
-const statusWith = (change: Partial<typeof HELLO.status>): group.BondFrame => ({
+const statusWith = (change: Partial<typeof HELLO.status>): group.MemberFrame => ({
   type: "status",
   status: { ...HELLO.status, ...change },
 });
 
-const GROUP_FRAMES: Readonly<Record<string, group.BondFrame>> = {
+const GROUP_FRAMES: Readonly<Record<string, group.MemberFrame>> = {
   "status, in memory": statusWith({ isVolatile: true }),
   "status, never leads": statusWith({ neverLeads: true }),
   "status, restoring": statusWith({ role: "free", incarnation: undefined, isRestoring: true }),

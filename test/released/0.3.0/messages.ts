@@ -27,7 +27,7 @@ const BYTES = Uint8Array.of(1, 2, 3);
 const token = new Uint8Array(24).fill(9);
 const offer = { group: id("group"), binding: new Uint8Array(8).fill(5), last: { index: 9, term: 2 } };
 
-const GROUP_FRAMES: Readonly<Record<string, group.BondFrame>> = {
+const GROUP_FRAMES: Readonly<Record<string, group.MemberFrame>> = {
   "status, reaches all voters": { type: "status", status: { ...HELLO.status, reachesVoters: true } },
   "group-time": { type: "group-time", incarnation, timeMs: TIME_MS, stamp: { term: 7, timeMs: TIME_MS - 40 } },
   "commands-unsupported": { type: "commands-unsupported", session: 300, number: 5, members: [] },

@@ -24,12 +24,12 @@ const [network, incarnation, peer] = [id("network"), id("incarnation"), id("bob"
 const TIME_MS = 1_767_225_600_123;
 
 const STAYING = { isWritingSnapshot: false, isClosing: false, work: "none", expect: 3, votersExpect: 5 } as const;
-const status = (more: Partial<MemberStatus>): group.BondFrame => ({
+const status = (more: Partial<MemberStatus>): group.MemberFrame => ({
   type: "status",
   status: { ...HELLO.status, ...STAYING, ...more },
 });
 
-const GROUP_FRAMES: Readonly<Record<string, group.BondFrame>> = {
+const GROUP_FRAMES: Readonly<Record<string, group.MemberFrame>> = {
   status: status({}),
   "status, writing a snapshot": status({ isWritingSnapshot: true, work: "running" }),
   "status, closing": status({ isClosing: true, work: "draining" }),

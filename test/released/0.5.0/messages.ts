@@ -27,12 +27,12 @@ const PRECEDENCE = {
   ...{ senior: undefined, gaveWay: undefined },
 };
 const STAYING = { isWritingSnapshot: false, isClosing: false, work: "none", expect: 3, votersExpect: 3 } as const;
-const status = (more: Partial<MemberStatus>): group.BondFrame => ({
+const status = (more: Partial<MemberStatus>): group.MemberFrame => ({
   type: "status",
   status: { ...HELLO.status, ...STAYING, precedence: PRECEDENCE, ...more },
 });
 
-const GROUP_FRAMES: Readonly<Record<string, group.BondFrame>> = {
+const GROUP_FRAMES: Readonly<Record<string, group.MemberFrame>> = {
   status: status({ autoRecovers: true }),
   "status, never forming": status({ neverForms: true, isAsking: true }),
   "status, giving way": status({

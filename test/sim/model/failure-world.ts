@@ -15,9 +15,9 @@ import {
 import { memberId } from "../../../src/groups/log/member-id.ts";
 import { defineMachine } from "../../../src/groups/machine/define.ts";
 import { runtimeOf } from "../../../src/groups/machine/runtime.ts";
-import type { Bond } from "../../../src/groups/peers/bond.ts";
-import type { BondFrame } from "../../../src/groups/peers/frames.ts";
+import type { MemberFrame } from "../../../src/groups/peers/frames.ts";
 import { decodeFrame, encodeFrame } from "../../../src/groups/peers/frames.ts";
+import type { MemberConnection } from "../../../src/groups/peers/member-connection.ts";
 import { ReplicaRunner } from "../../../src/groups/raft-node/replica-runner.ts";
 import type { AppliedBatch } from "../../../src/groups/replica/replica.ts";
 import { hash, type UniqueId } from "../../../src/identity/index.ts";
@@ -67,7 +67,7 @@ interface Member {
   match: Map<Name, Index>;
   scope: Scope;
   runner: ReplicaRunner;
-  bonds: Map<Name, Bond>;
+  connections: Map<Name, MemberConnection>;
   /** Frames on their way to this member, by sender. */
   inbox: Map<Name, { readonly kind: number; readonly payload: Uint8Array }[]>;
 }
@@ -249,19 +249,19 @@ export class FailureWorld {
     const scope = new Scope(env, (cause) => this.world.fail(cause));
     const runtime = runtimeOf(machineOf(() => member.throws));
     const snapshot = await loadSnapshot(storage, { env, runtime });
-    Object.assign(member, { scope, bonds: new Map(), inbox: new Map(), commit: snapshot?.mark.index ?? 0 });
-    const bonds = {
+    Object.assign(member, { scope, connections: new Map(), inbox: new Map(), commit: snapshot?.mark.index ?? 0 });
+    const connections = {
       get all() {
-        return [...member.bonds.values()];
+        return [...member.connections.values()];
       },
-      get: (of: unknown) => [...member.bonds.values()].find((bond) => bond.peer === of),
+      get: (of: unknown) => [...member.connections.values()].find((connection) => connection.peer === of),
     };
     const ignore = (): void => {};
     const context = {
       env,
       scope,
       runtime,
-      bonds,
+      connections,
       name: "world",
       selfId: peer(name),
       groupId: hash("group") as UniqueId,
@@ -303,17 +303,17 @@ export class FailureWorld {
       },
     });
     for (const other of this.#members.values())
-      if (other.runner !== undefined && other !== member) this.#bond(member, other);
+      if (other.runner !== undefined && other !== member) this.#connection(member, other);
     this.#learn(member, BEGINNING.length);
     await this.#turn();
   }
 
-  #bond(one: Member, other: Member): void {
+  #connection(one: Member, other: Member): void {
     for (const [from, to] of [
       [one, other],
       [other, one],
     ] as const) {
-      const bond = {
+      const connection = {
         peer: peer(to.name),
         member: memberId(peer(to.name), store(to.name)),
         machine: { format: undefined, version: 1 },
@@ -322,38 +322,38 @@ export class FailureWorld {
         get status() {
           return statusOf({ incarnation: HOME, role: "voter", isOpen: true, index: to.commit, term: to.term });
         },
-        send: (frame: BondFrame) => {
+        send: (frame: MemberFrame) => {
           const queue = to.inbox.get(from.name) ?? [];
           to.inbox.set(from.name, queue);
           queue.push(encodeFrame(frame));
         },
       };
-      from.bonds.set(to.name, bond as unknown as Bond);
+      from.connections.set(to.name, connection as unknown as MemberConnection);
     }
     for (const [from, to] of [
       [one, other],
       [other, one],
     ] as const)
-      from.runner.onBond(from.bonds.get(to.name) as Bond);
+      from.runner.onConnection(from.connections.get(to.name) as MemberConnection);
   }
 
   #stop(member: Member): void {
     member.runner.stop();
     void member.scope.close();
     for (const other of this.#members.values()) {
-      const bond = other.bonds.get(member.name);
-      other.bonds.delete(member.name);
+      const connection = other.connections.get(member.name);
+      other.connections.delete(member.name);
       other.inbox.delete(member.name);
-      if (bond !== undefined) other.runner.onBondDown(bond);
+      if (connection !== undefined) other.runner.onDisconnected(connection);
     }
   }
 
   #flush(from: Name, to: Name): void {
     const member = this.member(to);
     const queue = member.inbox.get(from) ?? [];
-    const bond = member.bonds.get(from);
-    for (let next = queue.shift(); next !== undefined && bond !== undefined; next = queue.shift()) {
-      member.runner.onFrame(bond, decodeFrame(next.kind, next.payload) as BondFrame);
+    const connection = member.connections.get(from);
+    for (let next = queue.shift(); next !== undefined && connection !== undefined; next = queue.shift()) {
+      member.runner.onFrame(connection, decodeFrame(next.kind, next.payload) as MemberFrame);
     }
   }
 

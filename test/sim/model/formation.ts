@@ -55,7 +55,7 @@ export function stepsFrom(state: State, setting: Setting): Steps {
     adopt(state, setting, self, steps);
     node.lives.forEach((life, place) => {
       const at: Place = { state, setting, self, place, life, steps };
-      if (!life.isReader) {
+      if (!life.isNonVoter) {
         campaign(at);
         vote(at);
         receive(at);
@@ -82,7 +82,7 @@ function found(state: State, setting: Setting, self: number, steps: Steps): void
   for (const choice of formationChoices(state, self, setting)) {
     if (choice.type === "accept") continue;
     if (choice.type === "follow") {
-      const life = { ...newLife(choice.incarnation), isReader: true, wasOpen: true };
+      const life = { ...newLife(choice.incarnation), isNonVoter: true, wasOpen: true };
       steps.push({
         action: `${nameOf(self)} follows ${incarnationName(choice.incarnation)}`,
         state: withLives(state, self, [life]),
@@ -233,15 +233,15 @@ function leave({ state, setting, self, place, life, steps }: Place): void {
 function mayLeave(state: State, setting: Setting, self: number, place: number, life: Life): boolean {
   const { rules } = setting;
   const { voters, isDissolved } = incarnationOf(state, life);
-  if (life.isReader || isOpen(life.log)) {
+  if (life.isNonVoter || isOpen(life.log)) {
     const others = voters.filter(({ node }) => node !== self);
     const haveLeft = others.every(({ node, store }) => state.nodes[node]?.past[store]?.isLost === false);
     if (rules.openMayFollow && haveLeft && !life.log.includes("C")) return true;
     if (setting.isVolatile === true && rules.lostMayFollow) {
       const areLost = others.every(({ node, store }) => state.nodes[node]?.past[store] !== undefined);
-      if (areLost && (life.isReader || !life.log.includes("C") || !rules.copyStays)) return true;
+      if (areLost && (life.isNonVoter || !life.log.includes("C") || !rules.copyStays)) return true;
     }
-    if (life.isReader || rules.openStays) return false;
+    if (life.isNonVoter || rules.openStays) return false;
   }
   return (isDissolved && life.role !== "leader") || mayGiveUp(state, self, place, setting);
 }

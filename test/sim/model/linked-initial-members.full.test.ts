@@ -33,7 +33,7 @@ function seen(node: number, phase: Phase): Seen {
   const isBound = phase === "bound" || phase === "leading";
   const status = statusOf({
     storeId: store(`${node}`),
-    isEligible: true,
+    canVote: true,
     leader: phase === "writing" || phase === "leading" ? id : undefined,
     ...(isBound ? { incarnation: incarnation(`${node}`), role: "voter" as const } : {}),
   });
@@ -44,7 +44,7 @@ function seen(node: number, phase: Phase): Seen {
 function waitOf({ heard }: Member, self: number): number | undefined {
   const others = heard.flatMap((phase, node) => (node === self || phase === "absent" ? [] : [seen(node, phase)]));
   const view = { self: seen(self, "free"), expect: 1, others, isDiscoveryComplete: true };
-  const step = decideFormation({ ...view, awaited: [], guides: [], extinct: [], declined: [] });
+  const step = decideFormation({ ...view, awaited: [], bootstrapPeers: [], extinct: [], declined: [] });
   return step.type === "found" ? step.afterDelays * TICKS_PER_DELAY : undefined;
 }
 

@@ -66,7 +66,7 @@ export function hasStarted(state: State, setting: Setting, node: number): boolea
 /** The part of one store in one incarnation. */
 export interface Life {
   readonly incarnation: number;
-  readonly isReader: boolean;
+  readonly isNonVoter: boolean;
   /** Kind and term of each entry after the genesis. N: no-op, O: open, C: command. */
   readonly log: string;
   readonly term: number;
@@ -129,11 +129,11 @@ export function initialState(setting: Setting): State {
 
 /** A group that took a command, and then lost all its voters. Two members came back before the last voter was lost, and follow the group. */
 export function stateAfterLoss(): State {
-  const past = [{ incarnation: 0, isReader: false, wasOpen: true, isLost: true }];
-  const reader: Life = { ...newLife(0), isReader: true, wasOpen: true };
+  const past = [{ incarnation: 0, isNonVoter: false, wasOpen: true, isLost: true }];
+  const nonVoter: Life = { ...newLife(0), isNonVoter: true, wasOpen: true };
   const voters = [0, 1, 2].map((node) => ({ node, store: 0 }));
   return {
-    nodes: [[], [reader], [reader]].map((lives) => ({ store: 1, lives, past })),
+    nodes: [[], [nonVoter], [nonVoter]].map((lives) => ({ store: 1, lives, past })),
     incarnations: [{ voters, acknowledged: "N2O2C2", isDissolved: false }],
     losses: 3,
   };
@@ -145,10 +145,10 @@ export function keyOf(state: State): string {
   for (const { store, lives, past } of state.nodes) {
     key += `|${store}`;
     for (const life of lives) {
-      key += `,${life.incarnation}${life.isReader ? "r" : life.role[0]}${life.log}.${life.term}.${life.votedFor}.${life.votes}.${life.match.join(":")}${life.wasOpen ? "o" : ""}`;
+      key += `,${life.incarnation}${life.isNonVoter ? "r" : life.role[0]}${life.log}.${life.term}.${life.votedFor}.${life.votes}.${life.match.join(":")}${life.wasOpen ? "o" : ""}`;
     }
-    for (const { incarnation, isReader, wasOpen, isLost } of past) {
-      key += `;${incarnation}${isReader ? "r" : ""}${wasOpen ? "o" : ""}${isLost ? "l" : ""}`;
+    for (const { incarnation, isNonVoter, wasOpen, isLost } of past) {
+      key += `;${incarnation}${isNonVoter ? "r" : ""}${wasOpen ? "o" : ""}${isLost ? "l" : ""}`;
     }
   }
   for (const { voters, acknowledged, isDissolved } of state.incarnations) {
@@ -163,7 +163,7 @@ export const incarnationName = (incarnation: number): string => "XYZ"[incarnatio
 
 export function newLife(incarnation: number): Life {
   const log = { log: "", term: 1, votedFor: -1 };
-  return { incarnation, isReader: false, ...log, role: "follower", votes: 0, match: [], wasOpen: false };
+  return { incarnation, isNonVoter: false, ...log, role: "follower", votes: 0, match: [], wasOpen: false };
 }
 
 export function follower(life: Life): Life {
@@ -171,7 +171,7 @@ export function follower(life: Life): Life {
 }
 
 export function historyOf(life: Life): History {
-  return { incarnation: life.incarnation, isReader: life.isReader, wasOpen: life.wasOpen, isLost: false };
+  return { incarnation: life.incarnation, isNonVoter: life.isNonVoter, wasOpen: life.wasOpen, isLost: false };
 }
 
 export function isOpen(log: string): boolean {
@@ -203,7 +203,8 @@ export function hasMajority(state: State, incarnation: number): boolean {
   const present = voters.filter(({ node, store }) => {
     const { store: now, lives } = state.nodes[node] as Node;
     return (
-      now === store && (lives.length === 0 || lives.some((life) => life.incarnation === incarnation && !life.isReader))
+      now === store &&
+      (lives.length === 0 || lives.some((life) => life.incarnation === incarnation && !life.isNonVoter))
     );
   });
   return present.length * 2 > voters.length;
@@ -233,7 +234,7 @@ export function forFellows(
   for (const { node, store } of incarnationOf(state, life).voters) {
     const other = state.nodes[node] as Node;
     if (node === self || other.store !== store) continue;
-    const place = other.lives.findIndex((one) => one.incarnation === life.incarnation && !one.isReader);
+    const place = other.lives.findIndex((one) => one.incarnation === life.incarnation && !one.isNonVoter);
     if (place >= 0) visit(node, other.lives[place] as Life, place);
   }
 }

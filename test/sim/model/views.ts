@@ -24,7 +24,7 @@ import {
 /** The history of a store, as other members may have heard of it. */
 export interface History {
   readonly incarnation: number;
-  readonly isReader: boolean;
+  readonly isNonVoter: boolean;
   readonly wasOpen: boolean;
   /** A crash destroyed the store, so no member can say that it left. False if it was set aside. */
   readonly isLost: boolean;
@@ -69,7 +69,15 @@ export function formationChoices(state: State, self: number, setting: Setting): 
     const isAsking = mustAsk && !haveAllAnswered(state, self, others);
     const view = {
       self: { ...own, status: { ...own.status, isAsking } },
-      ...{ expect: setting.expect, others, awaited: [], isDiscoveryComplete: true, guides: [], extinct, declined: [] },
+      ...{
+        expect: setting.expect,
+        others,
+        awaited: [],
+        isDiscoveryComplete: true,
+        bootstrapPeers: [],
+        extinct,
+        declined: [],
+      },
     };
     if (kind === "released" || mayAcceptGenesis(view)) found.set("accept", { type: "accept" });
     const step = decideFormation(view);
@@ -96,7 +104,7 @@ function haveAllAnswered({ nodes }: State, self: number, others: readonly Seen[]
 /** A free member that never forms is not eligible. It reports `isUnfit` to 0.4.0 members, which has the same effect. */
 function withKind({ kinds }: Setting, node: number, one: Seen): Seen {
   if (kinds?.[node] !== "never" || one.status.role !== "free") return one;
-  return { ...one, status: { ...one.status, neverForms: true, isEligible: false } };
+  return { ...one, status: { ...one.status, neverForms: true, canVote: false } };
 }
 
 function settingKey(state: State, setting: Setting): string {
@@ -144,7 +152,7 @@ function everSaid({ store, lives, past }: Node, node: number): Seen[] {
     all.push(seen(node, { store: which }));
     if (history === undefined) return;
     for (const isLed of [false, true]) {
-      if (!history.isReader) all.push(seen(node, { store: which, life: history, isLed }));
+      if (!history.isNonVoter) all.push(seen(node, { store: which, life: history, isLed }));
       if (history.wasOpen) all.push(seen(node, { store: which, life: history, isLed, isOpen: true }));
     }
   };
@@ -164,13 +172,13 @@ interface Said {
 const statuses = new Map<string, Seen>();
 
 function seen(node: number, { store, life, isOpen: open = false, isLed = false }: Said): Seen {
-  const key = `${node}.${store}.${life?.incarnation}.${life?.isReader}.${open}.${isLed}`;
+  const key = `${node}.${store}.${life?.incarnation}.${life?.isNonVoter}.${open}.${isLed}`;
   const known = statuses.get(key);
   if (known !== undefined) return known;
-  const role: MemberStatus["role"] = life?.isReader === true ? "reader" : "voter";
+  const role: MemberStatus["role"] = life?.isNonVoter === true ? "non-voter" : "voter";
   const status = statusOf({
     storeId: STORES[node]?.[store] as MemberStatus["storeId"],
-    isEligible: true,
+    canVote: true,
     isOpen: open,
     leader: isLed ? PEERS[node] : undefined,
     ...(life === undefined ? {} : { incarnation: INCARNATIONS[life.incarnation], role }),
@@ -192,12 +200,12 @@ function historyKey(state: State): string {
   let key = "";
   for (const { store, lives, past } of state.nodes) {
     key += `|${store}`;
-    for (const { incarnation, isReader, wasOpen, isLost } of past) {
-      key += `,${incarnation}${isReader ? "r" : ""}${wasOpen ? "o" : ""}${isLost ? "l" : ""}`;
+    for (const { incarnation, isNonVoter, wasOpen, isLost } of past) {
+      key += `,${incarnation}${isNonVoter ? "r" : ""}${wasOpen ? "o" : ""}${isLost ? "l" : ""}`;
     }
     // A current store is never lost, as in `historyOf`.
-    for (const { incarnation, isReader, wasOpen } of lives) {
-      key += `,${incarnation}${isReader ? "r" : ""}${wasOpen ? "o" : ""}`;
+    for (const { incarnation, isNonVoter, wasOpen } of lives) {
+      key += `,${incarnation}${isNonVoter ? "r" : ""}${wasOpen ? "o" : ""}`;
     }
   }
   latest = { state, key };

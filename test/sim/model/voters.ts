@@ -132,7 +132,7 @@ class World {
     if (!isAlive(state, state.leader)) return true;
     if (this.#kindOf(state.leader) === "o") return false;
     const view = this.#viewOf(state);
-    if (member === state.leader && state.voters.some((voter) => view.closes?.heirs.has(voter))) return true;
+    if (member === state.leader && state.voters.some((voter) => view.closes?.nextLeaders.has(voter))) return true;
     const closes = view.closes && { ...view.closes, due: view.closes.closing };
     return decideMembership({ ...view, closes }) !== undefined;
   }
@@ -144,12 +144,12 @@ class World {
     if (!isAlive(state, leader)) return voters.filter((voter) => isAlive(state, voter)).map(leads);
     const view = this.#viewOf(state);
     const isOld = this.#kindOf(leader) === "o";
-    const heirs = is(state, leader, "up") ? [] : voters.filter((voter) => view.closes?.heirs.has(voter));
+    const nextLeaders = is(state, leader, "up") ? [] : voters.filter((voter) => view.closes?.nextLeaders.has(voter));
     const change = isOld ? decideAsReleased(view) : decideMembership(view);
-    if (change === undefined) return heirs.map(leads);
+    if (change === undefined) return nextLeaders.map(leads);
     const violation = isOld ? undefined : this.#checkChange(state, change);
     const step = { action: `${change.type} ${change.member}`, state: { ...state, voters: change.voters } };
-    return [...heirs.map(leads), { ...step, ...(violation && { violation }) }];
+    return [...nextLeaders.map(leads), { ...step, ...(violation && { violation }) }];
   }
 
   #viewOf(state: State): MembershipView {
@@ -158,7 +158,7 @@ class World {
     const those = (...phases: Phase[]): MemberId[] => this.all.filter((member) => is(state, member, ...phases));
     const voting = (...phases: Phase[]): Set<MemberId> =>
       new Set(those(...phases).filter((one) => voters.includes(one)));
-    const spares = those("up").filter((member) => !voters.includes(member));
+    const promotable = those("up").filter((member) => !voters.includes(member));
     const closing = voting("closing", "due", "closed");
     const mayInherit = (member: MemberId): boolean =>
       this.#kindOf(member) !== "o" ||
@@ -166,13 +166,13 @@ class World {
     const closes = {
       closing,
       due: voting("due", "closed"),
-      successors: spares,
-      heirs: new Set(those("up").filter(mayInherit)),
+      successors: promotable,
+      nextLeaders: new Set(those("up").filter(mayInherit)),
     };
     return {
       self: state.leader,
       voters,
-      spares,
+      promotable,
       dead: problem === "dead voters are never removed" ? new Set() : voting("dead"),
       leaving: new Set(),
       writtenOff: new Set(),
@@ -222,12 +222,12 @@ class World {
 }
 
 /** The rule of 0.3.0: it replaces dead voters, and grows to an odd number. */
-function decideAsReleased({ voters, dead, spares, heard }: MembershipView): MembershipChange | undefined {
-  const [newcomer] = spares;
+function decideAsReleased({ voters, dead, promotable, heard }: MembershipView): MembershipChange | undefined {
+  const [newcomer] = promotable;
   if (newcomer === undefined) return undefined;
   const member = voters.find((voter) => dead.has(voter));
   if (member !== undefined) return { type: "remove", member, newcomer, voters: voters.filter((one) => one !== member) };
-  if (voters.length >= votersTarget(voters.length + spares.length, MAX_VOTERS)) return undefined;
+  if (voters.length >= votersTarget(voters.length + promotable.length, MAX_VOTERS)) return undefined;
   if (voters.length % 2 === 1 && !voters.every((voter) => heard.has(voter))) return undefined;
   return { type: "add", member: newcomer, newcomer, voters: [...voters, newcomer].sort() };
 }

@@ -173,7 +173,7 @@ export function statusOf(change: Partial<MemberStatus>): MemberStatus {
     incarnation: undefined,
     role: "free",
     isOpen: false,
-    isEligible: true,
+    canVote: true,
     isServing: false,
     isLeaving: false,
     isReluctant: false,

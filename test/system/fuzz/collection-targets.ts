@@ -102,7 +102,15 @@ function stateOfQueues(chance: FuzzRandom): CollectionsState {
   const made = new CollectionsState(OPERATION_TYPES);
   const random = new RandomOperations(chance, made, 3);
   for (let call = 1; call <= 30; call++) {
-    const header = { client: 1, call, settled: call - 1, doubtful: [], first: call, isRepeated: false, notes: [] };
+    const header = {
+      client: 1,
+      call,
+      settled: call - 1,
+      doubtful: [],
+      first: call,
+      isRepeated: false,
+      preconditions: [],
+    };
     applyInVersion3(made, { ...header, wallMs: random.wallMs, operations: [random.next()] });
   }
   return made;
@@ -136,7 +144,7 @@ function write(chance: FuzzRandom): Write {
     first: call - chance.below(3),
     isRepeated: chance.isOneIn(2),
     waitMs: chance.isOneIn(2) ? 1 + chance.below(4_000) : undefined,
-    notes: chance.isOneIn(4) ? chance.list(3, () => note(chance)) : [],
+    preconditions: chance.isOneIn(4) ? chance.list(3, () => precondition(chance)) : [],
     operations: chance.list(6, () => operation(chance)),
   };
 }
@@ -145,7 +153,7 @@ function key(chance: FuzzRandom): Key {
   return chance.pick([() => text(chance, 6), () => chance.number(), () => -1.5, () => BigInt(chance.number())])();
 }
 
-function note(chance: FuzzRandom): Precondition {
+function precondition(chance: FuzzRandom): Precondition {
   const place = { collection: text(chance, 8), position: chance.number() };
   return chance.pick<Precondition>([
     { type: "whole", ...place },

@@ -27,11 +27,11 @@ import {
   type ThrownCommand,
 } from "../../../src/groups/peers/frame-codecs.ts";
 import {
-  BOND_FRAMES,
-  type BondFrame,
   decodeFrame,
   decodeHello,
   encodeHello,
+  MEMBER_FRAMES,
+  type MemberFrame,
 } from "../../../src/groups/peers/frames.ts";
 import type { StoreHistory } from "../../../src/groups/peers/known-stores.ts";
 import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";
@@ -52,8 +52,8 @@ const Machine = defineMachine("fuzzed", { state: () => ({}), commands: { put: ()
 const runtime = runtimeOf(Machine);
 const writer = new ByteWriter();
 
-/** Values for the hand-written fields of `BOND_FRAMES`. */
-export const BOND_VALUES: CustomValues = {
+/** Values for the hand-written fields of `MEMBER_FRAMES`. */
+export const MEMBER_VALUES: CustomValues = {
   status,
   support,
   thrown,
@@ -96,7 +96,7 @@ export const groupTargets: readonly FuzzTarget[] = [
       }),
     decode: decodeHello,
   },
-  tableTarget("bond-frame", BOND_FRAMES, decodeFrame, BOND_VALUES),
+  tableTarget("bond-frame", MEMBER_FRAMES, decodeFrame, MEMBER_VALUES),
   {
     name: "genesis",
     make: (chance) =>
@@ -240,9 +240,9 @@ function status(chance: FuzzRandom): MemberStatus {
   return {
     storeId: id(chance) as StoreId,
     incarnation: isFree ? undefined : incarnation(chance),
-    role: isFree ? "free" : chance.pick(["voter", "reader"]),
+    role: isFree ? "free" : chance.pick(["voter", "non-voter"]),
     isOpen: chance.isOneIn(2),
-    isEligible: chance.isOneIn(2),
+    canVote: chance.isOneIn(2),
     isServing: chance.isOneIn(2),
     term: chance.number(),
     leader: chance.isOneIn(2) ? (id(chance) as PeerId) : undefined,
@@ -322,7 +322,7 @@ function sessionKey(chance: FuzzRandom): string {
   return Buffer.from(chance.bytes(16)).toString("hex");
 }
 
-function beatFrame(chance: FuzzRandom, last: LogPosition): BondFrame {
+function beatFrame(chance: FuzzRandom, last: LogPosition): MemberFrame {
   const changes = chance.list(4, () => {
     const seat = { since: chance.number(), seat: chance.number() };
     if (chance.isOneIn(2)) return { ...seat, type: chance.pick(["release", "leave"] as const) };

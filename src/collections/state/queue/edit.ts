@@ -5,20 +5,23 @@ import { NO_STARTS } from "./rate-limit.ts";
 import type { JobDraft, JobRecord, LaneRecord, QueueRecord } from "./records.ts";
 
 type LaneChange = Partial<Pick<LaneRecord, "isParked" | "isFull" | "restsUntilMs" | "starts">> & {
-  /** These two are added. */
+  /** `open` and `running` are differences, which are added to the lane's counts. */
   readonly open?: number;
   readonly running?: number;
-  /** The lane goes behind the others. */
+  /** The lane gives up its turn, and moves behind the other lanes that are ready. */
   readonly yields?: boolean;
 };
 
 const NEW_LANE = { open: 0, running: 0, order: 0, isParked: false, isFull: false, restsUntilMs: 0, starts: NO_STARTS };
 
-/** The changes of one operation to one queue. It keeps the memory count, the lanes and the watchers up to date. */
+/**
+ * The changes of one operation to one queue. Every record is written through it, so that the memory count, the lanes and the watchers stay up to date.
+ * A *lane* is the scheduling state of the jobs that share a `key`.
+ */
 export class QueueEdit {
   readonly store: Store;
   readonly queue: QueueCollection;
-  /** The edits of the other queues that this operation has changed. */
+  /** The edits of all queues that this operation has opened, this one included. Undefined while there is only this one. */
   #others: Map<string, QueueEdit> | undefined;
 
   /** Runs `work` on a queue, which is created if necessary, and dropped if it is empty afterwards. */
@@ -34,7 +37,7 @@ export class QueueEdit {
     this.queue = queue;
   }
 
-  /** Undefined if there is no such queue. */
+  /** The edit of any queue within the same operation. Undefined if there is no such queue. */
   of(name: string): QueueEdit | undefined {
     if (name === this.queue.name) return this;
     this.#others ??= new Map([[this.queue.name, this]]);
@@ -50,7 +53,7 @@ export class QueueEdit {
     return ++this.queue.lastOrder;
   }
 
-  /** Adds, replaces or removes a record. Jobs go through `putJob`. */
+  /** Adds a record (no `before`), replaces it, or removes it (no `after`). Jobs must use `putJob`. */
   put<R extends QueueRecord>(before: R | undefined, after: R | undefined): void {
     const { store, queue } = this;
     const { bytes, finishedBytes } = queue;
@@ -62,6 +65,7 @@ export class QueueEdit {
     if (type === "job" || type === "waiter" || type === "mark") store.onChange(queue, { before, after });
   }
 
+  /** Like `put`, and also updates the number of open jobs in the lanes that the job leaves and enters. */
   putJob(before: JobRecord | undefined, after: JobDraft | undefined): void {
     if (after !== undefined) after.position = this.store.position;
     this.put(before, after);
@@ -71,7 +75,10 @@ export class QueueEdit {
     if (entered !== undefined && entered !== left) this.updateLane(entered, { open: 1 });
   }
 
-  /** Also decides whether the lane has a job that can start, and forgets a lane that has no more use. */
+  /**
+   * Applies a change to a lane, and recomputes its `order`: its turn among the lanes whose first job can start, or 0 if that job cannot. Removes a lane
+   * that has no jobs left, once its rate limit no longer counts earlier starts.
+   */
   updateLane(key: string, change: LaneChange): void {
     const before = this.queue.lane(key);
     const base = before ?? NEW_LANE;

@@ -1,5 +1,5 @@
 import { notEqual } from "node:assert/strict";
-import { Bond } from "../../../../src/groups/peers/bond.ts";
+import { MemberConnection } from "../../../../src/groups/peers/member-connection.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
 import { addFive, expectFullVoter, startPods } from "./kit.ts";
 
@@ -10,15 +10,15 @@ scenario("a rolled-back store is quarantined although the first poll of the vote
   await addFive(nodes, leader);
   rollBack();
   // A poll is a strong read, and nothing else reads meanwhile.
-  const { send } = Bond.prototype;
-  Bond.prototype.send = function (this: Bond, ...given) {
-    return (given[0].type === "read" ? undefined : send.apply(this, given)) as ReturnType<Bond["send"]>;
+  const { send } = MemberConnection.prototype;
+  MemberConnection.prototype.send = function (this: MemberConnection, ...given) {
+    return (given[0].type === "read" ? undefined : send.apply(this, given)) as ReturnType<MemberConnection["send"]>;
   };
   try {
     await victim.start();
     await nodes.sleep(1_000);
   } finally {
-    Bond.prototype.send = send;
+    MemberConnection.prototype.send = send;
   }
   await expectFullVoter(nodes, victim);
   notEqual(victim.storeId, storeId);

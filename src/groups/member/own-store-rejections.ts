@@ -9,7 +9,7 @@ import { isQuarantineReason } from "../peers/known-stores.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
 /** A member that rejects this store does so again at each dial, which is at most five seconds later. */
-const DOUBT_MS = 15_000;
+const REJECTION_MS = 15_000;
 /** A dialer rejects a store only after this member has adopted the link, so a younger connection proves nothing. */
 const ACCEPTED_AFTER_MS = 1_000;
 /** A store that this process created is given up only after it has been rejected this long. The time doubles, because a copy may keep displacing it. */
@@ -17,7 +17,7 @@ const OWN_CREATION_MS = 30_000;
 
 interface Member {
   readonly raftNode: RaftNode | undefined;
-  readonly formation: { onDoubted(by: PeerId): void };
+  readonly formation: { onRejectedAsStale(by: PeerId): void };
 }
 
 /**
@@ -26,11 +26,11 @@ interface Member {
  * Since 0.5.0 they have checked that the other voters are a quorum (`StaleStores`). Earlier versions reject the store regardless, so this member checks
  * that itself. Until then it stays out of elections, because two stale stores could elect each other.
  */
-export class OwnStoreDoubts {
+export class OwnStoreRejections {
   readonly #context: MemberContext;
   readonly #storage: () => Storage | undefined;
   readonly #member: Member;
-  readonly #doubts = new Map<
+  readonly #rejections = new Map<
     PeerId,
     { readonly storage: Storage; readonly sinceMs: number; readonly lastMs: number }
   >();
@@ -44,7 +44,7 @@ export class OwnStoreDoubts {
 
   /** False if this member must ignore the peer in elections. A member that has rejected this store knows better, and may be elected once it connects. */
   mayElectWith(peer: PeerId): boolean {
-    return this.#doubts.size === 0 || !this.#mayBeCopy || this.#doubts.has(peer);
+    return this.#rejections.size === 0 || !this.#mayBeCopy || this.#rejections.has(peer);
   }
 
   /** A store that this process created is no copy. Its rejection may be a late one, for the previous store. */
@@ -55,42 +55,43 @@ export class OwnStoreDoubts {
   onRejected(by: PeerId, reason: string): void {
     const storage = this.#storage();
     if (storage === undefined) return;
-    if (isQuarantineReason(reason, storage.storeId)) return this.#member.formation.onDoubted(by);
+    if (isQuarantineReason(reason, storage.storeId)) return this.#member.formation.onRejectedAsStale(by);
     if (isQuarantineReason(reason)) return;
     const lastMs = this.#context.env.clock.monotonicMs();
-    const known = this.#doubts.get(by);
-    this.#doubts.set(by, { storage, sinceMs: known?.storage === storage ? known.sinceMs : lastMs, lastMs });
+    const known = this.#rejections.get(by);
+    this.#rejections.set(by, { storage, sinceMs: known?.storage === storage ? known.sinceMs : lastMs, lastMs });
     this.tick();
   }
 
   tick(): void {
-    if (this.#doubts.size === 0) return;
-    const { bonds, problems } = this.#context;
-    for (const [peer, { storage }] of this.#doubts)
-      if (storage !== this.#storage() || this.#isSettledWith(peer)) this.#doubts.delete(peer);
-    const [first] = this.#doubts;
+    if (this.#rejections.size === 0) return;
+    const { connections, problems } = this.#context;
+    for (const [peer, { storage }] of this.#rejections)
+      if (storage !== this.#storage() || this.#isSettledWith(peer)) this.#rejections.delete(peer);
+    const [first] = this.#rejections;
     if (first === undefined) return problems.end("store-rolled-back", "");
-    if ([...this.#doubts.keys()].some((peer) => bonds.get(peer) !== undefined)) return;
+    if ([...this.#rejections.keys()].some((peer) => connections.get(peer) !== undefined)) return;
     const [by, { sinceMs, lastMs }] = first;
     if (!this.#mayBeCopy && lastMs - sinceMs < this.#ownCreationMs) return;
     if (!this.#areOthersQuorum) return this.#report(by);
     if (!this.#mayBeCopy) this.#ownCreationMs *= 2;
     problems.withdraw("store-rolled-back", "");
-    this.#member.formation.onDoubted(by);
+    this.#member.formation.onRejectedAsStale(by);
   }
 
   /** True once the peer has accepted this store, and no election can lose its entries. Its silence settles nothing for a store that may be a copy. */
   #isSettledWith(peer: PeerId): boolean {
-    const bond = this.#context.bonds.get(peer);
-    if (bond === undefined) return !this.#mayBeCopy && !this.#isRejectedBy(peer);
-    if (this.#context.env.clock.monotonicMs() - bond.sinceUs / 1_000 < ACCEPTED_AFTER_MS) return false;
+    const connection = this.#context.connections.get(peer);
+    if (connection === undefined) return !this.#mayBeCopy && !this.#isRejectedBy(peer);
+    if (this.#context.env.clock.monotonicMs() - connection.sinceUs / 1_000 < ACCEPTED_AFTER_MS) return false;
     const own = this.#member.raftNode?.driver.raft.last;
-    return own === undefined || bond.status.leader !== undefined || !isNewer(bond.status.last, own);
+    return own === undefined || connection.status.leader !== undefined || !isNewer(connection.status.last, own);
   }
 
   #isRejectedBy(peer: PeerId): boolean {
     return (
-      this.#context.env.clock.monotonicMs() - (this.#doubts.get(peer)?.lastMs ?? Number.NEGATIVE_INFINITY) < DOUBT_MS
+      this.#context.env.clock.monotonicMs() - (this.#rejections.get(peer)?.lastMs ?? Number.NEGATIVE_INFINITY) <
+      REJECTION_MS
     );
   }
 
@@ -98,10 +99,10 @@ export class OwnStoreDoubts {
   get #areOthersQuorum(): boolean {
     const { raftNode } = this.#member;
     if (raftNode?.role !== "voter") return true;
-    const { bonds, selfId } = this.#context;
+    const { connections, selfId } = this.#context;
     const isServing = (voter: MemberId): boolean => {
-      const bond = bonds.get(peerOf(voter));
-      return bond?.member === voter && (bond.status.leader ?? selfId) !== selfId;
+      const connection = connections.get(peerOf(voter));
+      return connection?.member === voter && (connection.status.leader ?? selfId) !== selfId;
     };
     const others = raftNode.voters.filter((voter) => this.#isRejectedBy(peerOf(voter)) || isServing(voter));
     return others.length >= majority(raftNode.voters.length);
