@@ -47,6 +47,8 @@ const OWN_TABLE = /^_mosaik/i;
 export class Guard {
   mode: Mode = "own";
   allowsTemporary = false;
+  /** Whether a statement may set `user_version` and `application_id`, which are stored in the file. */
+  allowsHeaderFields = false;
   /** Of the statement that is being compiled. Undefined while one runs, when SQLite may compile inner statements. */
   traits: Traits | undefined;
 
@@ -103,7 +105,7 @@ export class Guard {
   #allowsPragma(name: string, value: string | undefined): boolean {
     // FTS5 reads this one.
     if (name === "data_version") return this.traits === undefined;
-    if (this.mode === "migration" && (name === "user_version" || name === "application_id")) return true;
+    if (this.allowsHeaderFields && (name === "user_version" || name === "application_id")) return true;
     return INSPECTING_PRAGMAS.test(name) || (value === undefined && SETTING_PRAGMAS.test(name));
   }
 

@@ -87,8 +87,9 @@ export class Internals {
     const isBitmap = box.word(set + BITVEC.size) <= BITVEC.bitmapSizeMax;
     if (!isBitmap && box.word(set + BITVEC.divisor) === 0) return box.word(set + BITVEC.count);
     let size = 0;
-    for (let at = set + BITVEC.words; at < set + BITVEC.end; at += 4) {
-      let word = box.word(at);
+    const words = new Uint32Array(box.bytes.buffer, set + BITVEC.words, (BITVEC.end - BITVEC.words) / 4);
+    for (let at = 0; at < words.length; at++) {
+      let word = words[at] as number;
       if (isBitmap) for (; word !== 0; word &= word - 1) size++;
       else if (word !== 0) size += this.#sizeOf(word);
     }

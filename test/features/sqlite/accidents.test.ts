@@ -69,7 +69,7 @@ test("foreign keys stay on, and cannot refer to mosaik's tables", () => {
   for (const sql of ["PRAGMA foreign_keys = ON", "pragma FOREIGN_KEYS=1"]) rowsOf(replica.read(sql));
   for (const sql of [
     "PRAGMA foreign_keys=''",
-    "PRAGMA user_version=''",
+    "PRAGMA page_size=''",
     "CREATE TABLE z (a REFERENCES _Mosaik (position))",
     "ALTER TABLE c ADD z REFERENCES _mosaik_later",
   ])

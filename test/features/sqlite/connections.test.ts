@@ -33,6 +33,15 @@ describe("a connection", () => {
       deepEqual(await names(db), ["a", "d", "g"]);
     }));
 
+  it("sets `user_version`, as hand-written migrations do, and rolls it back with its transaction", () =>
+    withDatabase({ migrations }, async ({ dbs }) => {
+      const connection = dbs[0].connect();
+      await connection.exec(`PRAGMA user_version = 1; BEGIN; ${add("a")}; PRAGMA user_version = 2; COMMIT`);
+      await connection.exec("BEGIN; PRAGMA user_version = 3; ROLLBACK");
+      await rejects(dbs[0].connect({ readOnly: true }).query("PRAGMA user_version = 4"), /readonly/);
+      for (const db of dbs) deepEqual(await column(db, "PRAGMA user_version"), [2]);
+    }));
+
   it("binds named parameters, splits scripts with triggers, and ignores tuning", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const connection = db.connect();
