@@ -1,4 +1,4 @@
-import { BufferedSubscription, type EventBuffer, type Wait } from "../../env/index.ts";
+import { BufferedSubscription, type Env, type EventBuffer, type Wait } from "../../env/index.ts";
 import type { Collection, CollectionsState, ItemChange } from "../state/index.ts";
 import type { Resumable } from "./resume-from-position.ts";
 
@@ -35,7 +35,12 @@ type AnyWatches = Map<BufferedSubscription<unknown>, ChangeBuffer<unknown>>;
  * watcher that resumes misses nothing.
  */
 export class Watches {
+  readonly #timers: Pick<Env, "after">;
   readonly #watches = new Map<string, AnyWatches>();
+
+  constructor(timers: Pick<Env, "after">) {
+    this.#timers = timers;
+  }
 
   get isEmpty(): boolean {
     return this.#watches.size === 0;
@@ -44,6 +49,7 @@ export class Watches {
   open<T>(name: string, buffer: ChangeBuffer<T>, { signal }: Wait): BufferedSubscription<T> {
     const subscription = new BufferedSubscription(buffer, {
       signal,
+      timers: this.#timers,
       onEnd: (ended) => this.#removeSubscription(name, ended),
     });
     if (subscription.isEnded) return subscription;

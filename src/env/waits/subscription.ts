@@ -1,4 +1,5 @@
 import { assert } from "../assert.ts";
+import type { Env } from "../env.ts";
 import { whenAborted } from "./abort.ts";
 
 /**
@@ -8,6 +9,9 @@ import { whenAborted } from "./abort.ts";
 export interface Subscription<T> extends AsyncIterable<T>, AsyncDisposable {
   close(): Promise<void>;
 }
+
+/** Reading so many events takes about 10 ms. */
+const EVENTS_PER_TICK = 2_048;
 
 interface Waiter<T> {
   readonly resolve: (result: IteratorResult<T, void>) => void;
@@ -26,6 +30,8 @@ export interface SubscriptionEnds<T> {
   readonly signal?: AbortSignal | undefined;
   /** Called once when the subscription ends, for whatever reason, so that the source can forget it. */
   readonly onEnd?: ((ended: BufferedSubscription<T>) => void) | undefined;
+  /** For a buffer that can hold very many events. Its reader then yields to the event loop now and then, which `for await` alone never does. */
+  readonly timers?: Pick<Env, "after"> | undefined;
 }
 
 /**
@@ -40,10 +46,14 @@ export class BufferedSubscription<T> implements Subscription<T> {
   readonly #signal: AbortSignal | undefined;
   #endListening: () => void = () => {};
   readonly #waiters: Waiter<T>[] = [];
+  readonly #timers: SubscriptionEnds<T>["timers"];
+  /** The events that the reader got since it last had to wait. */
+  #takenInARow = 0;
   #ended = false;
   #failure: { readonly reason: unknown } | undefined;
 
-  constructor(buffer: EventBuffer<T>, { signal, onEnd }: SubscriptionEnds<T>) {
+  constructor(buffer: EventBuffer<T>, { signal, onEnd, timers }: SubscriptionEnds<T>) {
+    this.#timers = timers;
     this.#buffer = buffer;
     this.#onEnd = onEnd;
     this.#signal = signal;
@@ -96,12 +106,20 @@ export class BufferedSubscription<T> implements Subscription<T> {
   }
 
   #next(): Promise<IteratorResult<T, void>> {
+    if (this.#timers !== undefined && this.#takenInARow >= EVENTS_PER_TICK) return this.#nextAfterTick(this.#timers);
     const next = this.#take();
+    this.#takenInARow = next === undefined ? 0 : this.#takenInARow + 1;
     if (next !== undefined) return Promise.resolve({ done: false, value: next.event });
     return new Promise((resolve, reject) => {
       if (this.#ended) this.#reportEndToWaiter({ resolve, reject });
       else this.#waiters.push({ resolve, reject });
     });
+  }
+
+  async #nextAfterTick(timers: Pick<Env, "after">): Promise<IteratorResult<T, void>> {
+    await new Promise<void>((resolve) => timers.after(0, resolve));
+    this.#takenInARow = 0;
+    return this.#next();
   }
 
   #take(): { readonly event: T } | undefined {
