@@ -52,14 +52,14 @@ function App() {
             <Nodes {...clusterStatus} />
             <RelayedLinks {...clusterStatus} />
             <Admissions {...clusterStatus} />
-            <History {...clusterStatus} />
-            <Events {...clusterStatus} />
             <Queues {...clusterStatus} />
             <Services {...clusterStatus} />
             <Gateways {...clusterStatus} />
             <Streams {...clusterStatus} />
             <Locks {...clusterStatus} />
             <Collections {...clusterStatus} />
+            <History {...clusterStatus} />
+            <Events {...clusterStatus} />
           </>
         )}
       </main>

@@ -11,7 +11,7 @@ export function Streams({ streams, nodes }: DashboardData) {
   const addressOf = (id: string | undefined) => nodes.find((node) => node.id === id)?.address;
   return (
     <section aria-labelledby="streams">
-      <h2 id="streams">Streams</h2>
+      <h2 id="streams">{streams.some(({ name }) => name.startsWith("topic:")) ? "Streams and topics" : "Streams"}</h2>
       <table>
         <thead>
           <tr>
@@ -40,7 +40,11 @@ export function Streams({ streams, nodes }: DashboardData) {
                 {producers?.length === 0 ? "none" : namesOf(producers ?? ["–"])}
               </td>
               <td data-label="Receiving" class={share === undefined ? "nothing" : "whole"}>
-                {share !== undefined && <Bar part={share} isBad={share < 1} text={shareText(share)} />}
+                {share === undefined ? (
+                  <span class="soft">idle</span>
+                ) : (
+                  <Bar part={share} isBad={share < 1} text={shareText(share)} />
+                )}
               </td>
               <td data-label="Total missed" class="number">
                 {countOf(missed)}
