@@ -4,12 +4,16 @@ import { optionsOf, usageOf } from "./parse-arguments.ts";
 const WIDTH = 80;
 
 /** The list of all commands. */
-export function overviewText(commands: readonly CliCommand[]): string {
+export function overviewText(sections: Readonly<Record<string, readonly CliCommand[]>>): string {
+  const width = Math.max(...Object.values(sections).flatMap((commands) => commands.map(({ name }) => name.length)));
   return [
     "Usage: mosaik COMMAND",
     "",
-    ...columns(commands.map(({ name, summary }) => [name, summary])),
-    "",
+    ...Object.entries(sections).flatMap(([heading, commands]) => [
+      `${heading}:`,
+      ...columns(commands.map(({ name, summary }) => [name.padEnd(width), summary])),
+      "",
+    ]),
     ...wrap("`mosaik COMMAND --help` shows a command's options and an example."),
     "",
     ...wrap(VARIABLES_TEXT),

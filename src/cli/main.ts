@@ -2,7 +2,7 @@ import { nearestName, VERSION } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
 import { type CliCommand, EXIT } from "./cli-command.ts";
 import { type CliFailure, failureOf, wrongUsage } from "./cli-failure.ts";
-import { COMMANDS } from "./commands/index.ts";
+import { COMMANDS, SECTIONS } from "./commands/index.ts";
 import { helpText, overviewText } from "./help.ts";
 import { Output, type TextWriter } from "./output.ts";
 import { ownArguments, parseCall, refuseSecrets } from "./parse-arguments.ts";
@@ -36,13 +36,13 @@ async function run(
   output: Output,
   { variables, signals }: ProcessContext,
 ): Promise<number> {
-  if (first === undefined) throw wrongUsage(`no command specified\n\n${overviewText(COMMANDS)}`);
+  if (first === undefined) throw wrongUsage(`no command specified\n\n${overviewText(SECTIONS)}`);
   if (first === "--version") {
     output.print({ mosaik: VERSION }, VERSION);
     return EXIT.done;
   }
   if (first === "--help" || first === "-h" || first === "help") {
-    const text = rest[0] === undefined ? overviewText(COMMANDS) : helpText(commandOf(rest[0]));
+    const text = rest[0] === undefined ? overviewText(SECTIONS) : helpText(commandOf(rest[0]));
     output.print({ help: text }, text);
     return EXIT.done;
   }

@@ -62,6 +62,15 @@ export class Settings extends NodeSettings {
     return shellOptions({ network, at });
   }
 
+  /** `--expect`, or else MOSAIK_EXPECT. @throws `CliFailure` */
+  expect(max?: number): number | undefined {
+    const given = this.#given["expect"] as string | undefined;
+    if (given !== undefined) return countOf("expect", given.trim(), max);
+    const text = this.given("MOSAIK_EXPECT")?.text;
+    if (text === undefined || /^0*[1-9]\d{0,8}$/.test(text)) return text === undefined ? undefined : Number(text);
+    throw wrongUsage("MOSAIK_EXPECT must be the number of members needed to form the group, such as 3");
+  }
+
   /** True if the user asked for the library's log. */
   get hasLog(): boolean {
     return Boolean(this.#variables["MOSAIK_LOG"]);

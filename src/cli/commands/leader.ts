@@ -4,7 +4,7 @@ import { wrongUsage } from "../cli-failure.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
 import type { ProgramEnd } from "../process-guard.ts";
-import { countOf, durationMs, LISTEN_OPTIONS } from "../settings.ts";
+import { durationMs, LISTEN_OPTIONS } from "../settings.ts";
 
 const EXPECT_MAX = 5;
 const GRACE_MS = 300;
@@ -27,18 +27,17 @@ MOSAIK_TERM increases with each leader: use it as a fencing token.`,
   example: "mosaik leader reports --expect 1 -- sh -c 'echo term $MOSAIK_TERM'",
   usesNetwork: true,
   options: {
-    expect: { type: "string", value: "3", help: "number of nodes needed to form the group" },
+    expect: { type: "string", value: "3", help: "nodes to form the group (default: MOSAIK_EXPECT)" },
     grace: { type: "string", value: "300ms", help: "time allowed to exit; same on all nodes" },
     ...LISTEN_OPTIONS,
   },
   async run(call) {
-    const { expect, grace } = call.values;
+    const expect = call.settings.expect(EXPECT_MAX);
     if (expect === undefined) throw wrongUsage("pass the number of nodes that form the group, such as `--expect 3`");
-    const options = { expect: countOf("expect", expect, EXPECT_MAX) };
-    const graceMs = durationMs("grace", grace) ?? GRACE_MS;
+    const graceMs = durationMs("grace", call.values.grace) ?? GRACE_MS;
     const { listen, relay } = call.settings;
     return asPeer(call, { listen, relay, needsPeers: false }, async (network) => {
-      const { term, end } = await lead(network, options, graceMs, call);
+      const { term, end } = await lead(network, { expect }, graceMs, call);
       const exitCode = exitCodeOf(end);
       if (call.output.isJson) call.output.print({ exitCode, term }, "");
       return exitCode;

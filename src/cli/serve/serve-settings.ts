@@ -82,12 +82,6 @@ export function definitionsOf(
   return { collections, databases };
 }
 
-export function expectOf(settings: Settings): string | undefined {
-  const text = settings.given("MOSAIK_EXPECT")?.text;
-  if (text === undefined || /^0*[1-9]\d{0,8}$/.test(text)) return text;
-  throw wrongUsage("MOSAIK_EXPECT must be the number of members needed to form the group, such as 3");
-}
-
 export function maxBytesOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const [, amount, unit = ""] = /^(\d+(?:\.\d+)?) ?(?:([KMG])iB?)?$/.exec(text.trim()) ?? [];

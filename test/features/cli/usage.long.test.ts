@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { closeSync, openSync } from "node:fs";
 import { describe, it } from "node:test";
-import { COMMANDS } from "../../../src/cli/commands/index.ts";
+import { COMMANDS, SECTIONS } from "../../../src/cli/commands/index.ts";
 import { helpText, overviewText } from "../../../src/cli/help.ts";
 import { jsonText, plainText } from "../../../src/cli/output.ts";
 import { endOf } from "../../support/children.ts";
@@ -24,7 +24,7 @@ describe("help", () => {
   it("lists all commands", async () => {
     const { exitCode, stdout } = await mosaik(["--help"]);
     equal(exitCode, 0);
-    equal(stdout, `${overviewText(COMMANDS)}\n`);
+    equal(stdout, `${overviewText(SECTIONS)}\n`);
     for (const { name } of COMMANDS) match(stdout, new RegExp(`^  ${name} `, "m"));
   });
 });
