@@ -4,6 +4,7 @@ import { badOption } from "../env/index.ts";
 type Rule = readonly [min: number, max: number] | "function" | true;
 
 export const TIMEOUT_MS: Rule = [1, 60_000];
+export const WAIT_MS: Rule = [1, Infinity];
 export const LEASE_MS: Rule = [5_000, 300_000];
 export const DELAY_MS: Rule = [0, Infinity];
 

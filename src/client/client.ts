@@ -28,7 +28,7 @@ export function openClient(
     onClosed = resolve;
   });
   return {
-    ...handleOf(closed, (signal) => connection.close(signal).then(() => onClosed())),
+    ...handleOf(env, closed, (signal) => connection.close(signal).then(() => onClosed())),
     collection: (definition: unknown) => openCollection(connection, nameOf(definition)),
     machine: (group: string) => openMachine(connection, nameOf(group)),
     transaction: publicMethod((run: (on: RemoteOn) => unknown, given?: LeaseOptions) =>

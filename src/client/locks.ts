@@ -1,6 +1,6 @@
 import type { Lease } from "../collections/index.ts";
-import { type Deadline, MosaikError, type Options } from "../env/index.ts";
-import { check, checkOptions, LEASE_MS, TIMEOUT_MS } from "./checks.ts";
+import { type Deadline, limitWait, MosaikError, type Options } from "../env/index.ts";
+import { check, checkOptions, LEASE_MS, TIMEOUT_MS, WAIT_MS } from "./checks.ts";
 import { RemoteClaim } from "./claim.ts";
 import type { ClientConnection } from "./connection.ts";
 import { publicMethod } from "./methods.ts";
@@ -12,14 +12,17 @@ type LockOptions = Deadline & Options<{ leaseMs: number }>;
 export function lockMethods(connection: ClientConnection, name: string): object {
   const { env } = connection;
 
-  /** Makes a new claim whenever one is lost before the application has it. */
   async function acquire(mayWait: boolean, key: unknown, options: LockOptions = {}): Promise<Lease | undefined> {
-    const rules = { signal: true, leaseMs: LEASE_MS, ...(!mayWait && { timeoutMs: TIMEOUT_MS }) } as const;
-    const {
-      signal,
-      leaseMs = 15_000,
-      timeoutMs = mayWait ? Infinity : connection.timeoutMs,
-    } = checkOptions(options, rules);
+    checkOptions(options, { signal: true, leaseMs: LEASE_MS, timeoutMs: mayWait ? WAIT_MS : TIMEOUT_MS });
+    if (!mayWait) return claim(false, key, options);
+    return limitWait(env, { method: "acquire", outcome: "not-applied" }, options, (signal) =>
+      claim(true, key, { ...options, signal, timeoutMs: Infinity }),
+    );
+  }
+
+  /** Makes a new claim whenever one is lost before the application has it. */
+  async function claim(mayWait: boolean, key: unknown, options: LockOptions): Promise<Lease | undefined> {
+    const { signal, leaseMs = 15_000, timeoutMs = connection.timeoutMs } = options;
     const deadlineMs = nowMs(env) + timeoutMs;
     for (let failures = 1; ; failures++) {
       signal?.throwIfAborted();

@@ -96,7 +96,7 @@ const LEASE_MS_MIN = 5_000;
 /** @throws `bad-option` */
 export function lifetimeOf({ ttlMs, leaseMs, expiresAt }: Lifetime): LifetimeChange {
   if (expiresAt !== undefined) {
-    if (ttlMs === undefined && leaseMs === undefined) return { expiresAt: deadlineOf(expiresAt) };
+    if (ttlMs === undefined && leaseMs === undefined) return { expiresAt: wallTimeOf("expiresAt", expiresAt) };
     throw badOption("expiresAt", "cannot be combined with `ttlMs` or `leaseMs`: pass only one of them");
   }
   if (ttlMs !== undefined && leaseMs !== undefined)
@@ -114,14 +114,15 @@ export function leaseMsOf(leaseMs: number): number {
 /** As milliseconds these are times before 1974, and as seconds they are present dates, such as the `exp` of a JWT. */
 const LIKELY_SECONDS = { from: 1e9, below: 1e11 } as const;
 
-function deadlineOf(expiresAt: number | Date): number {
-  const ms: unknown = typeof expiresAt === "object" ? expiresAt?.getTime?.() : expiresAt;
+/** @throws `bad-option` */
+export function wallTimeOf(option: string, time: number | Date): number {
+  const ms: unknown = typeof time === "object" ? time?.getTime?.() : time;
   if (typeof ms !== "number" || !Number.isFinite(ms)) {
-    throw badOption("expiresAt", `must be a valid Date or milliseconds since 1970, got ${kindOf(expiresAt)}`);
+    throw badOption(option, `must be a valid Date or milliseconds since 1970, got ${kindOf(time)}`);
   }
-  if (ms === expiresAt && ms >= LIKELY_SECONDS.from && ms < LIKELY_SECONDS.below) {
+  if (ms === time && ms >= LIKELY_SECONDS.from && ms < LIKELY_SECONDS.below) {
     throw badOption(
-      "expiresAt",
+      option,
       `must be milliseconds since 1970, got ${ms}, which looks like seconds: multiply it by 1000`,
     );
   }

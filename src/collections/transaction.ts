@@ -1,6 +1,7 @@
 import {
   checkNotPromise,
   checkSynchronous,
+  DEADLINE,
   type Deadline,
   LIMITS,
   type MosaikError,
@@ -14,7 +15,6 @@ import { DraftAccess } from "./member/draft-access.ts";
 import type { TransactionDraft } from "./member/transaction-draft.ts";
 import {
   computedRequestOf,
-  DEADLINE,
   ENVELOPE_BYTES,
   encodedBytesMax,
   failing,

@@ -128,7 +128,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     onFailure,
   });
-  const discovery = new PublicDiscovery({ local, driver, directory, logger: options.logger });
+  const discovery = new PublicDiscovery({ env: options.env, local, driver, directory, logger: options.logger });
   return {
     start: () => start(driver, roundTrips, options),
     directory,

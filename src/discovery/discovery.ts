@@ -4,8 +4,12 @@ import {
   bindContext,
   bindMethods,
   checkOptions,
+  DEADLINE,
+  type Deadline,
+  type Env,
   LIMITS,
   type Logger,
+  limitWait,
   mosaikError,
   type OneOrMore,
   requireCalls,
@@ -89,23 +93,25 @@ export interface Discovery {
    * @throws `dial-failed`, with the first address that did not answer, or whose catalog entry did not arrive
    * @throws `bad-option`, `closed`
    */
-  dial(addresses: OneOrMore<string>, options?: Wait): Promise<void>;
+  dial(addresses: OneOrMore<string>, options?: Deadline): Promise<void>;
   /** `found` resolves with the peers that match the rule, once there are at least `minimumOf` of them. */
   readonly when: {
     /** Resolves with the peers that match the rule, once there are at least `minimumOf` of them. @throws `closed` */
-    found(rule?: PeerCount & Wait): Promise<Peer[]>;
+    found(rule?: PeerCount & Deadline): Promise<Peer[]>;
   };
 }
 
 /** Implements `network.discovery` over the directory and the driver. */
 export class PublicDiscovery implements Discovery {
+  readonly #env: Env;
   readonly #local: LocalEntry;
   readonly #driver: DiscoveryDriver;
   readonly #directory: Directory;
   readonly #logger: Logger;
   readonly #subscriptions = new Set<SubscriptionQueue<PeerEvent>>();
 
-  constructor(init: { local: LocalEntry; driver: DiscoveryDriver; directory: Directory; logger: Logger }) {
+  constructor(init: { env: Env; local: LocalEntry; driver: DiscoveryDriver; directory: Directory; logger: Logger }) {
+    this.#env = init.env;
     this.#logger = init.logger;
     this.#local = init.local;
     this.#driver = init.driver;
@@ -169,17 +175,20 @@ export class PublicDiscovery implements Discovery {
     this.#driver.changeLocal(content);
   }
 
-  dial(addresses: OneOrMore<string>, options: Wait = {}): Promise<void> {
+  dial(addresses: OneOrMore<string>, options: Deadline = {}): Promise<void> {
     return allowUnhandled(this.#dialAddresses(addresses, options), options.signal);
   }
 
-  async #dialAddresses(addresses: OneOrMore<string>, options: Wait): Promise<void> {
+  async #dialAddresses(addresses: OneOrMore<string>, options: Deadline): Promise<void> {
     this.#requireOpen();
-    checkOptions(options, ["signal"], { method: "discovery.dial", logger: this.#logger });
+    const policy = { method: "discovery.dial", logger: this.#logger };
+    checkOptions(options, DEADLINE, policy);
     const targets = parseAddresses(addresses, "addresses");
     // The text is empty, for example from an empty environment variable. Resolving would look as if a peer had answered.
     if (targets.length === 0 && !Array.isArray(addresses)) throw badOption("addresses", "has no address");
-    await withAnySignal([options.signal, this.#driver.signal], (signal) => this.#dialAll(targets, options, signal));
+    await limitWait(this.#env, policy, options, (signal) =>
+      withAnySignal([signal, this.#driver.signal], (either) => this.#dialAll(targets, { signal }, either)),
+    );
   }
 
   async #dialAll(targets: readonly BootstrapAddress[], options: Wait, signal: AbortSignal): Promise<void> {
@@ -204,7 +213,7 @@ export class PublicDiscovery implements Discovery {
   }
 
   readonly when = requireCalls({
-    found: (rule: PeerCount & Wait = {}): Promise<Peer[]> => allowUnhandled(this.#waitForPeers(rule), rule.signal),
+    found: (rule: PeerCount & Deadline = {}): Promise<Peer[]> => allowUnhandled(this.#find(rule), rule.signal),
   });
 
   /** Ends all subscriptions. The driver's signal ends the other waits. */
@@ -220,10 +229,15 @@ export class PublicDiscovery implements Discovery {
     return !this.#directory.isTooFar(peer.id) && fits(peer, rule);
   }
 
-  #waitForPeers(rule: PeerCount & Wait): Promise<Peer[]> {
-    const { signal, minimumOf = 1 } = rule;
+  async #find(rule: PeerCount & Deadline): Promise<Peer[]> {
+    const policy = { method: "discovery.when.found", logger: this.#logger };
+    checkPeerRule(rule, [...DEADLINE, "minimumOf"], policy);
+    return limitWait(this.#env, policy, rule, (signal) => this.#waitForPeers(rule, signal));
+  }
+
+  #waitForPeers(rule: PeerCount, signal: AbortSignal | undefined): Promise<Peer[]> {
+    const { minimumOf = 1 } = rule;
     return new Promise((resolve, reject) => {
-      checkPeerRule(rule, ["signal", "minimumOf"], { method: "discovery.when.found", logger: this.#logger });
       const found = this.#matchingPeers(rule);
       if (this.#driver.isClosed) return reject(closed());
       if (signal?.aborted === true) return reject(signal.reason);

@@ -1,8 +1,10 @@
+import type { Env } from "./env.ts";
 import type { MosaikError } from "./errors.ts";
-import { checkOptions, isSignal, type LogUnknown } from "./options/call-options.ts";
-import type { Handle, Wait } from "./public-types.ts";
+import { checkOptions, DEADLINE, isSignal, type LogUnknown } from "./options/call-options.ts";
+import type { Deadline, Handle } from "./public-types.ts";
 import { onceAborted, orAborted } from "./waits/abort.ts";
 import { allowUnhandled } from "./waits/allow-unhandled.ts";
+import { limitWait } from "./waits/limit-wait.ts";
 
 /**
  * Implements `close` and `closed` for a public handle. It is a field of the handle and not its base class, so that applications
@@ -10,13 +12,15 @@ import { allowUnhandled } from "./waits/allow-unhandled.ts";
  */
 export class Closer {
   readonly closed: Handle["closed"];
+  readonly #timers: Pick<Env, "after">;
   readonly #policy: LogUnknown;
   readonly #giveUp = new AbortController();
   #resolve: (cause: MosaikError | undefined) => void = () => {};
   #closing: Promise<void> | undefined;
 
   /** @param policy - for the options of `close` */
-  constructor(policy: LogUnknown) {
+  constructor(timers: Pick<Env, "after">, policy: LogUnknown) {
+    this.#timers = timers;
     this.#policy = policy;
     this.closed = new Promise((resolve) => {
       this.#resolve = resolve;
@@ -28,13 +32,13 @@ export class Closer {
     return this.#closing !== undefined;
   }
 
-  /** Aborts when the signal of any `close` call does, until the shutdown is over. The shutdown must then abort the work that it waits for. */
+  /** Aborts with the `signal` or `timeoutMs` of any `close` call, until the shutdown is over. The shutdown must then abort the work that it waits for. */
   get signal(): AbortSignal {
     return this.#giveUp.signal;
   }
 
   /** Starts the shutdown unless it has started, and waits for it. This is all that most `close` methods do. */
-  close(options: Wait | undefined, shutDown: () => Promise<void>): Promise<void> {
+  close(options: Deadline | undefined, shutDown: () => Promise<void>): Promise<void> {
     return this.wait(options, this.start(shutDown));
   }
 
@@ -44,8 +48,8 @@ export class Closer {
     return this.#closing;
   }
 
-  /** Returns the result of a `close` call. Its signal ends the wait and aborts `signal`, and `timeoutMs` has no effect. */
-  wait(options: Wait | undefined, closing: Promise<void>): Promise<void> {
+  /** Returns the result of a `close` call. Its signal ends the wait and aborts `signal`, whereas its `timeoutMs` only aborts `signal`. */
+  wait(options: Deadline | undefined, closing: Promise<void>): Promise<void> {
     if (isSignal(options?.signal)) {
       const stopListening = onceAborted(options.signal, (reason) => this.#giveUp.abort(reason));
       closing.then(stopListening, stopListening);
@@ -58,14 +62,24 @@ export class Closer {
     this.#resolve(cause);
   }
 
-  async #wait(options: Wait | undefined, closing: Promise<void>): Promise<void> {
+  async #wait(options: Deadline | undefined, closing: Promise<void>): Promise<void> {
     try {
-      checkOptions(options, ["signal", "timeoutMs"], this.#policy);
+      checkOptions(options, DEADLINE, this.#policy);
+      this.#giveUpAfter(options?.timeoutMs, closing);
     } catch (mistake) {
       // Invalid options must not leave the handle open, so they are reported after it has closed.
       await closing;
       throw mistake;
     }
     return orAborted(closing, options?.signal);
+  }
+
+  #giveUpAfter(timeoutMs: number | undefined, closing: Promise<void>): void {
+    const limited = limitWait(this.#timers, this.#policy, { timeoutMs }, (signal) => {
+      onceAborted(signal, (reason) => this.#giveUp.abort(reason));
+      return closing;
+    });
+    // The caller gets the error from `closing` itself.
+    limited.catch(() => {});
   }
 }

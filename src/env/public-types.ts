@@ -4,29 +4,34 @@ import type { MosaikError } from "./errors.ts";
 
 /** Fields that may be missing or `undefined`, so that `process.env.NAME` can be passed as it is. */
 export type Options<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
-/** Options for a call that waits. */
+/** Options for a subscription, or for anything else that runs until you end it. */
 export type Wait = Options<{
-  /** Cancels the wait. The call then rejects with the signal's reason. */
+  /** Cancels the call, which then rejects with the signal's reason. */
   signal: AbortSignal;
 }>;
-/** How long a call may take. */
+/** Options for a call that waits. */
 export type Deadline = Wait &
   Options<{
-    /** The call fails after this many milliseconds. Cheaper than `AbortSignal.timeout`. Default: the `timeoutMs` of `join`. */
+    /**
+     * The call fails after waiting this many milliseconds. It never ends a subscription, a held lock or your callback. Writes, reads and service
+     * calls default to the `timeoutMs` of `join` or `connect`. Other calls, such as `when.online` and `acquire`, wait forever by default.
+     */
     timeoutMs: number;
   }>;
 /** One value, or a list of them. */
 export type OneOrMore<T> = T | readonly T[];
 /** One wait function per condition. */
 export type Conditions<Names extends string, Result = void> = {
-  readonly [Name in Names]: (options?: Wait) => Promise<Result>;
+  readonly [Name in Names]: (options?: Deadline) => Promise<Result>;
 };
-/**
- * A resource that the application must close. `close` is graceful and idempotent. `closed` never rejects: it resolves
- * with the cause of a failure, or with `undefined` after `close`. If the `signal` of any `close` call aborts, so does
- * the work that `close` waits for: calls are aborted, jobs are handed back, and queued values are dropped.
- */
+/** A resource that the application must close. */
 export interface Handle extends AsyncDisposable {
+  /** Never rejects: it resolves with the cause of a failure, or with `undefined` after `close`. */
   readonly closed: Promise<MosaikError | undefined>;
-  close(options?: Wait): Promise<void>;
+  /**
+   * Waits for running work, and can be called more than once. After `timeoutMs`, or when `signal` aborts, that work is cut short: calls are aborted,
+   * jobs are handed back, and queued values are dropped. With `timeoutMs`, it still resolves once the handle has closed. With `signal`, it rejects
+   * immediately, except for a worker.
+   */
+  close(options?: Deadline): Promise<void>;
 }

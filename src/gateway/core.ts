@@ -10,6 +10,7 @@ import {
 } from "../collections/remote/index.ts";
 import {
   Closer,
+  type Deadline,
   type Env,
   type ErrorCode,
   type Handle,
@@ -19,7 +20,6 @@ import {
   mosaikError,
   onceAborted,
   Throttle,
-  type Wait,
   wrongCall,
 } from "../env/index.ts";
 import type { SqlEndpoint } from "../operate/index.ts";
@@ -77,7 +77,7 @@ export class GatewayCore {
     this.env = env;
     this.#logger = logger;
     this.#warnings = new Throttle(env.clock, LOG_EVERY_MS);
-    this.#closer = new Closer({ method: "gateway.close", logger });
+    this.#closer = new Closer(env, { method: "gateway.close", logger });
     void (group ?? database)?.closed.then((cause) =>
       this.#closer.start(() => this.#drain(), cause as MosaikError | undefined),
     );
@@ -87,7 +87,7 @@ export class GatewayCore {
     return this.#closer.closed;
   }
 
-  close(options?: Wait): Promise<void> {
+  close(options?: Deadline): Promise<void> {
     return this.#closer.close(options, () => this.#drain());
   }
 

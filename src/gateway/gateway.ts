@@ -1,4 +1,4 @@
-import { type Handle, type Wait, wrongCall } from "../env/index.ts";
+import { type Deadline, type Handle, wrongCall } from "../env/index.ts";
 import type { HttpHandler } from "../http/index.ts";
 import { GatewayCore } from "./core.ts";
 import { FetchExchange } from "./fetch-exchange.ts";
@@ -35,7 +35,7 @@ const ONLY_POST = { allow: "POST", "content-type": "application/json" };
  */
 export function gateway(options: GatewayOptions): Gateway {
   const core = new GatewayCore(options);
-  const close = (wait?: Wait): Promise<void> => core.close(wait);
+  const close = (wait?: Deadline): Promise<void> => core.close(wait);
   const members = { fetch: fetchHandlerOf(core), close, closed: core.closed, [Symbol.asyncDispose]: () => close() };
   return Object.assign(nodeHandlerOf(core), members);
 }

@@ -8,17 +8,22 @@ import {
   ticketValidators,
   type Variables,
 } from "../settings/index.ts";
-import type { NetworkOptions } from "./options.ts";
+import { defaultExpectOf } from "./default-expect.ts";
+import type { CheckedOptions, NetworkOptions } from "./options.ts";
+
+export interface FromEnv {
+  readonly options: NetworkOptions;
+  /** For the node's logger. */
+  readonly warnings: readonly string[];
+  readonly defaultExpectOf: (options: CheckedOptions) => CheckedOptions["defaultExpect"];
+}
 
 /**
- * The options of `Network.fromEnv`, and warnings for its logger. The variables of an overridden option are not read.
+ * Reads the environment for `Network.fromEnv`. The variables of an overridden option are not read.
  *
  * @throws `bad-option`
  */
-export async function optionsFromEnv(
-  overrides: NetworkOptions,
-  variables?: Variables,
-): Promise<{ readonly options: NetworkOptions; readonly warnings: readonly string[] }> {
+export async function optionsFromEnv(overrides: NetworkOptions, variables?: Variables): Promise<FromEnv> {
   const settings = new NodeSettings(variables);
   const options = {
     ...overrides,
@@ -39,7 +44,13 @@ export async function optionsFromEnv(
     const danger = "this node would join with a ticket but admit peers that have none";
     throw wrongCall("require", `${danger}. Pass \`require\`, or ${HOW_TO_REQUIRE}`);
   }
-  return { options, warnings: [...settings.warnings] };
+  // Reading the variable now adds its warnings to the others.
+  settings.given("MOSAIK_EXPECT");
+  return {
+    options,
+    warnings: [...settings.warnings],
+    defaultExpectOf: (checked) => defaultExpectOf(settings, checked),
+  };
 }
 
 async function ruleOf(settings: NodeSettings): Promise<NetworkOptions["require"]> {

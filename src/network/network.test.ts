@@ -162,7 +162,7 @@ describe("what programs do with a network", () => {
     const refused = (attempt: () => unknown, message: RegExp) => rejects(async () => attempt(), { message });
     await refused(() => ready, /write `await ….when\.ready\(\)`/);
     await refused(() => found, /write `await ….when\.found\(\)`/);
-    await refused(() => ready(5_000), /AbortSignal\.timeout\(5000\)/);
+    await refused(() => ready(5_000), /timeoutMs: 5000/);
     await refused(() => found(3), /write `\{ minimumOf: 3 \}`/);
     await refused(() => network.discovery.dial(""), /addresses` has no address/);
     await refused(() => network.close((() => {}) as never), /callbacks are not supported/);

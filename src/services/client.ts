@@ -7,17 +7,19 @@ import {
   checkOptions,
   checkTimeout,
   checkWait,
+  DEADLINE,
+  type Deadline,
   isClosedOrAborted,
   kindOf,
   LIMITS,
   type Logger,
+  limitWait,
   MosaikError,
   mosaikError,
   requireCalls,
   Scope,
   showAs,
   silentLogger,
-  type Wait,
   whenAborted,
 } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
@@ -33,7 +35,7 @@ import type { ServiceClient } from "./types.ts";
 import { encodeValue } from "./value-encoding.ts";
 
 type CallOptions = Parameters<ServiceClient<unknown, unknown>["call"]>[1];
-const CALL_OPTIONS = ["signal", "timeoutMs", "to"];
+const CALL_OPTIONS = [...DEADLINE, "to"];
 const UNSERVED: ReadonlySet<string> = new Set(["call-failed", "no-reply", "no-server", "overloaded"]);
 
 export interface ClientOptions {
@@ -82,24 +84,29 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       measure: () => this.#dispatcher.links.measure(),
     });
     onChange();
-    const { logger } = context;
+    const { env, logger } = context;
     const { subscribed, online: meetsOnlineWhen, offline } = this.#onlineState.when;
-    const online = async (rule: PeerCount & Wait): Promise<void> => {
+    const online = async (rule: PeerCount & Deadline): Promise<void> => {
       if (typeof rule === "number") throw badOption("rule", `must be an object: \`{ minimumOf: ${rule} }\``);
       // Nothing is logged, because `subscribed` rejects unknown fields.
-      checkOptions(rule, ["signal", ...COUNT_FIELDS], { method: "client.when.online", logger: silentLogger });
-      const hasRule = Object.entries(rule).some(([field, value]) => field !== "signal" && value !== undefined);
-      await (hasRule ? subscribed(rule) : meetsOnlineWhen(rule));
+      const policy = { method: "client.when.online", logger: silentLogger };
+      checkOptions(rule, [...DEADLINE, ...COUNT_FIELDS], policy);
+      const { signal: _signal, timeoutMs: _timeoutMs, ...count } = rule;
+      const hasRule = Object.values(count).some((value) => value !== undefined);
+      await limitWait(env, policy, rule, (signal) =>
+        hasRule ? subscribed({ ...count, signal }) : meetsOnlineWhen({ signal }),
+      );
     };
-    const untilOffline = async (wait: Wait): Promise<void> => {
-      checkWait(wait, { method: "client.when.offline", logger });
-      await offline(wait);
+    const untilOffline = async (wait: Deadline): Promise<void> => {
+      const policy = { method: "client.when.offline", logger };
+      checkWait(wait, policy);
+      await limitWait(env, policy, wait, (signal) => offline({ signal }));
     };
     this.when = requireCalls({
-      online: (rule: PeerCount & Wait = {}) => allowUnhandled(online(rule), rule?.signal),
-      offline: (wait: Wait = {}) => allowUnhandled(untilOffline(wait), wait?.signal),
+      online: (rule: PeerCount & Deadline = {}) => allowUnhandled(online(rule), rule?.signal),
+      offline: (wait: Deadline = {}) => allowUnhandled(untilOffline(wait), wait?.signal),
     });
-    this.#closer = new Closer({ method: "client.close", logger });
+    this.#closer = new Closer(env, { method: "client.close", logger });
     this.closed = this.#closer.closed;
     bindMethods(this);
     showAs(this, () => LocalClient.inspect(this));
@@ -224,7 +231,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     };
   }
 
-  close(wait: Wait = {}): Promise<void> {
+  close(wait: Deadline = {}): Promise<void> {
     return this.#closer.close(wait, () => this.#close());
   }
 

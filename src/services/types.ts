@@ -1,5 +1,5 @@
 import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
-import type { Deadline, Handle, Options, Wait } from "../env/index.ts";
+import type { Deadline, Handle, Options } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /** The result of `defineService`. Callers pass `In` and get `Reply`. The handler receives `Request` and returns `ReplyIn`. */
@@ -87,9 +87,9 @@ export interface ServiceClient<In, Reply> extends Handle {
   readonly servers: readonly Peer[];
   readonly when: {
     /** Resolves once the client is online, or, with a rule, once `minimumOf` servers (default: one) match it and take calls. @throws `closed` */
-    online(rule?: PeerCount & Wait): Promise<void>;
+    online(rule?: PeerCount & Deadline): Promise<void>;
     /** Resolves once the client is not online. */
-    offline(options?: Wait): Promise<void>;
+    offline(options?: Deadline): Promise<void>;
   };
   /**
    * Calls the server with the fewest open calls from this client, and among those the nearest. Avoids servers that

@@ -18,4 +18,4 @@ export {
   ticketSources,
   ticketValidators,
 } from "./ticket-settings.ts";
-export { isWrongSetting, NodeSettings, type Variables } from "./variables.ts";
+export { isWrongSetting, NodeSettings, type Variables, wrongSetting } from "./variables.ts";

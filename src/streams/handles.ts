@@ -4,8 +4,13 @@ import {
   bindMethods,
   Closer,
   checkOptions,
+  checkTimeout,
+  DEADLINE,
+  type Deadline,
+  type Env,
   type Logger,
   type LogUnknown,
+  limitWait,
   type MosaikError,
   mosaikError,
   OpenWaits,
@@ -22,8 +27,10 @@ import type { LocalProducer } from "./producer.ts";
 import type { ProducerCallbacks } from "./producer-value-functions.ts";
 import type { Channel, Consumer, Message, Producer, StreamWhen } from "./types.ts";
 
-const WAIT = ["signal"];
-const COUNT = [...WAIT, ...COUNT_FIELDS];
+const COUNT = [...DEADLINE, ...COUNT_FIELDS];
+const SEND = { method: "producer.send", outcome: "not-applied" } as const;
+
+type Host = Readonly<{ env: Env; logger: Logger }>;
 
 /** The producer or consumer behind a handle. It ends automatically when its network closes. */
 interface HandleOwner {
@@ -39,11 +46,13 @@ abstract class HandleBase {
   readonly closed: Promise<MosaikError | undefined>;
   readonly when: StreamWhen;
   protected readonly waits = new OpenWaits();
+  protected readonly env: Env;
   readonly #onlineState: OnlineState;
   readonly #policyOf: (method: string) => LogUnknown;
   readonly #closer: Closer;
 
-  constructor(whole: HandleOwner, role: "producer" | "consumer", logger: Logger) {
+  constructor(whole: HandleOwner, role: "producer" | "consumer", { env, logger }: Host) {
+    this.env = env;
     this.#policyOf = (method) => ({ method: `${role}.${method}`, logger });
     this.#onlineState = whole.onlineState;
     const { when } = whole.onlineState;
@@ -54,18 +63,18 @@ abstract class HandleBase {
         this.call(
           "when.subscribed",
           rule,
-          (signal) => this.#runWait(signal, (wait) => when.subscribed({ ...rule, ...wait })),
+          (signal) => this.#runWait(signal, (wait) => when.subscribed(withoutTimeout({ ...rule, ...wait }))),
           COUNT,
         ),
       unsubscribed: (rule) =>
         this.call(
           "when.unsubscribed",
           rule,
-          (signal) => this.#untilOrClosed(signal, (wait) => when.unsubscribed({ ...rule, ...wait })),
+          (signal) => this.#untilOrClosed(signal, (wait) => when.unsubscribed(withoutTimeout({ ...rule, ...wait }))),
           COUNT,
         ),
     });
-    this.#closer = new Closer(this.#policyOf("close"));
+    this.#closer = new Closer(env, this.#policyOf("close"));
     this.closed = this.#closer.closed;
     void whole.closed.then((cause) => {
       this.#closer.onEnded(cause);
@@ -80,7 +89,7 @@ abstract class HandleBase {
     return this.#closer.isClosing;
   }
 
-  close(options?: Wait): Promise<void> {
+  close(options?: Deadline): Promise<void> {
     return this.#closer.close(options, () => {
       this.waits.endAll(this.closedError());
       return this.end(this.#closer.signal);
@@ -92,30 +101,29 @@ abstract class HandleBase {
   }
 
   /**
-   * Checks the options of a call and runs it. The work starts synchronously, and every error becomes a rejection.
+   * Checks the options of a call and runs it within its `timeoutMs`. The work starts synchronously, and every error becomes a rejection.
    */
   protected call<T>(
     method: string,
-    options: Wait | undefined,
+    options: Deadline | undefined,
     work: (signal: AbortSignal | undefined) => Promise<T>,
     known?: readonly string[],
   ): Promise<T> {
-    const begun = (async () => work(this.signalOf(method, options, known)))();
-    return allowUnhandled(begun, options?.signal);
+    const run = async (): Promise<T> => {
+      this.checkOptions(method, options, known);
+      return limitWait(this.env, this.#policyOf(method), options, work);
+    };
+    return allowUnhandled(run(), options?.signal);
   }
 
-  /** Checks the options of a call, and returns their signal. @throws `bad-option` */
-  protected signalOf(
-    method: string,
-    options: Wait | undefined,
-    known: readonly string[] = WAIT,
-  ): AbortSignal | undefined {
-    if (options === undefined) return undefined;
+  /** @throws `bad-option` */
+  protected checkOptions(method: string, options: Deadline | undefined, known = DEADLINE): void {
+    if (options === undefined) return;
     if (Object(options) !== options)
       throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
     // `OnlineState` rejects the unknown fields of a count, so they must not be logged as ignored.
     checkOptions(options, known, known === COUNT ? { method, logger: silentLogger } : this.#policyOf(method));
-    return options.signal;
+    if (known === DEADLINE && options.timeoutMs !== undefined) checkTimeout(options.timeoutMs);
   }
 
   protected abstract end(signal: AbortSignal | undefined): Promise<void>;
@@ -145,11 +153,11 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   /** @param release - called when the handle is closed */
   constructor(
     node: LocalProducer,
-    logger: Logger,
+    host: Host,
     functions: ProducerCallbacks,
     release: (signal: AbortSignal | undefined) => Promise<void>,
   ) {
-    super(node, "producer", logger);
+    super(node, "producer", host);
     this.#node = node;
     this.#functions = functions;
     this.#release = release;
@@ -160,27 +168,30 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     return this.#node.channels;
   }
 
-  send(value: In, options?: Wait): Promise<void> {
+  send(value: In, options?: Deadline): Promise<void> {
     return sendTracer.isActive ? this.#traceSend(value, options) : this.#sendOne(value, options);
   }
 
-  sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Promise<void> {
-    return this.call("sendMany", options, (signal) =>
-      sendTracer.isActive ? this.#traceSendMany(values, signal) : this.#sendMany(values, signal),
-    );
+  sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void> {
+    const run = async (): Promise<void> => {
+      this.checkOptions("sendMany", options);
+      const limits = { ...options };
+      return sendTracer.isActive ? this.#traceSendMany(values, limits) : this.#sendMany(values, limits);
+    };
+    return allowUnhandled(run(), options?.signal);
   }
 
   trySend(value: In): "queued" | "full" | "offline" {
     return sendTracer.isActive ? this.#traceTrySend(value) : this.#trySend(value);
   }
 
-  #traceSend(value: In, options: Wait | undefined): Promise<void> {
+  #traceSend(value: In, options: Deadline | undefined): Promise<void> {
     return sendTracer.trace({ stream: this.#node.name, count: 0 }, (span) => this.#sendOne(value, options, span));
   }
 
-  #traceSendMany(values: Iterable<In> | AsyncIterable<In>, signal: AbortSignal | undefined): Promise<void> {
+  #traceSendMany(values: Iterable<In> | AsyncIterable<In>, limits: Deadline): Promise<void> {
     return sendTracer.trace({ stream: this.#node.name, count: 0 }, (span) => {
-      const sending = this.#sendMany(values, signal, span);
+      const sending = this.#sendMany(values, limits, span);
       sending.then(span.succeed, span.fail);
       return sending;
     });
@@ -194,9 +205,10 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     });
   }
 
-  #sendOne(value: In, options: Wait | undefined, span?: Span<SendTrace>): Promise<void> {
+  #sendOne(value: In, options: Deadline | undefined, span?: Span<SendTrace>): Promise<void> {
     try {
-      const waiting = this.#queueOrWait(value, this.signalOf("send", options), this.#functions.keep, span);
+      this.checkOptions("send", options);
+      const waiting = this.#queueOrWait(value, options, this.#functions.keep, span);
       if (waiting !== undefined) {
         if (span !== undefined) waiting.then(span.succeed, span.fail);
         return allowUnhandled(waiting, options?.signal);
@@ -217,26 +229,23 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     return outcome;
   }
 
-  async #sendMany(
-    values: Iterable<In> | AsyncIterable<In>,
-    signal: AbortSignal | undefined,
-    span?: Span<SendTrace>,
-  ): Promise<void> {
+  async #sendMany(values: Iterable<In> | AsyncIterable<In>, limits: Deadline, span?: Span<SendTrace>): Promise<void> {
     const kinds = Object(values) as object;
     // The next value is requested only after this one is queued, so the caller has no reason to change this one before.
     // No copy is needed.
     const { borrow } = this.#functions;
     if (Symbol.asyncIterator in kinds) {
-      return this.waits.run(signal, async (either) => {
+      return this.waits.run(limits.signal, async (either) => {
+        const each = { ...limits, signal: either };
         for await (const value of untilAborted(values as AsyncIterable<In>, either))
-          await this.#queueOrWait(value, either, borrow, span);
+          await this.#queueOrWait(value, each, borrow, span);
       });
     }
     if (!(Symbol.iterator in kinds))
       throw badOption("values", "must be an iterable, such as an array; use `send` for a single value");
     // Most values are queued immediately, so the loop awaits only when the tick's budget is spent or a queue is full.
     for (const value of values as Iterable<In>) {
-      const waiting = this.#queueOrWait(value, signal, borrow, span);
+      const waiting = this.#queueOrWait(value, limits, borrow, span);
       if (waiting !== undefined) await waiting;
     }
   }
@@ -252,14 +261,16 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   /** Returns undefined if the value was queued immediately. */
   #queueOrWait(
     value: In,
-    signal: AbortSignal | undefined,
+    limits: Deadline | undefined,
     hold: ProducerCallbacks["keep"],
     span: Span<SendTrace> | undefined,
   ): Promise<void> | undefined {
-    signal?.throwIfAborted();
+    limits?.signal?.throwIfAborted();
     // Only a value that waits has to be notified when the handle is closed.
     if (this.#trySend(value, span) === "queued") return undefined;
-    const waiting = this.waits.run(signal, (either) => this.#node.sendLater(value, hold, either));
+    const waiting = limitWait(this.env, SEND, limits, (signal) =>
+      this.waits.run(signal, (either) => this.#node.sendLater(value, hold, either)),
+    );
     // The caller handles a rejection.
     if (span !== undefined) waiting.then(() => span.message.count++).catch(() => {});
     return waiting;
@@ -274,8 +285,8 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   readonly #node: LocalConsumer;
   readonly #release: () => Promise<void>;
 
-  constructor(node: LocalConsumer, logger: Logger, release: () => Promise<void>) {
-    super(node, "consumer", logger);
+  constructor(node: LocalConsumer, host: Host, release: () => Promise<void>) {
+    super(node, "consumer", host);
     this.#node = node;
     this.#release = release;
     bindMethods(this);
@@ -285,7 +296,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
     return this.#node.channels;
   }
 
-  receive(options?: Wait): Promise<Out> {
+  receive(options?: Deadline): Promise<Out> {
     // A value that has arrived already needs no wait.
     const here = options === undefined ? this.#node.inbox.take() : undefined;
     if (here !== undefined) return Promise.resolve(here.value as Out);
@@ -302,8 +313,8 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   }
 
   messages(options: Wait & { readonly keepOpen?: boolean | undefined } = {}): AsyncIterable<Message<Out>> {
-    const signal = this.signalOf("messages", options, [...WAIT, "keepOpen"]);
-    const { keepOpen = false } = options;
+    this.checkOptions("messages", options, ["signal", "keepOpen"]);
+    const { signal, keepOpen = false } = options;
     return { [Symbol.asyncIterator]: () => this.#makeIterator((message) => message as Message<Out>, signal, keepOpen) };
   }
 
@@ -373,4 +384,8 @@ function untilAborted<T>(values: AsyncIterable<T>, signal: AbortSignal): AsyncIt
       },
     }),
   };
+}
+
+function withoutTimeout<T extends Deadline>({ timeoutMs: _, ...rule }: T): Omit<T, "timeoutMs"> {
+  return rule;
 }

@@ -1,5 +1,5 @@
 import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
-import type { Conditions, Handle, Options, Wait } from "../env/index.ts";
+import type { Conditions, Deadline, Handle, Options, Wait } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /**
@@ -115,12 +115,12 @@ export type StreamWhen = Conditions<"online" | "offline"> & {
    *
    * @throws `closed`
    */
-  subscribed(rule?: PeerCount & Wait): Promise<void>;
+  subscribed(rule?: PeerCount & Deadline): Promise<void>;
   /**
    * The opposite of `subscribed`: resolves once no connected peer matches the rule, or fewer than `minimumOf` do. Like `offline`, it also resolves when
    * the handle closes. A peer satisfies `maxRttMs` until it has been measured.
    */
-  unsubscribed(rule?: PeerCount & Wait): Promise<void>;
+  unsubscribed(rule?: PeerCount & Deadline): Promise<void>;
 };
 
 /**
@@ -140,12 +140,12 @@ export interface Producer<In> extends Handle {
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting
    * @throws `closed`, or the reason of the signal: the value was not queued
    */
-  send(value: In, options?: Wait): Promise<void>;
+  send(value: In, options?: Deadline): Promise<void>;
   /**
    * Sends each value in order, as `send` does. The next value is taken from the iterable once the previous one is
    * queued. An error ends the call, but earlier values are still sent.
    */
-  sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Promise<void>;
+  sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void>;
   /**
    * Sends a value if that is possible without waiting, and returns the outcome. `full` means that other calls are
    * waiting, a queue is full, or this event-loop tick has already accepted a full queue's worth of values.
@@ -171,7 +171,7 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
    *
    * @throws `closed`, or the reason of the signal
    */
-  receive(options?: Wait): Promise<Out>;
+  receive(options?: Deadline): Promise<Out>;
   /**
    * Takes the next message without waiting, or returns `undefined` if none has arrived. Waiting `receive` calls and loops are served first. Values arrive
    * only between event-loop ticks, so polling in a synchronous loop never sees a new one.

@@ -2,13 +2,13 @@ import { type CollectionGroup, CollectionsMember, collectionGroup, collectionsMa
 import {
   checkFields,
   clockOf,
+  type Deadline,
   type Env,
   EventQueue,
   type Options,
   realEnv,
   SeededRandom,
   type TimedEvent,
-  type Wait,
 } from "../env/index.ts";
 import { runtimeOf } from "../groups/index.ts";
 import { LocalGroup } from "./local-group.ts";
@@ -23,7 +23,7 @@ export interface LocalCollections extends CollectionGroup {
   /** Advances the group's time, which expires entries, renews leases, and ends the delays of jobs. */
   advance(ms: number): Promise<void>;
   /** Cancels all subscriptions and pending waits, and aborts running jobs. To let those finish, close their worker first. */
-  close(options?: Wait): Promise<void>;
+  close(options?: Deadline): Promise<void>;
 }
 
 /**
@@ -58,7 +58,8 @@ class Local {
   constructor(startMs: number) {
     this.#log = new LocalLog(collectionsMachine(), 1, startMs);
     const local = this;
-    const group = new LocalGroup(this.#log, this.#copy);
+    const env = this.#makeManualTimeEnv();
+    const group = new LocalGroup(env, this.#log, this.#copy);
     const member = {
       conditions: group.conditions,
       incarnation: undefined,
@@ -70,7 +71,7 @@ class Local {
       },
     };
     this.#member = new CollectionsMember({
-      env: this.#makeManualTimeEnv(),
+      env,
       member,
       group: group as never,
       version: runtimeOf(collectionsMachine()).version,
@@ -106,6 +107,8 @@ class Local {
       clock: clockOf({ wallMs, monotonicUs: () => wallMs() * 1_000 }),
       random: new SeededRandom(1, "local-collections"),
       after: (delayMs, run) => {
+        // This only yields to the event loop, so it must not wait for `advance`.
+        if (delayMs === 0) return realEnv().after(0, run);
         const timer = { timeUs: (wallMs() + delayMs) * 1_000, sequence: this.#sequence++, run };
         this.#timers.push(timer);
         return { cancel: () => void (timer.run = () => {}) };

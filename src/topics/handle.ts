@@ -6,27 +6,32 @@ import {
   checkFields,
   checkName,
   checkOptions,
+  DEADLINE,
+  type Deadline,
+  type Env,
   isClosedOrAborted,
   isInSqlTransaction,
   kindOf,
   LIMITS,
   type Logger,
+  limitWait,
   type MosaikError,
   mosaikError,
+  orAborted,
   type Subscription,
   showAs,
-  type Wait,
   warnOfWriteInTransaction,
 } from "../env/index.ts";
 import { checkCount } from "../matching/index.ts";
 import type { Selector } from "./channel-index.ts";
 import type { LocalTopic } from "./local-topic.ts";
 import type { LocalSubscription } from "./subscriptions.ts";
-import type { SubscribeOptions, Topic, TopicMessage } from "./types.ts";
+import type { SubscribeOptions, Subscribing, Topic, TopicMessage } from "./types.ts";
 
 type Given = SubscribeOptions & { readonly lossNotices?: boolean | undefined };
 
 const QUEUED_MAX = 1_000_000;
+const PUBLISH = { method: "topic.publish", outcome: "not-applied" } as const;
 const STRICT = { elsewhere: {} };
 /** The usual channel, which is valid without the cost of `checkName`. */
 const PLAIN_CHANNEL = new RegExp(`^[ -~]{1,${LIMITS.topicChannelBytesMax}}$`);
@@ -35,6 +40,7 @@ const PLAIN_CHANNEL = new RegExp(`^[ -~]{1,${LIMITS.topicChannelBytesMax}}$`);
 export class TopicHandle<In, Out> implements Topic<In, Out> {
   readonly closed: Promise<MosaikError | undefined>;
   readonly #topic: LocalTopic;
+  readonly #env: Env;
   readonly #logger: Logger;
   readonly #release: (signal: AbortSignal) => Promise<void>;
   readonly #closer: Closer;
@@ -42,35 +48,44 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
   #hasWarned = false;
 
   /** @param release - called when the handle is closed */
-  constructor(topic: LocalTopic, logger: Logger, release: (signal: AbortSignal) => Promise<void>) {
+  constructor(
+    topic: LocalTopic,
+    { env, logger }: Readonly<{ env: Env; logger: Logger }>,
+    release: (signal: AbortSignal) => Promise<void>,
+  ) {
     this.#topic = topic;
+    this.#env = env;
     this.#logger = logger;
     this.#release = release;
-    this.#closer = new Closer({ method: "topic.close", logger });
+    this.#closer = new Closer(env, { method: "topic.close", logger });
     this.closed = this.#closer.closed;
     bindMethods(this);
     showAs(this, () => topic.inspect());
   }
 
-  subscribe(channel: string | { readonly prefix: string }, options?: Given): Promise<Subscription<TopicMessage<Out>>> {
+  subscribe(channel: string | { readonly prefix: string }, options?: Given): Subscribing<TopicMessage<Out>> {
     const subscribing = this.#subscribe(channel, options) as Promise<Subscription<TopicMessage<Out>>>;
-    return allowUnhandled(subscribing, options?.signal, isClosedOrAborted);
+    const subscribed = allowUnhandled(subscribing, options?.signal, isClosedOrAborted);
+    return Object.assign(subscribed, { [Symbol.asyncIterator]: messagesOf });
   }
 
-  publish(channel: string, value: In, options?: Wait): Promise<void> {
+  publish(channel: string, value: In, options?: Deadline): Promise<void> {
     try {
       checkChannel("channel", channel);
-      if (options !== undefined) checkOptions(options, ["signal"], STRICT);
+      if (options !== undefined) checkOptions(options, DEADLINE, STRICT);
       this.#assertUsable(options?.signal);
       if (isInSqlTransaction()) warnOfWriteInTransaction(this.#logger, channel);
-      const waiting = this.#topic.publish(channel, value, options?.signal);
+      const waiting =
+        options?.timeoutMs === undefined
+          ? this.#topic.publish(channel, value, options?.signal)
+          : limitWait(this.#env, PUBLISH, options, async (signal) => this.#topic.publish(channel, value, signal));
       return waiting === undefined ? Promise.resolve() : allowUnhandled(waiting, options?.signal);
     } catch (cause) {
       return allowUnhandled(Promise.reject(cause), options?.signal);
     }
   }
 
-  close(options?: Wait): Promise<void> {
+  close(options?: Deadline): Promise<void> {
     return this.#closer.close(options, () => {
       for (const subscription of this.#subscriptions) subscription.end();
       return this.#release(this.#closer.signal);
@@ -83,8 +98,8 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
 
   async #subscribe(channel: unknown, options: Given = {}): Promise<LocalSubscription> {
     const selector = selectorOf(channel);
-    checkOptions(options, ["signal", "maxQueued", "lossNotices"], STRICT);
-    const { signal, lossNotices = false } = options;
+    checkOptions(options, [...DEADLINE, "maxQueued", "lossNotices"], STRICT);
+    const { signal, timeoutMs, lossNotices = false } = options;
     if (typeof lossNotices !== "boolean")
       throw badOption("lossNotices", `must be true or false, got ${kindOf(lossNotices)}`);
     const maxQueued = checkCount("maxQueued", options.maxQueued, LIMITS.streamQueuedMax, QUEUED_MAX);
@@ -98,7 +113,12 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
       onEnd: this.#forget,
     });
     this.#subscriptions.add(subscription);
-    await confirmed;
+    try {
+      await limitWait(this.#env, { method: "topic.subscribe" }, { timeoutMs }, (late) => orAborted(confirmed, late));
+    } catch (error) {
+      void subscription.close();
+      throw error;
+    }
     this.#assertUsable(signal);
     return subscription;
   }
@@ -117,6 +137,10 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
     const fix = 'to match many channels, subscribe to `{ prefix: "room:" }` instead of "room:*"';
     this.#logger.warn({ channel: name }, `\`*\` in a channel is not a wildcard; ${fix}`);
   }
+}
+
+async function* messagesOf<T>(this: Promise<Subscription<T>>): AsyncGenerator<T, void> {
+  yield* await this;
 }
 
 /** @throws `bad-option` */

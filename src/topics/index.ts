@@ -21,6 +21,7 @@ export { defineTopic } from "./define.ts";
 export { TopicRegistry } from "./registry.ts";
 export type {
   SubscribeOptions,
+  Subscribing,
   Topic,
   TopicDefinition,
   TopicLoss,

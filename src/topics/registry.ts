@@ -11,7 +11,7 @@ import { LocalTopic } from "./local-topic.ts";
 import { decodeTopicHello, TOPIC_PROTOCOL } from "./messages.ts";
 import type { Topic, TopicDefinition, TopicOptions, Topics } from "./types.ts";
 
-export type TopicsOptions = Pick<StreamsOptions, "networkId" | "endpoint" | "directory" | "logger"> & {
+export type TopicsOptions = Pick<StreamsOptions, "env" | "networkId" | "endpoint" | "directory" | "logger"> & {
   readonly streams: StreamRegistry;
 };
 
@@ -82,7 +82,7 @@ export class TopicRegistry implements Topics {
   }
 
   #createHandle<In, Out>(id: UniqueId, open: OpenTopic): Topic<In, Out> {
-    const handle = new TopicHandle<In, Out>(open.topic, this.#options.logger, async (signal) => {
+    const handle = new TopicHandle<In, Out>(open.topic, this.#options, async (signal) => {
       if (--open.users > 0) return void open.handles.delete(handle);
       await open.topic.close(signal);
       this.#open.delete(id);

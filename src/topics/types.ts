@@ -1,5 +1,5 @@
 import type { AdmissionRule } from "../discovery/index.ts";
-import type { Handle, Options, Subscription, Wait } from "../env/index.ts";
+import type { Deadline, Handle, Options, Subscription } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /** The result of `defineTopic`. Publishers send values of type `In`, and subscribers receive `Out`. */
@@ -16,9 +16,14 @@ export type TopicOptions = Options<{
 export type SubscribeOptions = Options<{
   /** Ends the subscription. `subscribe`, or the loop that reads it, then rejects with the signal's reason. */
   signal: AbortSignal;
+  /** Limits only the wait for the peers to confirm, which takes at most a second. `subscribe` then rejects with `timeout`. */
+  timeoutMs: number;
   /** The maximum number of unread messages. Beyond that, or beyond 8 MiB, the oldest ones are dropped and counted as missed. Default 1,024. */
   maxQueued: number;
 }>;
+
+/** Await it to know that the subscription is in place, or pass it straight to `for await`. */
+export type Subscribing<T> = Promise<Subscription<T>> & AsyncIterable<T>;
 
 /** The topics of this node. */
 export interface Topics {
@@ -58,12 +63,12 @@ export interface Topic<In, Out = In> extends Handle {
   subscribe(
     channel: string | { readonly prefix: string },
     options?: SubscribeOptions & Options<{ lossNotices: false }>,
-  ): Promise<Subscription<TopicMessage<Out>>>;
+  ): Subscribing<TopicMessage<Out>>;
   /** With `lossNotices`, it also yields a `TopicLoss` when messages may have been lost, instead of waiting for the next message to say so. */
   subscribe(
     channel: string | { readonly prefix: string },
     options: SubscribeOptions & { readonly lossNotices: boolean },
-  ): Promise<Subscription<TopicMessage<Out> | TopicLoss>>;
+  ): Subscribing<TopicMessage<Out> | TopicLoss>;
   /**
    * Sends a value to the current subscribers of a channel, if there are any. Resolves when it is queued, not when it has arrived. The first call
    * waits up to a second for the subscriptions of the known peers. The value is copied at the call.
@@ -75,7 +80,7 @@ export interface Topic<In, Out = In> extends Handle {
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting, because the caller does not await them
    * @throws `closed`, or the reason of the signal: the value was not queued
    */
-  publish(channel: string, value: In, options?: Wait): Promise<void>;
+  publish(channel: string, value: In, options?: Deadline): Promise<void>;
 }
 
 /** A published value, with its origin. */

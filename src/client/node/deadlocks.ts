@@ -1,5 +1,5 @@
 import type { Lease } from "../../collections/index.ts";
-import { DEADLOCK, type Handle, type Timer, type Wait, watchForDeadlock } from "../../env/index.ts";
+import { DEADLOCK, type Deadline, type Handle, type Timer, watchForDeadlock } from "../../env/index.ts";
 import { publicMethod } from "../methods.ts";
 import type { ClientEnv } from "../waits.ts";
 
@@ -76,7 +76,7 @@ export class ClientDeadlocks {
     const report = (): void => {
       for (const queue of new Set(Array.from(running, ({ queue }) => queue))) this.#env.warn?.(DEADLOCK.close(queue));
     };
-    const close = (options?: Wait): Promise<void> => {
+    const close = (options?: Deadline): Promise<void> => {
       const watch = watchForDeadlock(this.#env, blocker, report);
       return handle.close(options).finally(() => watch.cancel());
     };

@@ -1,3 +1,4 @@
+import type { Deadline } from "../../env/index.ts";
 import type { Access } from "../member/access-types.ts";
 import { asBoolean } from "../member/write-helpers.ts";
 import { KIND } from "../state/index.ts";
@@ -27,7 +28,7 @@ export async function clearOlderJobs(
   queue: Pick<Queue<unknown>, "name" | "delete">,
   state: JobState | undefined,
   ageMs: number,
-  signal: AbortSignal | undefined,
+  limits: Deadline,
 ): Promise<number> {
   const { name } = queue;
   const latestMs = access.env.clock.wallMs() - ageMs;
@@ -42,14 +43,14 @@ export async function clearOlderJobs(
       for (const id of old) draft.delete(id);
       return old.length;
     };
-    return (await transact(access, run, { signal })).result;
+    return (await transact(access, run, limits)).result;
   };
   // Once this command is applied, the replica has every job that was there at the call.
-  await access.write(() => ({ operations: [deleteInQueue(name, NO_JOB)], resultOf: asBoolean }), { signal });
+  await access.write(() => ({ operations: [deleteInQueue(name, NO_JOB)], resultOf: asBoolean }), limits);
   const capture = () =>
     (state === undefined ? CLEARED_STATES : [state]).map((one) => read()?.indexes[one].capture() ?? []);
   let [count, batch] = [0, [] as string[]];
-  for (const jobs of await access.until(capture, { signal })) {
+  for (const jobs of await access.until(capture, limits)) {
     for (const job of jobs) {
       if (!isOld(job) || batch.push(job.id) < BATCH_JOBS) continue;
       count += await deleteOld(batch);

@@ -1,12 +1,13 @@
 import {
   backoffMs,
   checkWait,
+  type Deadline,
   type Handle,
+  limitWait,
   MosaikError,
   mosaikError,
   showAs,
   type Timer,
-  type Wait,
 } from "../../env/index.ts";
 import { TurnYield } from "../member/turn-yield.ts";
 import {
@@ -68,10 +69,11 @@ export abstract class QueueTask implements HostedTask {
   /** Starts the task, and returns what the application gets. */
   open(): Handle {
     this.host.add(this, true);
-    const close = async (options: Wait = {}): Promise<void> => {
-      checkWait(options, { method: `${this.role}.close`, logger: this.host.options.logger });
+    const close = async (options: Deadline = {}): Promise<void> => {
+      const policy = { method: `${this.role}.close`, logger: this.host.options.logger };
+      checkWait(options, policy);
       this.host.forgetFailure(this);
-      await this.drain(options?.signal);
+      await limitWait(this.host.options.env, policy, options, (signal) => this.drain(signal));
     };
     const handle = { closed: this.closed, close, [Symbol.asyncDispose]: () => close() };
     showAs(handle, () => ({ [this.role]: this.queue, isClosed: this.#isEnded }));

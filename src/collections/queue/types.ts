@@ -1,4 +1,4 @@
-import type { Deadline, Handle, Options, Subscription, Wait } from "../../env/index.ts";
+import type { Deadline, Handle, Options, Subscription } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Lease } from "../lease.ts";
 import type { WatchOptions, Written } from "../options.ts";
@@ -46,7 +46,7 @@ export type JobOptions = Options<{
   /** The job starts no earlier than this long from now, by the wall clock. */
   delayMs: number;
   /** The job starts no earlier than this time. Cannot be combined with `delayMs`. */
-  at: Date;
+  at: number | Date;
   /**
    * The job waits until these jobs of the same group have ended, whether or not they succeeded. Unless they are deleted or their ids reused, they
    * are kept until this one has ended, so its handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
@@ -219,7 +219,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   /** Adds many jobs, or an endless source, in order and in batches. It waits while there is no room. The result is the number of new jobs. */
   addMany(
     jobs: Iterable<{ readonly value: In } & JobOptions> | AsyncIterable<{ readonly value: In } & JobOptions>,
-    options?: Wait,
+    options?: Deadline,
   ): Written<number>;
   /**
    * Adds a job, or joins the one with this `id`, and waits for its result. Aborting ends the wait, but not the job.
@@ -227,7 +227,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    * @throws `job-failed` if the job fails, is cancelled or is deleted; the errors of `add`
    * @throws `result-unavailable` if the group has lost its state, or this node was disconnected for ten minutes after the job ended
    */
-  run(value: In, options?: Wait & Omit<JobOptions, "replace">): Promise<Result>;
+  run(value: In, options?: Deadline & Omit<JobOptions, "replace">): Promise<Result>;
 
   /** Cancels a job, and aborts its handler on any node. The result is `false` if the job had ended or does not exist. */
   cancel(id: string, options?: Deadline): Written;
@@ -239,7 +239,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    * Deletes the jobs in one state, or in all, in batches, and returns their number. With `olderThanMs`, it deletes only those that ended at least that
    * long ago, or were added that long ago if they have not ended. Without either option, it also resets schedules and followed lists.
    */
-  clear(options?: Wait & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
+  clear(options?: Deadline & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**
    * Stops all workers from taking jobs. Running jobs continue. With `forMs`, the queue resumes automatically after that time, unless it is already
    * paused for longer. The result is whether it changed anything.

@@ -1,4 +1,11 @@
-import { logUnknownOptions, type Subscription, type Wait } from "../../env/index.ts";
+import {
+  DEADLINE,
+  type Deadline,
+  limitWait,
+  logUnknownOptions,
+  type Subscription,
+  type Wait,
+} from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
 import type { Access } from "../member/access-types.ts";
 import { NO_OPTIONS } from "../member/write-helpers.ts";
@@ -9,6 +16,7 @@ import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { Entries } from "./entries.ts";
 import type { MapEntry } from "./map.ts";
+import { logReadOptions } from "./read-options.ts";
 import { showContents } from "./show.ts";
 
 /** A single replicated value. */
@@ -16,7 +24,7 @@ export interface Cell<V, In = V> {
   get(): V | undefined;
   entry(): MapEntry<V> | undefined;
   /** Resolves with the value as soon as one is set. */
-  value(options?: Wait): Promise<V>;
+  value(options?: Deadline): Promise<V>;
   set(value: In, options?: WriteOptions & Lifetime): Written;
   delete(options?: WriteOptions): Written;
   /** Atomically updates the value, like a map's `update`. */
@@ -32,7 +40,7 @@ export interface Cell<V, In = V> {
 export interface Once<V, In = V> {
   get(): V | undefined;
   /** Resolves with the value as soon as one is set. */
-  value(options?: Wait): Promise<V>;
+  value(options?: Deadline): Promise<V>;
   /** Sets the value. The result is `false` if it was already set. */
   set(value: In, options?: LeaseOptions): Written;
 }
@@ -92,14 +100,18 @@ class OnceView<V, In> implements Once<V, In> {
     }));
   }
 
-  get(): V | undefined {
+  get(options?: unknown): V | undefined {
+    logReadOptions(this.#access, "get", options);
     const stored = this.entries.get(ONLY);
     return stored && this.values.decode(stored.value);
   }
 
-  async value(options: Wait = {}): Promise<V> {
-    logUnknownOptions(options, ["signal"], { method: "value", logger: this.#access.logger });
-    const stored = await this.#access.until(() => this.entries.get(ONLY), options);
+  async value(options: Deadline = {}): Promise<V> {
+    const policy = { method: "value", logger: this.#access.logger };
+    logUnknownOptions(options, DEADLINE, policy);
+    const stored = await limitWait(this.#access.env, policy, options, (signal) =>
+      this.#access.until(() => this.entries.get(ONLY), { signal }),
+    );
     return this.values.decode(stored.value);
   }
 
@@ -109,18 +121,19 @@ class OnceView<V, In> implements Once<V, In> {
 }
 
 class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
-  readonly #leftMs: Access["leftMs"];
+  readonly #access: Access;
 
   constructor(access: Access, entries: Entries<number, V, In>, values: Values<V, In>) {
     super(access, entries, values);
-    this.#leftMs = (lifetime) => access.leftMs(lifetime);
+    this.#access = access;
   }
 
-  entry(): MapEntry<V> | undefined {
+  entry(options?: unknown): MapEntry<V> | undefined {
+    logReadOptions(this.#access, "entry", options);
     const stored = this.entries.get(ONLY);
     if (stored === undefined) return undefined;
     const { value, position, lifetime } = stored;
-    return { value: this.values.decode(value), position, expiresInMs: this.#leftMs(lifetime) };
+    return { value: this.values.decode(value), position, expiresInMs: this.#access.leftMs(lifetime) };
   }
 
   override set(value: In, options: WriteOptions & Lifetime = NO_OPTIONS): Written {

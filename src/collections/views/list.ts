@@ -1,4 +1,12 @@
-import { badOption, type Deadline, kindOf, type Options, type Subscription, type Wait } from "../../env/index.ts";
+import {
+  badOption,
+  DEADLINE,
+  type Deadline,
+  kindOf,
+  type Options,
+  type Subscription,
+  type Wait,
+} from "../../env/index.ts";
 import type { Reset } from "../../groups/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
 import type { Access } from "../member/access-types.ts";
@@ -8,7 +16,6 @@ import {
   asNumber,
   CONDITIONAL,
   checkMethodOptions,
-  DEADLINE,
   LEASED,
   type Method,
   NO_OPTIONS,
@@ -30,6 +37,7 @@ import {
 } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { ListChangeBuffer } from "./list-change-buffer.ts";
+import { logReadOptions } from "./read-options.ts";
 import { firstOf, showContents } from "./show.ts";
 
 /**
@@ -158,7 +166,8 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     return this.#readList?.changedAt ?? 0;
   }
 
-  at(index: number): V | undefined {
+  at(index: number, options?: unknown): V | undefined {
+    logReadOptions(this.#access, "at", options);
     const list = this.#readList;
     const whole = Math.trunc(index) || 0;
     const item = list?.sequence.at(whole < 0 ? list.size + whole : whole);

@@ -5,8 +5,8 @@ import {
   type Deadline,
   kindOf,
   LIMITS,
+  limitWait,
   type Options,
-  type Wait,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Schema } from "../../wire/index.ts";
@@ -21,6 +21,7 @@ import { type KeyOptions, leaseMsOf } from "../options.ts";
 import { Warnings } from "../queue/warnings.ts";
 import { writeMethods } from "../read-only.ts";
 import { KIND, type LockCollection } from "../state/index.ts";
+import { logReadOptions } from "./read-options.ts";
 import { firstOf, showContents } from "./show.ts";
 
 /**
@@ -39,7 +40,7 @@ export interface Locks<K> {
    *
    * @throws the reason of `signal` if it aborts. The request is then withdrawn, so it does not block other callers
    */
-  acquire(key: K, options?: Wait & Options<{ leaseMs: number }>): Promise<Lease>;
+  acquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease>;
   /** Acquires the lock if it is free. Resolves with `undefined` if other callers hold it or are waiting for it. @throws the errors of `Group.execute` */
   tryAcquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
   /**
@@ -47,7 +48,7 @@ export interface Locks<K> {
    *
    * @throws `lease-lost` if the lock was lost before `work` finished
    */
-  run<R>(key: K, work: (lease: Lease) => R | Promise<R>, options?: Wait & Options<{ leaseMs: number }>): Promise<R>;
+  run<R>(key: K, work: (lease: Lease) => R | Promise<R>, options?: Deadline & Options<{ leaseMs: number }>): Promise<R>;
 }
 
 /**
@@ -79,12 +80,11 @@ export function defineLocks<K extends Key = string>(
 
 const WRITES = writeMethods<Locks<Key>>(allWritesOf("locks"));
 
-const WAIT = ["signal", "leaseMs"];
 const CALL = ["signal", "timeoutMs", "leaseMs"];
 const METHOD = {
-  acquire: { name: "acquire", takes: WAIT, spelling: WAIT },
+  acquire: { name: "acquire", takes: CALL, spelling: CALL },
   tryAcquire: { name: "tryAcquire", takes: CALL, spelling: CALL },
-  run: { name: "run", takes: WAIT, spelling: WAIT },
+  run: { name: "run", takes: CALL, spelling: CALL },
 } satisfies Record<string, Method>;
 
 type RequestOf = (key: unknown, leaseMs?: number) => LockRequest;
@@ -107,13 +107,14 @@ class LocksView<K extends Key> implements Locks<K> {
     });
   }
 
-  holders(key: K): readonly PeerId[] {
+  holders(key: K, options?: unknown): readonly PeerId[] {
+    logReadOptions(this.#access, "holders", options);
     const checked = parseKey(this.#name, this.#keys, key);
     const locks = this.#access.read(this.#name, KIND.locks, checked) as LockCollection | undefined;
     return Array.from(locks?.holders(checked) ?? [], ({ peer }) => peer);
   }
 
-  acquire(key: K, options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease> {
+  acquire(key: K, options: Deadline & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease> {
     this.#access.assertAlone("acquire");
     const work = async (): Promise<Lease> => ownedBy(this.#access, await this.#waitFor(key, options, METHOD.acquire));
     return allowUnhandled(work(), options?.signal);
@@ -132,7 +133,7 @@ class LocksView<K extends Key> implements Locks<K> {
   run<R>(
     key: K,
     work: (lease: Lease) => R | Promise<R>,
-    options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS,
+    options: Deadline & Options<{ leaseMs: number }> = NO_OPTIONS,
   ): Promise<R> {
     this.#access.assertAlone("run");
     const run = async (): Promise<R> => {
@@ -150,9 +151,11 @@ class LocksView<K extends Key> implements Locks<K> {
     return allowUnhandled(run(), options?.signal);
   }
 
-  #waitFor(key: K, options: Wait & Options<{ leaseMs: number }>, method: Method): Promise<HeldLease> {
+  #waitFor(key: K, options: Deadline & Options<{ leaseMs: number }>, method: Method): Promise<HeldLease> {
     const request = this.#makeRequest(key, options, method);
-    return this.#access.leases.acquire(request, { signal: options.signal, onDeadlock: this.#warnOfDeadlock });
+    return limitWait(this.#access.env, { method: method.name, outcome: "not-applied" }, options, (signal) =>
+      this.#access.leases.acquire(request, { signal, onDeadlock: this.#warnOfDeadlock }),
+    );
   }
 
   readonly #warnOfDeadlock = ({ key }: LockRequest): void => {

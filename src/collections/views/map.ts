@@ -18,6 +18,7 @@ import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { Entries, entryPage } from "./entries.ts";
+import { logReadOptions } from "./read-options.ts";
 import type { MapPage, ScanOptions } from "./scan.ts";
 import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
@@ -173,16 +174,19 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
     return "ReplicatedMap";
   }
 
-  get(key: K): V | undefined {
+  get(key: K, options?: unknown): V | undefined {
+    logReadOptions(this.#access, "get", options);
     const stored = this.#entries.get(key);
     return stored && this.#values.decode(stored.value);
   }
 
-  has(key: K): boolean {
+  has(key: K, options?: unknown): boolean {
+    logReadOptions(this.#access, "has", options);
     return this.#entries.get(key) !== undefined;
   }
 
-  entry(key: K): MapEntry<V> | undefined {
+  entry(key: K, options?: unknown): MapEntry<V> | undefined {
+    logReadOptions(this.#access, "entry", options);
     const stored = this.#entries.get(key);
     if (stored === undefined) return undefined;
     const { value, position, lifetime } = stored;

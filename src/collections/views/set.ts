@@ -17,6 +17,7 @@ import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { Entries, entryPage } from "./entries.ts";
+import { logReadOptions } from "./read-options.ts";
 import type { ScanOptions, SetPage } from "./scan.ts";
 import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
@@ -83,9 +84,11 @@ export function defineSet<K extends Key = string>(
 const WRITES = writeMethods<ReplicatedSet<Key>>(allWritesOf("set"));
 
 class SetView<K extends Key> implements ReplicatedSet<K> {
+  readonly #access: Access;
   readonly #entries: Entries<K, null, null>;
 
   constructor(access: Access, entries: Entries<K, null, null>) {
+    this.#access = access;
     this.#entries = entries;
     showContents(this, access, () => ({ set: entries.name, size: this.size, first: firstOf(this) }));
   }
@@ -94,7 +97,8 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
     return this.#entries.size;
   }
 
-  has(key: K): boolean {
+  has(key: K, options?: unknown): boolean {
+    logReadOptions(this.#access, "has", options);
     return this.#entries.get(key) !== undefined;
   }
 

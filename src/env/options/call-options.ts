@@ -46,7 +46,7 @@ export function logUnknownOptions(options: unknown, known: readonly string[], po
     if (known.includes(field) || Reflect.get(options, field) === undefined) continue;
     policy.checkUnknown?.(field);
     const meant = known.find((name) => FOREIGN_NAMES[name]?.includes(field));
-    logIgnoredOption(policy.logger, policy.method, field, meant);
+    logIgnoredOption(policy.logger, policy.method, field, meant && `use \`${meant}\``);
   }
 }
 
@@ -63,15 +63,19 @@ const NAME_LENGTH_MAX = 128;
 /** What has been logged. Each node has a dedicated logger object, so this is per node, and is freed with the node. */
 const LOGGED = new WeakMap<Logger, Set<string>>();
 
-/** Logs that a method ignores an option, once per node. @param meant - the option to use instead */
-export function logIgnoredOption(logger: Logger, method: string, name: string, meant?: string): void {
+/** Logs that a method ignores an option, once per node. */
+export function logIgnoredOption(
+  logger: Logger,
+  method: string,
+  name: string,
+  fix = "remove it, or check its spelling",
+): void {
   if (logger === silentLogger) return;
   const logged = LOGGED.get(logger) ?? new Set<string>();
   const option = name.slice(0, NAME_LENGTH_MAX);
   const id = `${method} ${option}`;
   if (logged.size === LOGGED_MAX || logged.has(id)) return;
   LOGGED.set(logger, logged.add(id));
-  const fix = meant === undefined ? "remove it, or check its spelling" : `use \`${meant}\``;
   logger.warn({ method, option }, `\`${method}\` ignores the option \`${option}\`: ${fix}`);
 }
 
@@ -93,19 +97,25 @@ function rejectMistakes(options: unknown, known: readonly string[]): void {
     const meant = nearestName(field, known);
     if (meant !== undefined) throw badOption(field, `is unknown; did you mean \`${meant}\`?`);
     if (!/^timeout(Ms)?$/.test(field)) continue;
-    throw badOption(field, "is not supported when waiting: write `{ signal: AbortSignal.timeout(5_000) }`");
+    throw badOption(
+      field,
+      "is not supported by this call: to end it after a time, write `{ signal: AbortSignal.timeout(5_000) }`",
+    );
   }
 }
 
-/** Like `checkOptions`, for a wait. Rejects a number, because the caller means a timeout and waits take none. */
+/** The options of every call that waits. */
+export const DEADLINE: readonly string[] = ["signal", "timeoutMs"];
+
+/** Like `checkOptions`, for a wait. Rejects a number, because the caller means a timeout. */
 export function checkWait(options: unknown, policy: LogUnknown): void {
   if (typeof options === "number") {
     throw wrongCall(
       "options",
-      `expected an options object, got a number: to set a timeout, pass \`{ signal: AbortSignal.timeout(${options}) }\``,
+      `expected an options object, got a number: to set a timeout, pass \`{ timeoutMs: ${options} }\``,
     );
   }
-  checkOptions(options, ["signal"], policy);
+  checkOptions(options, DEADLINE, policy);
 }
 
 const NO_CALLBACK = "callbacks are not supported: use `await` or `for await` on the return value";

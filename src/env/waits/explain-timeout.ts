@@ -1,4 +1,4 @@
-import { isError, type MosaikError } from "../errors.ts";
+import { isError, MosaikError } from "../errors.ts";
 
 /**
  * Explains why a wait timed out by setting the error's `cause`, unless it has one. The error itself must remain the
@@ -8,7 +8,8 @@ import { isError, type MosaikError } from "../errors.ts";
  * @param why - returns undefined if nothing was wrong
  */
 export function explainTimeout(error: unknown, why: () => MosaikError | undefined): void {
-  if (!isError(error) || error.name !== "TimeoutError" || "cause" in error || !Object.isExtensible(error)) return;
+  if (!isError(error) || (error.name !== "TimeoutError" && !MosaikError.is(error, "timeout"))) return;
+  if ("cause" in error || !Object.isExtensible(error)) return;
   const cause = why();
   if (cause === undefined) return;
   Object.defineProperty(error, "cause", { value: cause, configurable: true, writable: true });

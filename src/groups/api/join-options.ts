@@ -42,11 +42,6 @@ const RELUCTANT_FACTOR = 3;
 
 /** Rejects misspelled options and those that belong to a different call. @throws `bad-option` */
 export function checkJoinFields(options: unknown, logger: Logger): void {
-  if (options === undefined)
-    throw badOption(
-      "expect",
-      "is missing: write `join(name, { expect: 3 })` to form the group once 3 members have joined",
-    );
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options as OpenOptions;
   if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
@@ -65,8 +60,7 @@ export function checkGroupUpdate(change: GroupUpdate): {
 }
 
 /** Validates `from`. It requires `expect: 1`, because other initial members might start with a different state. */
-export function sourceOf(options: RoleOptions & OpenOptions): OpenOptions["from"] {
-  const { from } = options;
+export function sourceOf({ from }: OpenOptions, expect: number | undefined): OpenOptions["from"] {
   if (from === undefined) return undefined;
   if (typeof from === "string")
     throw badOption("from", "must be the bytes of an export: write `createReadStream(path)`");
@@ -74,17 +68,22 @@ export function sourceOf(options: RoleOptions & OpenOptions): OpenOptions["from"
     typeof from === "object" && from !== null && (Symbol.asyncIterator in from || Symbol.iterator in from);
   if (!isIterable) throw badOption("from", `must be an iterable of the bytes of an export, got ${kindOf(from)}`);
   // A `Uint8Array`, as from `readFile`, is an iterable of numbers.
-  if ("expect" in options && expectOf(options) === 1) return from instanceof Uint8Array ? [from] : from;
+  if (expect === 1) return from instanceof Uint8Array ? [from] : from;
   throw badOption("from", "requires `expect: 1`: this member imports the state, and the others join afterwards");
 }
 
-export function expectOf(options: RoleOptions): number {
-  const expect = parseNumber("expect" in options ? options.expect : undefined);
+export function expectOf(options: RoleOptions, byDefault: () => number | undefined): number {
+  const given = "expect" in options ? options.expect : undefined;
+  const expect = given === undefined ? byDefault() : parseNumber(given);
   if (Number.isInteger(expect) && (expect as number) >= 1 && (expect as number) <= LIMITS.expectMax) {
     return expect as number;
   }
   const rule = `an integer from 1 to ${LIMITS.expectMax} (the number of members needed to form the group; more can join later)`;
-  if (expect === undefined) throw badOption("expect", `is missing: it must be ${rule}`);
+  if (expect === undefined)
+    throw badOption(
+      "expect",
+      `is missing: it must be ${rule}. Only a node from \`Network.fromEnv\` reads it from MOSAIK_EXPECT`,
+    );
   const reason = Number.isNaN(expect) ? "; check for `Number(...)` of an unset variable" : "";
   throw badOption("expect", `must be ${rule}, got ${kindOf(expect)}${reason}`);
 }

@@ -88,10 +88,10 @@ const MISTAKES: readonly (readonly [string, (scene: Scene) => unknown, ErrorCode
     /pass its `signal`/,
   ],
   [
-    "a time limit by number",
-    ({ consumer }) => consumer.receive({ timeoutMs: 5 }),
+    "a time limit of zero",
+    ({ consumer }) => consumer.receive({ timeoutMs: 0 }),
     "bad-option",
-    /AbortSignal.timeout\(5_000\)/,
+    /must be a positive number/,
   ],
   [
     "a value that is not awaited",

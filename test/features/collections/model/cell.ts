@@ -1,5 +1,5 @@
 import type { Cell, defineCell, defineOnce, Once } from "../../../../src/collections/index.ts";
-import { LEASED, LIFETIME, VALUE_OPTIONS, value, WAIT, WRITE } from "./inputs.ts";
+import { DEADLINE, LEASED, LIFETIME, VALUE_OPTIONS, value, WAIT, WRITE } from "./inputs.ts";
 import { getter, type Kind, method } from "./kind.ts";
 import { entryOf, next, nextOf, set, update } from "./map.ts";
 import type { Model } from "./model.ts";
@@ -8,7 +8,7 @@ const KEY = "only";
 const get = (model: Model) => model.items[0]?.value;
 const reads = {
   get: getter(get),
-  value: method("wait", {}, WAIT, (model) => (model.items.length > 0 ? get(model) : model.reject("still waiting"))),
+  value: method("wait", {}, DEADLINE, (model) => (model.items.length > 0 ? get(model) : model.reject("still waiting"))),
 };
 
 export const cell: Kind<Cell<unknown>, typeof defineCell> = {

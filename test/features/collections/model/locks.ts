@@ -1,7 +1,7 @@
 import { ok } from "node:assert/strict";
 import type { defineLocks, Key, Lease, Locks } from "../../../../src/collections/index.ts";
 import fc from "../../../support/property.ts";
-import { BAD_KEYS, DEADLINE, KEY_OPTIONS, LIFETIME, WAIT, weighted } from "./inputs.ts";
+import { BAD_KEYS, DEADLINE, KEY_OPTIONS, LIFETIME, weighted } from "./inputs.ts";
 import { type Caller, type Kind, method } from "./kind.ts";
 import type { Model } from "./model.ts";
 
@@ -45,7 +45,7 @@ export const locks: Kind<Locks<Key>, typeof defineLocks> = {
     acquire: method(
       "lock",
       { key },
-      { ...WAIT, leaseMs },
+      { ...DEADLINE, leaseMs },
       (model, { key }) => acquire(model, key) ?? model.reject("still waiting"),
       { call: keep },
     ),
@@ -55,7 +55,7 @@ export const locks: Kind<Locks<Key>, typeof defineLocks> = {
     run: method(
       "lock",
       { key, throws: fc.boolean() },
-      { ...WAIT, leaseMs },
+      { ...DEADLINE, leaseMs },
       (model, { key, throws }) => {
         if (acquire(model, key) === undefined) return model.reject("still waiting");
         model.remove(model.items.at(-1));

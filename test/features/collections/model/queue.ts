@@ -104,7 +104,7 @@ export class QueueModel {
     job.replacement = undefined;
     this.#end(job, "cancelled", { reason: "cancelled" });
     if (options === undefined) return true;
-    const dueAtMs = Math.min(options.at?.getTime() ?? this.nowMs, this.nowMs);
+    const dueAtMs = Math.min(Number(options.at ?? this.nowMs), this.nowMs);
     Object.assign(job, { value, key: options.key, priority: options.priority ?? 0, dueAtMs, progress: undefined });
     return true;
   }
@@ -243,7 +243,7 @@ export class QueueModel {
   }
 
   #fresh(value: number, { key, priority = 0, at }: JobOptions) {
-    const times = { addedAtMs: this.nowMs, dueAtMs: at?.getTime() ?? this.nowMs, wakeAtMs: 0 };
+    const times = { addedAtMs: this.nowMs, dueAtMs: Number(at ?? this.nowMs), wakeAtMs: 0 };
     const none = { progress: undefined, reason: undefined, result: undefined, replacement: undefined };
     return { value, key, priority, attempts: 0, ...times, ...none, startedAtMs: undefined, endedAtMs: undefined };
   }

@@ -1,0 +1,55 @@
+import { equal, throws } from "node:assert/strict";
+import { test } from "node:test";
+import { silentLogger } from "../env/index.ts";
+import type { Variables } from "../settings/index.ts";
+import { openDatabase } from "../sqlite/index.ts";
+import { optionsFromEnv } from "./from-env.ts";
+import { Network } from "./network.ts";
+import { checkNetworkOptions, type NetworkOptions } from "./options.ts";
+
+async function expectFor(variables: Variables, overrides: NetworkOptions = {}) {
+  const { options, defaultExpectOf } = await optionsFromEnv(overrides, variables);
+  const checked = checkNetworkOptions("shop", options, silentLogger);
+  return () => defaultExpectOf(checked)?.(checked.formation);
+}
+
+test("`expect` defaults to MOSAIK_EXPECT", async () => {
+  equal((await expectFor({ MOSAIK_EXPECT: '"3"\r', NODE_ENV: "production" }))(), 3);
+  for (const MOSAIK_EXPECT of ["three", "0", "6", "1.5"])
+    throws(await expectFor({ MOSAIK_EXPECT }), /MOSAIK_EXPECT must be/);
+});
+
+test("without it, only a node that runs alone in development defaults to 1", async () => {
+  equal((await expectFor({ MOSAIK_EXPECT: "", MOSAIK_LISTEN: "127.0.0.1:7000", MOSAIK_DATA_DIR: "data" }))(), 1);
+  const clusters: readonly (readonly [Variables, NetworkOptions, RegExp])[] = [
+    [{ NODE_ENV: "production" }, {}, /NODE_ENV/],
+    [{ MOSAIK_SECRET: "0123456789abcdef", MOSAIK_LISTEN: "127.0.0.1:0" }, {}, /a secret/],
+    [{ MOSAIK_BOOTSTRAP: "127.0.0.1:7000" }, {}, /`bootstrap`/],
+    [{}, { bootstrap: () => [] }, /`bootstrap`/],
+    [{ MOSAIK_WORKERS: "2", MOSAIK_LISTEN: "127.0.0.1:7100" }, {}, /`workers`/],
+    [{ MOSAIK_FORMATION: "web-0" }, {}, /`formation`/],
+    [{}, { advertise: "a.example:7000" }, /`advertise`/],
+    [{ MOSAIK_LISTEN: "0.0.0.0:7000" }, { insecure: true }, /other hosts/],
+  ];
+  for (const [variables, overrides, message] of clusters)
+    throws(await expectFor(variables, overrides), { code: "bad-option", details: { option: "expect" }, message });
+});
+
+test("every kind of group uses the default, and an explicit value wins", async (t) => {
+  await using alone = await Network.fromEnv("shop", { logger: false });
+  const handles = [alone.groups.join("leader"), alone.collections.join("shop"), openDatabase(alone, "rows")];
+  for (const handle of handles) {
+    await handle.when.online();
+    equal(handle.isOnline, true);
+  }
+  equal(alone.groups.join("three", { expect: 3 }).isOnline, false);
+  throws(() => alone.groups.join("nan", { expect: Number.NaN }), /got NaN/);
+  throws(() => alone.groups.join("later", { formation: "never" }), /`formation`/);
+
+  process.env["MOSAIK_EXPECT"] = "wrong";
+  t.after(() => delete process.env["MOSAIK_EXPECT"]);
+  await using explicit = await Network.fromEnv("shop", { logger: false });
+  await explicit.groups.join("one", { expect: 1 }).when.online();
+  await using plain = await Network.create("shop");
+  throws(() => plain.groups.join("one"), /`expect` is missing.*Only a node from `Network.fromEnv`/);
+});
