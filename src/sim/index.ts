@@ -8,4 +8,12 @@
  * The random runs of `npm run sim` are in `test/sim/random`, and are not part of the package. See `docs/internals/simulator.md`.
  */
 export type { Faults } from "./background-faults.ts";
-export { type Scenario, type Sim, type SimMember, type SimNode, type SimulateOptions, simulate } from "./simulate.ts";
+export {
+  type Scenario,
+  type Sim,
+  type SimApp,
+  type SimMember,
+  type SimNode,
+  type SimulateOptions,
+  simulate,
+} from "./simulate.ts";

@@ -5,6 +5,7 @@ import { beginFaults, checkFaults, type Faults } from "./background-faults.ts";
 import { HistoryChecker } from "./history-checker.ts";
 import type { NetworkFault } from "./network-faults.ts";
 import { type RunReport, verdictOf } from "./report.ts";
+import { AppNode } from "./sim-app.ts";
 import { type SimulatedNode, Simulation } from "./simulation.ts";
 import { writeTraceEvents } from "./trace-events.ts";
 
@@ -25,6 +26,15 @@ export interface SimMember<M extends AnyMachine> extends SimNode {
   readonly group: Group<M>;
 }
 
+/** A node that runs your application, and starts it again after each restart. */
+export interface SimApp<App> extends SimNode {
+  /**
+   * Calls the application, as a request would. It first waits until the application has started. If the node crashes during the call, it rejects with
+   * the code `closed` and the outcome `unknown`, whereas calling the application directly would never settle.
+   */
+  run<R>(work: (app: App) => R | Promise<R>): Promise<R>;
+}
+
 /** The simulated environment of one run. Use it to start nodes and inject faults. */
 export interface Sim {
   /** Starts a node that knows the addresses of all nodes started before it. */
@@ -43,6 +53,14 @@ export interface Sim {
       tuning: OpenOptions["tuning"];
     }>,
   ): Promise<Record<Name, SimMember<M>>>;
+  /**
+   * Starts nodes with these names, and calls `start` on each, now and after every restart. Resolves once `start` has resolved on all of them. A `join`
+   * without `expect` waits for all of these nodes, or for five. A node that `node` has already started keeps its options.
+   */
+  app<App, const Name extends string>(
+    names: readonly Name[],
+    start: (network: Network, name: Name) => App | Promise<App>,
+  ): Promise<Record<Name, SimApp<App>>>;
   /** Makes this member the leader, by an election or a leadership transfer. Rejects if that takes more than 20 virtual seconds. */
   // biome-ignore lint/suspicious/noExplicitAny: a member of any state machine
   elect(member: SimMember<any>): Promise<void>;
@@ -201,6 +219,23 @@ export class Director implements Sim {
     const areOnline = (): boolean => names.every((name) => members[name].group.state === "online");
     await this.simulation.until(areOnline, ONLINE_MS, `${names.join(", ")} to be online`);
     return members;
+  }
+
+  async app<App, const Name extends string>(
+    names: readonly Name[],
+    start: (network: Network, name: Name) => App | Promise<App>,
+  ): Promise<Record<Name, SimApp<App>>> {
+    if (!Array.isArray(names)) throw badOption("names", `must be an array, got ${kindOf(names)}`);
+    if (typeof start !== "function") throw badOption("start", `must be a function, got ${kindOf(start)}`);
+    const apps = {} as Record<Name, AppNode<App>>;
+    for (const name of names as readonly Name[]) {
+      const node = await this.simulation.addNode(name);
+      node.expect = Math.min(names.length, LIMITS.expectMax);
+      apps[name] = new AppNode(this.simulation, node, (network) => start(network, name));
+    }
+    const haveStarted = (): boolean => Object.values<AppNode<App>>(apps).every(({ isRunning }) => isRunning);
+    await this.simulation.until(haveStarted, ONLINE_MS, `\`start\` to resolve on ${names.join(", ")}`);
+    return apps;
   }
 
   // biome-ignore lint/suspicious/noExplicitAny: a member of any state machine

@@ -365,6 +365,11 @@ export class SimulatedNode {
   #identity: Identity;
   #network: Network | undefined;
   #changeTickets: (tickets: readonly Ticket[]) => void = () => {};
+  /** The `expect` of a `join` that passes none. */
+  expect: number | undefined;
+  /** Called when a process has started and has joined its groups. */
+  onStart: () => void = () => {};
+  onExit: () => void = () => {};
 
   /** @internal Use `Simulation.addNode`. */
   constructor(
@@ -481,6 +486,7 @@ export class SimulatedNode {
       loadSearch: this.#simulation.udp.searchesOf(env, () => this.address),
       storage: this.#isDurable ? this.#disk.storage(env) : memoryStorageFactory(env),
       hasLastingIdentity: true,
+      defaultExpect: () => this.expect,
       backups: { find: async (group) => this.backups?.backupsOf(env).find(group) },
       logger: this.#makeLogger(),
       groupCode: this.#simulation.groupCode,
@@ -492,6 +498,7 @@ export class SimulatedNode {
     if (this.machine.life !== life) return;
     this.#network = network;
     for (const [name, join] of this.#joined) this.#groups.set(name, join(network, discard.get(name)));
+    this.onStart();
   }
 
   /** Kills the process immediately. @param options.silent - the peers are not notified, as after a power loss */
@@ -518,6 +525,7 @@ export class SimulatedNode {
     this.#simulation.endProcess(this.name, this.address, silent);
     this.#disk.crash();
     this.backups?.crash();
+    this.onExit();
   }
 
   /** Starts the node again. With a new disk it is a different peer, unless it has its key from elsewhere (`keepKey`). */
