@@ -582,6 +582,7 @@ export class SimulatedNode {
 
   /** Ends the run if a node logs an error. That is a bug, because nodes log expected failures of peers and networks at lower levels. */
   #makeLogger(): Logger {
+    const { life } = this.machine;
     const note = (fields: object, message: string): void => {
       const { reason, problem } = fields as { readonly reason?: unknown; readonly problem?: ProblemCode };
       const text = `${message}${typeof reason === "string" ? `: ${reason}` : ""}`;
@@ -596,6 +597,8 @@ export class SimulatedNode {
         if (message.startsWith(DAMAGED)) this.#onCorruption();
       },
       error: (fields, message) => {
+        // An application that awaited the scenario's timer can still call into a process that has crashed, and finds its disk gone.
+        if (this.machine.life !== life) return;
         const { cause } = fields as { readonly cause?: unknown };
         if (message.startsWith("rival-incarnation") && this.#simulation.invariants.areRivalsAllowed) return;
         if (message.startsWith(CALL_FAILED) || this.#simulation.expectedErrors?.test(message))
