@@ -9,7 +9,7 @@ import { Network } from "mosaik";
 const network = await Network.fromEnv("billing");
 process.once("SIGTERM", () => void network.close());
 
-const cron = network.groups.join("nightly-invoices", { expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
+const cron = network.groups.join("nightly-invoices");
 const everyMs = Number(process.env["CRON_EVERY_MS"] ?? 1_000);
 
 await cron.whileLeader(async ({ term, signal }) => {

@@ -19,7 +19,7 @@ const Visits = defineMachine("visits", {
 });
 
 const network = await Network.fromEnv("shop");
-const visits = network.groups.join("visits", { machine: Visits, expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
+const visits = network.groups.join("visits", { machine: Visits });
 // Serves /livez, /readyz and /metrics. This service cannot work without its group, so probes use /readyz?group=visits.
 const health = handler(network);
 

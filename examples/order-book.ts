@@ -83,7 +83,7 @@ const Orders = defineStream("orders", { schema: Order });
 const Fills = defineStream<Fill & { readonly position: number }>("fills");
 
 const network = await Network.fromEnv("exchange");
-const book = network.groups.join("eth-usdc", { machine: OrderBook, expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
+const book = network.groups.join("eth-usdc", { machine: OrderBook });
 
 /** Places incoming orders in the book. */
 async function placeOrders(signal: AbortSignal): Promise<void> {

@@ -17,7 +17,7 @@ declare module "express-session" {
 }
 
 const network = await Network.fromEnv("shop");
-const group = network.collections.join("shop", { expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
+const group = network.collections.join("shop");
 const shop = new Shop(group);
 
 const app = express();

@@ -20,9 +20,7 @@ import { drizzleOf, openDatabase, openOutbox } from "mosaik/sqlite";
 import { migrations, orders, stock } from "./schema.ts";
 
 const network = await Network.fromEnv("shop");
-const expect = Number(process.env["MOSAIK_EXPECT"] ?? 1);
 const db = openDatabase(network, "stock", {
-  expect,
   joinTransactions: false,
   // It depends on the volume, so the manifest sets both.
   maxBytes: Number(process.env["DATABASE_MAX_MIB"] ?? 1_024) * 2 ** 20,
@@ -31,7 +29,7 @@ const db = openDatabase(network, "stock", {
 const orm = drizzleOf(drizzle, db, { schema: { orders, stock } });
 
 const Shipments = defineQueue<{ id: string; item: string }>("shipments");
-const shipping = network.collections.join("shipping", { expect });
+const shipping = network.collections.join("shipping");
 const outbox = openOutbox(db, shipping, Shipments);
 shipping.collection(Shipments).work(({ value }) => console.log(`shipping ${value.item} for order ${value.id}`));
 

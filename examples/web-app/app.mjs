@@ -18,7 +18,7 @@ process.on("unhandledRejection", (error) => {
 });
 
 const network = await Network.fromEnv("web-app");
-const web = network.collections.join("web", { expect: Number(process.env.MOSAIK_EXPECT ?? 1) });
+const web = network.collections.join("web");
 const notes = web.collection(defineMap("notes"));
 const cache = new Keyv({ store: keyvStore(web, { evictAboveBytes: 16 * 1024 * 1024 }) });
 cache.on("error", (error) => console.error(error));

@@ -16,8 +16,7 @@ const MAILS = Symbol("mails");
       provide: MAILS,
       inject: [NETWORK],
       useFactory: (network: Network) => {
-        const expect = Number(process.env.MOSAIK_EXPECT ?? 1);
-        return network.collections.join("jobs", { expect }).collection(defineQueue<Mail>("mails"));
+        return network.collections.join("jobs").collection(defineQueue<Mail>("mails"));
       },
     },
   ],

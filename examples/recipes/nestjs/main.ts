@@ -7,8 +7,7 @@ class Cluster implements OnApplicationShutdown {
   readonly visits: ReplicatedMap<string, number>;
 
   constructor(readonly network: Network) {
-    const expect = Number(process.env.MOSAIK_EXPECT ?? 1);
-    this.visits = network.collections.join("web", { expect }).collection(defineMap<string, number>("visits"));
+    this.visits = network.collections.join("web").collection(defineMap<string, number>("visits"));
   }
   onApplicationShutdown() {
     return this.network.close();

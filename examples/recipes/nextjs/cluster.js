@@ -7,8 +7,7 @@ export function cluster() {
 
 async function start() {
   const network = await Network.fromEnv("shop");
-  const expect = Number(process.env.MOSAIK_EXPECT ?? 1);
-  const web = network.collections.join("web", { expect });
+  const web = network.collections.join("web");
   const visits = web.collection(defineMap("visits"));
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => network.close().finally(() => process.exit()));
   return { web, visits, health: fetchHandler(network) };

@@ -2,8 +2,7 @@ import { createHash } from "node:crypto";
 import { Network } from "mosaik";
 
 export const network = await Network.fromEnv("shop");
-const expect = Number(process.env.MOSAIK_EXPECT ?? 1);
-export const web = network.collections.join("web", { expect });
+export const web = network.collections.join("web");
 
 /** A map's keys are limited to 1 KiB, but the libraries build theirs from user input. */
 export const hash = (key: string | number) => createHash("sha256").update(String(key)).digest("base64url");

@@ -167,7 +167,7 @@ it("docs/guides/access.md: writers restock, and a reader gets its value back", a
     const nodes = [];
     for (const subject of ["orders", "orders", "orders", "reports"]) {
       const tickets = (peer) => issueJwt({ key, peer, subject, expiresInMs: 3_600_000 });
-      nodes.push(await Node.create("shop", { listen: "127.0.0.1:0", bootstrap: nodes[0]?.status().addresses, tickets }));
+      nodes.push(await Node.fromEnv("shop", { listen: "127.0.0.1:0", bootstrap: nodes[0]?.status().addresses, tickets }));
     }
     const [inShop, orders] = [jwtValidator({ keys: key }), jwtValidator({ keys: key, subject: "orders" })];
     await Promise.all(nodes.map((node) => restock(node, inShop, orders)));

@@ -94,6 +94,7 @@ for (const [at, { place, program }] of replicatedExamples().entries()) {
         ...{ MOSAIK_LISTEN: address, MOSAIK_BOOTSTRAP: addresses.join(), MOSAIK_SECRET: "a secret of this test only" },
         ...{ PORT: "0", HOST: "127.0.0.1", MOSAIK_HTTP_TOKEN: "a-token-of-this-test-only" },
         // Observers need a voter.
+        MOSAIK_EXPECT: "1",
         ROLE: copy === 0 ? "voter" : "app",
         ...{ MOSAIK_LOG: "error", NODE_IDENTITY: String(copy + 1).repeat(64) },
       };
