@@ -130,8 +130,8 @@ function writeWithin<R>(
 const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
 
 /**
- * The draft's preconditions, followed by `expired`. Reads must not make a command too large, so where they would, one precondition for a whole collection replaces those for its keys. That
- * can only cause more retries.
+ * The draft's preconditions, followed by `expired`. Reads must not make a command too large, so where they would, one precondition for a whole
+ * collection replaces those for its keys. That can only cause more retries.
  */
 function preconditionsWithin(
   draft: TransactionDraft,

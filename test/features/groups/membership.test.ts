@@ -265,8 +265,8 @@ scenario(
     await ada.execute({ add: 1 });
     const [dan] = (await nodes.join(["dan"], { expect: 3 })) as [Counters];
     await dan.when.reaches(1);
-    const [inspected] = nodes.network("dan").inspect().groups as [{ isOpen: boolean; role: string }];
-    deepEqual([inspected.isOpen, inspected.role], [true, "reader"]);
+    const [inspected] = nodes.network("dan").inspect().groups as [Record<string, unknown>];
+    deepEqual([inspected["isOpen"], inspected["role"], inspected["isEligible"]], [true, "reader", true]);
   },
 );
 
