@@ -17,6 +17,7 @@ import {
 } from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
+import type { QuarantineReason } from "./quarantine-reasons.ts";
 import { successorsOf } from "./successors.ts";
 
 /** An incarnation is abandoned after this time if it does not open, has no leader, or was recovered elsewhere. */
@@ -84,23 +85,17 @@ export class AbandonStoreRule {
   }
 
   /** The reason to quarantine the store, if any. */
-  verdictOn(raftNode: RaftNode): string | undefined {
-    if (this.#successorOf(raftNode) !== undefined)
-      return "the group was recovered from a log that has all of this store's commands";
-    if (this.isExtinct(raftNode))
-      return "all of its voters were in-memory and have exited, so the group restarts empty";
-    if (this.#isPermanentlyLeaderless(raftNode))
-      return "the voters that this observer followed were in-memory and have exited";
-    if (this.#isStrandedEmptyLearner(raftNode))
-      return "its log is empty, and so are the logs of all reachable members of its group";
-    if (this.#incarnationOfInitialMember(raftNode) !== undefined)
-      return "the group was still empty when the member that formed it abandoned it";
-    if (this.#isObservedGroupGone(raftNode)) return "the incarnation that this observer followed no longer exists";
-    if (this.#isSuperseded(raftNode)) return "its restored state never served, and the group has formed without it";
+  verdictOn(raftNode: RaftNode): QuarantineReason | undefined {
+    if (this.#successorOf(raftNode) !== undefined) return "recoveredElsewhere";
+    if (this.isExtinct(raftNode)) return "votersExited";
+    if (this.#isPermanentlyLeaderless(raftNode)) return "observedVotersExited";
+    if (this.#isStrandedEmptyLearner(raftNode)) return "allLogsEmpty";
+    if (this.#incarnationOfInitialMember(raftNode) !== undefined) return "initialMemberLeft";
+    if (this.#isObservedGroupGone(raftNode)) return "observedGroupGone";
+    if (this.#isSuperseded(raftNode)) return "restoreSuperseded";
     if (raftNode.role !== "voter") return undefined;
-    if (raftNode.isOpen)
-      return this.#haveOtherVotersLeft(raftNode) ? "the other voters left before any command was written" : undefined;
-    return this.#hasOpeningTimedOut(raftNode) ? "its group did not finish forming in time" : undefined;
+    if (raftNode.isOpen) return this.#haveOtherVotersLeft(raftNode) ? "otherVotersLeft" : undefined;
+    return this.#hasOpeningTimedOut(raftNode) ? "openingTimedOut" : undefined;
   }
 
   /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */

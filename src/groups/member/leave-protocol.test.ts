@@ -15,7 +15,7 @@ function leading(name: string, term: number): MemberConnection {
   return { peer: peer(name), status } as MemberConnection;
 }
 
-describe("a reader that leaves", () => {
+describe("a non-voter that leaves", () => {
   it("believes the latest leader that it sees, and not one that was deposed", async () => {
     const world = new VirtualWorld({ seed: 1 });
     const [deposed, leader] = [leading("ada", 3), leading("bob", 4)];
@@ -33,7 +33,7 @@ describe("a reader that leaves", () => {
         isObserver: false,
         isDurable: true,
         member: { raftNode, state: "online" },
-        formation: { isSucceeding: false },
+        store: { state: "running" },
         onChange: () => {},
       });
       const left = leaveProtocol.leave(1_000).then(() => {

@@ -1,6 +1,7 @@
 import type { UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, Storage, StorageFactory } from "../../storage/index.ts";
 import type { MemberOptions } from "../driver/member-context.ts";
+import { QUARANTINE_REASONS } from "../formation/quarantine-reasons.ts";
 
 /** Opens the store of a group. @param discard - a store of this incarnation is quarantined and replaced */
 export async function openStore(
@@ -11,7 +12,7 @@ export async function openStore(
   const store = await factory.open(group);
   if (discard === undefined || store.incarnation !== discard) return store;
   try {
-    await store.setAside("discarded by the operator");
+    await store.setAside(QUARANTINE_REASONS.discarded);
   } catch (cause) {
     // A retry opens the store again.
     await store.close().catch(() => undefined);

@@ -3,10 +3,10 @@ import type { PeerId } from "../../identity/index.ts";
 import { type MemberId, majority } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
+import type { StoreSlot } from "../formation/store-slot.ts";
 import { isNewer } from "../formation/successor-rule.ts";
 import { peerOf } from "../log/member-id.ts";
 import { isQuarantineReason } from "../peers/known-stores.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
 
 /** A member that rejects this store does so again at each dial, which is at most five seconds later. */
 const REJECTION_MS = 15_000;
@@ -14,11 +14,6 @@ const REJECTION_MS = 15_000;
 const ACCEPTED_AFTER_MS = 1_000;
 /** A store that this process created is given up only after it has been rejected this long. The time doubles, because a copy may keep displacing it. */
 const OWN_CREATION_MS = 30_000;
-
-interface Member {
-  readonly raftNode: RaftNode | undefined;
-  readonly formation: { onRejectedAsStale(by: PeerId): void };
-}
 
 /**
  * Reacts when other members reject this member's store as stale.
@@ -28,18 +23,16 @@ interface Member {
  */
 export class OwnStoreRejections {
   readonly #context: MemberContext;
-  readonly #storage: () => Storage | undefined;
-  readonly #member: Member;
+  readonly #store: StoreSlot;
   readonly #rejections = new Map<
     PeerId,
     { readonly storage: Storage; readonly sinceMs: number; readonly lastMs: number }
   >();
   #ownCreationMs = OWN_CREATION_MS;
 
-  constructor(context: MemberContext, storage: () => Storage | undefined, member: Member) {
+  constructor(context: MemberContext, store: StoreSlot) {
     this.#context = context;
-    this.#storage = storage;
-    this.#member = member;
+    this.#store = store;
   }
 
   /** False if this member must ignore the peer in elections. A member that has rejected this store knows better, and may be elected once it connects. */
@@ -49,13 +42,13 @@ export class OwnStoreRejections {
 
   /** A store that this process created is no copy. Its rejection may be a late one, for the previous store. */
   get #mayBeCopy(): boolean {
-    return (this.#storage()?.openingCount ?? 0) > 1;
+    return (this.#store.storage?.openingCount ?? 0) > 1;
   }
 
   onRejected(by: PeerId, reason: string): void {
-    const storage = this.#storage();
+    const { storage } = this.#store;
     if (storage === undefined) return;
-    if (isQuarantineReason(reason, storage.storeId)) return this.#member.formation.onRejectedAsStale(by);
+    if (isQuarantineReason(reason, storage.storeId)) return this.#store.quarantineAsStale(by);
     if (isQuarantineReason(reason)) return;
     const lastMs = this.#context.env.clock.monotonicMs();
     const known = this.#rejections.get(by);
@@ -67,7 +60,7 @@ export class OwnStoreRejections {
     if (this.#rejections.size === 0) return;
     const { connections, problems } = this.#context;
     for (const [peer, { storage }] of this.#rejections)
-      if (storage !== this.#storage() || this.#isSettledWith(peer)) this.#rejections.delete(peer);
+      if (storage !== this.#store.storage || this.#isSettledWith(peer)) this.#rejections.delete(peer);
     const [first] = this.#rejections;
     if (first === undefined) return problems.end("store-rolled-back", "");
     if ([...this.#rejections.keys()].some((peer) => connections.get(peer) !== undefined)) return;
@@ -76,7 +69,7 @@ export class OwnStoreRejections {
     if (!this.#areOthersQuorum) return this.#report(by);
     if (!this.#mayBeCopy) this.#ownCreationMs *= 2;
     problems.withdraw("store-rolled-back", "");
-    this.#member.formation.onRejectedAsStale(by);
+    this.#store.quarantineAsStale(by);
   }
 
   /** True once the peer has accepted this store, and no election can lose its entries. Its silence settles nothing for a store that may be a copy. */
@@ -84,7 +77,7 @@ export class OwnStoreRejections {
     const connection = this.#context.connections.get(peer);
     if (connection === undefined) return !this.#mayBeCopy && !this.#isRejectedBy(peer);
     if (this.#context.env.clock.monotonicMs() - connection.sinceUs / 1_000 < ACCEPTED_AFTER_MS) return false;
-    const own = this.#member.raftNode?.driver.raft.last;
+    const own = this.#store.raftNode?.driver.raft.last;
     return own === undefined || connection.status.leader !== undefined || !isNewer(connection.status.last, own);
   }
 
@@ -97,7 +90,7 @@ export class OwnStoreRejections {
 
   /** Counts the voters that reject this store, and those that have a leader without it. A stale store that is rejected too has none. */
   get #areOthersQuorum(): boolean {
-    const { raftNode } = this.#member;
+    const { raftNode } = this.#store;
     if (raftNode?.role !== "voter") return true;
     const { connections, selfId } = this.#context;
     const isServing = (voter: MemberId): boolean => {

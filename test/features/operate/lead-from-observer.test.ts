@@ -47,7 +47,7 @@ async function leadFrom(
       isObserver,
       isDurable: true,
       member: { raftNode: raftNode as unknown as RaftNode, state: "online" },
-      formation: { isSucceeding: false },
+      store: { state: "running" },
       onChange: () => {},
     });
     const member = {
