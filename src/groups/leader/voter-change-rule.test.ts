@@ -36,8 +36,8 @@ function view(change: Partial<MembershipView>): MembershipView {
 
 const rows: readonly (readonly [title: string, view: Partial<MembershipView>, expected: string])[] = [
   ["a full group stays as it is", {}, "none"],
-  ["one spare waits for the next odd number", { promotable: ids("d") }, "none"],
-  ["two promotable make five", { promotable: ids("d", "e") }, "add d -> a b c d"],
+  ["one learner waits for the next odd number", { promotable: ids("d") }, "none"],
+  ["two learners make five", { promotable: ids("d", "e") }, "add d -> a b c d"],
   ["nobody is added while a voter is missing", { promotable: ids("d", "e"), heard: set("a", "b", "d", "e") }, "none"],
   [
     "an even number is completed although a voter is missing",
@@ -52,11 +52,11 @@ const rows: readonly (readonly [title: string, view: Partial<MembershipView>, ex
     "remove b -> a c d e f",
   ],
   ["a dead voter stays while nobody can follow it", { dead: set("c") }, "none"],
-  ["a dead voter goes when a spare is there", { dead: set("c"), promotable: ids("d") }, "remove c -> a b"],
-  ["above the floor, a dead voter goes without a spare", { voters: FIVE, dead: set("e") }, "remove e -> a b c d"],
+  ["a dead voter goes when a learner is there", { dead: set("c"), promotable: ids("d") }, "remove c -> a b"],
+  ["above the floor, a dead voter goes without a learner", { voters: FIVE, dead: set("e") }, "remove e -> a b c d"],
   ["a floor of five keeps it", { voters: FIVE, dead: set("e"), floor: 5 }, "none"],
   [
-    "below the floor, a spare is added before the next dead voter goes",
+    "below the floor, a learner is added before the next dead voter goes",
     { voters: ids("a", "b", "c", "d"), dead: set("d"), promotable: ids("f"), floor: 5 },
     "add f -> a b c d f",
   ],
@@ -78,10 +78,10 @@ const rows: readonly (readonly [title: string, view: Partial<MembershipView>, ex
   ["and fill the floor", { voters: ids("a", "b"), promotable: ids("d"), volatile: set("d") }, "add d -> a b d"],
   ["if most voters stay on disk", { voters: ids("a"), promotable: ids("d", "e"), volatile: set("d", "e") }, "none"],
   ["a group does not shrink into memory", { voters: FIVE, dead: set("c"), volatile: set("d", "e") }, "none"],
-  ["and the spare follows", { voters: ids("a", "b"), promotable: ids("d") }, "add d -> a b d"],
-  ["who asks to go, goes without a spare", { leaving: set("b") }, "remove b -> a c"],
+  ["and the learner follows", { voters: ids("a", "b"), promotable: ids("d") }, "add d -> a b d"],
+  ["who asks to go, goes without a learner", { leaving: set("b") }, "remove b -> a c"],
   ["who leaves goes before the dead", { leaving: set("b"), dead: set("c"), promotable: ids("d") }, "remove b -> a c"],
-  ["who is written off goes without a spare", { writtenOff: set("c") }, "remove c -> a b"],
+  ["who is written off goes without a learner", { writtenOff: set("c") }, "remove c -> a b"],
   [
     "of several that are written off one goes at a time",
     { voters: ids("a", "b", "c", "d", "e"), writtenOff: set("d", "e"), heard: set("a", "b", "c") },
@@ -93,11 +93,11 @@ const rows: readonly (readonly [title: string, view: Partial<MembershipView>, ex
   ["the leader is never removed by itself", { leaving: set("a") }, "none"],
   ["the last voter stays", { voters: ids("a"), leaving: set("a") }, "none"],
   [
-    "a last voter that leaves takes any spare",
+    "a last voter that leaves takes any learner",
     { voters: ids("a"), leaving: set("a"), promotable: ids("d") },
     "add d -> a d",
   ],
-  ["a lone voter waits for two promotable", { voters: ids("a"), promotable: ids("d") }, "none"],
+  ["a lone voter waits for two learners", { voters: ids("a"), promotable: ids("d") }, "none"],
   ["no change without a majority of the new voters", { dead: set("c"), promotable: ids("d"), heard: set("a") }, "none"],
   ["nothing by a leader that hears nobody", { leaving: set("b"), heard: set("a") }, "none"],
 ];
@@ -132,7 +132,7 @@ describe("the voters of a group", () => {
         const voters = ids(...new Set(["a", ...others])).sort();
         const given = view({
           voters,
-          promotable: ids(...promotable).filter((spare) => !voters.includes(spare)),
+          promotable: ids(...promotable).filter((learner) => !voters.includes(learner)),
           dead: set(...dead),
           leaving: set(...leaving),
           writtenOff: set(...lost),

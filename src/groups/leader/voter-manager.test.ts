@@ -92,7 +92,7 @@ describe("a leader looks after its voters", () => {
     }
   });
 
-  it("prefers promotable that may lead", () => {
+  it("prefers learners that may lead", () => {
     const [first, second] = ["dan", "eve"].sort((a, b) => (member(a) < member(b) ? -1 : 1)) as [string, string];
     const others = [...view({}).others, seen(first, { neverLeads: true }), seen(second)];
     deepEqual(firstChange(new VoterManager(TIMING, new Map()), view({ others })), [4, `add ${short(member(second))}`]);
@@ -148,7 +148,7 @@ describe("a leader looks after its voters", () => {
     equal(firstChange(new VoterManager(TIMING, removals), with2)?.[0], 8);
   });
 
-  it("replaces a voter that is silent too long, once a spare is ready, and not before", () => {
+  it("replaces a voter that is silent too long, once a learner is ready, and not before", () => {
     const progress = [follower(bob), follower(cyd, 30)];
     equal(firstChange(new VoterManager(TIMING, new Map()), view({ progress })), undefined);
     const others = [...view({}).others, seen("dan")];
