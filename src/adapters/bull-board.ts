@@ -14,7 +14,22 @@ import { fromBoardOptions } from "./bull-board-options.ts";
 import { fromBoardValue } from "./bull-board-values.ts";
 import { readIfReady } from "./store-options.ts";
 
-/** Options of `bullBoardAdapter`. */
+/**
+ * Options of `bullBoardAdapter`. On the board:
+ *
+ * - "Clean all" deletes every job of its tab, and "Empty" deletes the waiting and blocked jobs. Removing a running job aborts its handler.
+ * - "Add job" and "Duplicate" accept the options `jobId`, `delay`, `priority`, `attempts` and `backoff` (in milliseconds). Their form allows only
+ *   Bull's names, so the `key` "ada" appears as `"debounce": { "id": "key:ada" }`.
+ * - "Update data" and "Reschedule" keep a job's state, attempts and progress. "Remove unprocessed children" deletes the jobs that a blocked job waits
+ *   for, unless they are running.
+ * - Schedules are listed with their last time, and can be removed. Their next time appears if this node has them open.
+ * - Values that JSON cannot hold appear as `{ "$bigint": "5" }`, or with `$date`, `$bytes`, `$map`, `$set` or `$number`. You can enter them that way.
+ *   An ordinary key with such a name gets one more `$`, as in `$$set`.
+ * - "Failed" lists the oldest failure first, so that "Retry all" keeps the order of a key.
+ * - A job that the codec rejects appears as "(unreadable)", without its id, except on a first page of exactly 100 failed jobs. "Retry all" skips it.
+ *   Use `mosaik jobs` to find, retry or delete it.
+ * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It shows no logs or flows.
+ */
 export type BullBoardOptions<V> = Options<{
   /** Hides the buttons, and rejects the requests that would change the queue. */
   readOnly: boolean;
@@ -29,22 +44,11 @@ const RETRY_PAGE_JOBS = 100;
 const NOT_READY = "This node has no copy of the queue yet, so its jobs are missing here.";
 
 /**
- * Shows a queue in Bull Board: `createBullBoard({ queues: [bullBoardAdapter(BaseAdapter, emails)], serverAdapter })`.
- *
- * - "Clean all" deletes every job of its tab, and "Empty" deletes the waiting and blocked jobs. Removing a running job aborts its handler.
- * - "Add job" and "Duplicate" accept the options `jobId`, `delay`, `priority`, `attempts` and `backoff` (in milliseconds). Their form allows only
- *   Bull's names, so the `key` "ada" appears as `"debounce": { "id": "key:ada" }`.
- * - "Update data" and "Reschedule" keep a job's state, attempts and progress. "Remove unprocessed children" deletes the jobs that a blocked job
- *   waits for, unless they are running.
- * - Schedules are listed with their last time, and can be removed. Their next time appears if this node has them open.
- * - Values that JSON cannot hold appear as `{ "$bigint": "5" }`, or with `$date`, `$bytes`, `$map`, `$set` or `$number`. You can enter them that
- *   way. An ordinary key with such a name gets one more `$`, as in `$$set`.
- * - "Failed" lists the oldest failure first, so that "Retry all" keeps the order of a key.
- * - A job that the codec rejects appears as "(unreadable)", without its id, except on a first page of exactly 100 failed jobs. "Retry all" skips
- *   it. Use `mosaik jobs` to find, retry or delete it.
- * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It shows no logs or flows.
+ * Bull Board has no authentication and shows the values of all jobs, so put it behind your own. Shows a queue in it:
+ * `createBullBoard({ queues: [bullBoardAdapter(BaseAdapter, emails)], serverAdapter })`.
  *
  * `blocked` jobs appear under "Waiting Children". `cancelled` jobs appear at the end of "Completed", so that "Retry all" never runs them.
+ * `BullBoardOptions` explains each button.
  *
  * @param Base - `BaseAdapter` of `@bull-board/api`
  * @throws `bad-option`

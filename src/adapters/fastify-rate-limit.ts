@@ -6,9 +6,13 @@ type Done = (error: Error | null, result?: { current: number; ttl: number }) => 
 
 /** An instance of the class that `fastifyRateLimitStore` returns. Only `@fastify/rate-limit` calls it. */
 export interface FastifyLimitStorage {
+  /** Counts a hit, and passes `done` the total of all nodes and the milliseconds left in the window. */
   incr(key: string, done: Done, windowMs: number, max: number): void;
+  /** Passes `done` the key's current window without counting a hit, or zeros if it has none. */
   read(key: string, done: Done): void;
+  /** Undoes a hit if the current window has one, and then reports like `read`. */
   decr(key: string, done: Done): void;
+  /** Returns the store for a route or limiter with its own settings, whose hits are counted separately. */
   child(settings: object): FastifyLimitStorage;
 }
 
@@ -25,13 +29,11 @@ type Settings = Readonly<{
 const BACKOFF_MS_MAX = 2 ** 42;
 
 /**
- * Creates a store class for `@fastify/rate-limit` that counts requests across all nodes: `app.register(rateLimit, { store, max })`.
+ * Without a quorum, a request fails after `timeoutMs`, unless the plugin's `skipOnError` lets it through.
  *
- * A route with its own limit is counted separately. Each registration of the plugin needs a unique `name`. Without a quorum, a request fails after
- * `timeoutMs`, unless the plugin's `skipOnError` option lets it through.
- *
- * Per-route limits, `ban`, `continueExceeding` and `exponentialBackoff` work across all nodes. Limiters from `createRateLimit` or `rateLimit` share
- * their counts if they have the same `max` and `timeWindow`.
+ * Creates a store class for `@fastify/rate-limit`: `app.register(rateLimit, { store, max })`. Counts, `ban`, `continueExceeding` and
+ * `exponentialBackoff` work across all nodes. Each registration needs a unique `name`. A route with its own limit is counted separately. Limiters
+ * from `createRateLimit` or `rateLimit` share their counts if they have the same `max` and `timeWindow`.
  *
  * @param options - `name` defaults to `fastify-rate-limit`
  * @throws `bad-option`

@@ -7,8 +7,12 @@ import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
 export type KeyvOptions = StoreOptions &
   Options<{
     /**
-     * Makes the store a cache of at most this many bytes per namespace. A write that needs room evicts the least recently
-     * used entries. Default: nothing is evicted.
+     * Makes the store a cache of at most this many bytes per namespace. A write that needs room evicts the least recently used entries. Default:
+     * nothing is evicted.
+     *
+     * Other collections then also evict entries as they grow. A write that still has no room removes the key's old value. Existing entries stay
+     * evictable if you remove the option, so change the namespace too. Until an upgrade from 0.2.0 has finished, nothing is evicted, and a write
+     * beyond this size or three quarters of `maxBytes` is rejected.
      */
     evictAboveBytes: number;
   }>;
@@ -17,16 +21,29 @@ export type KeyvOptions = StoreOptions &
 export interface KeyvStorage {
   /** Set by Keyv. Each namespace uses a separate collection. */
   namespace: string | undefined;
+  /** Can be stale, unless `consistency` is `strong`. Resolves with the value, or `undefined` on a miss. */
   get(key: string): Promise<unknown>;
+  /** Like `get`, with one result for each key, in the same order. */
   getMany(keys: readonly string[]): Promise<unknown[]>;
+  /** Whether `get` finds a value, so it can be stale too. */
   has(key: string): Promise<boolean>;
+  /** Like `has`, with one result for each key, in the same order. */
   hasMany(keys: readonly string[]): Promise<boolean[]>;
+  /**
+   * Await it before another write to the same key, or a `clear`, because they may otherwise take effect in either order. Keys may have any length,
+   * and values up to 1 MiB. Writes queue up in each process, so a burst does not crowd out other writes. Beyond 65,536 queued entries or 64 MiB, they
+   * fail with `overloaded`.
+   */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean>;
+  /** Not atomic: it reports each entry, and Keyv emits the first error. As with `set`, an entry may still be stored after `outcome-unknown`. */
   setMany(entries: readonly KeyvItem[]): Promise<boolean[]>;
+  /** Resolves with whether the key existed. */
   delete(key: string): Promise<boolean>;
   /** Whether all keys existed. Keyv 6 gets a result for each key instead. */
   deleteMany(keys: readonly string[]): Promise<boolean>;
+  /** Deletes only the entries of this store's namespace, on all nodes. */
   clear(): Promise<void>;
+  /** Yields `[key, value]` for each entry of this store's namespace. */
   iterator(): AsyncGenerator<[string, unknown], void, void>;
 }
 
@@ -36,22 +53,11 @@ type KeyvItem = Readonly<{ key: string; value: unknown; ttl?: number | undefined
 const EVICT_BYTES_MIN = 1_024;
 
 /**
- * Creates a store for Keyv 5 or 6, and for packages built on Keyv, such as cache-manager: `new Keyv({ store })`.
- *
- * Each `Keyv` needs a separate store. Stores with the same namespace share their entries. Reads are `weak` by default.
- * Together, the stores of a group leave a quarter of its `maxBytes` free. Beyond that, or without a quorum, a write
+ * Nothing is evicted by default. Together, the stores of a group leave a quarter of its `maxBytes` free. Beyond that, or without a quorum, a write
  * resolves with `false` and Keyv emits `error`.
  *
- * - With `evictAboveBytes`, other collections also evict entries as they grow. A write that still has no room removes the key's old value. Existing
- *   entries stay evictable if you remove the option, so change the namespace too.
- * - Writes queue up in each process, so a burst does not crowd out other writes. Beyond 65,536 queued entries or 64 MiB, they fail with
- *   `overloaded`.
- * - `setMany` is not atomic. It reports each entry, and Keyv emits the first error. As with `set`, an entry may still be stored after
- *   `outcome-unknown`.
- * - Keys may have any length, and values up to 1 MiB. `clear` and `iterator` cover one namespace, so give each `Keyv` its own store.
- * - Until an upgrade from 0.2.0 has finished, nothing is evicted, and a write beyond `evictAboveBytes` or the three quarters is rejected.
- *
- * Await a write before you start another to the same key, or a `clear`. Otherwise, they may take effect in either order.
+ * Creates a store for Keyv 5 or 6, and for packages built on it, such as cache-manager: `new Keyv({ store })`. Each `Keyv` needs a separate store,
+ * and those with the same namespace share their entries. Reads are `weak` by default.
  *
  * @param group - keeps the entries in memory on every member
  * @param options - `name` defaults to `keyv`

@@ -12,15 +12,31 @@ import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./s
 import { storedKey } from "./stored-key.ts";
 import { type ExpiringWrite, ttlUntil, writeUntil } from "./write-with-expiry.ts";
 
-/** Options of `sessionStore`. */
+/**
+ * Options of `sessionStore`, which has these corner cases:
+ *
+ * - A slower request keeps another request's renewal or change of `maxAge`, unless both end at about the same time, before its node has applied the
+ *   other write. Then the session may expire after the old `maxAge`.
+ * - `__proto__` keys are not stored.
+ * - Until a group is upgraded from 0.2.0, sessions get a TTL, which pauses during an outage. They stay valid, and switch to the wall clock when they
+ *   are first renewed after the upgrade.
+ *
+ * With `@fastify/session`:
+ *
+ * - After a logout by another request, `session.reload()` returns an empty session with the old id, and saving it stores it again, as with Redis.
+ * - A loaded session has a field `mosaikLoaded`, which is not stored. If your `idGenerator` repeats ids, do not let `regenerate` keep that field, as
+ *   Passport's `keepSessionInfo` does. The new session would look like the destroyed one, and would not be saved.
+ */
 export type SessionOptions = StoreOptions &
   Options<{
     /** How long an idle session lives if its cookie has no expiry. Default: one day. */
     ttlMs: number;
     /**
-     * Skips the write that renews a session if the last renewal was less than this long ago, so a session may expire up
-     * to this much earlier. Capped at a tenth of the session's lifetime. Only for express-session with `resave: false`.
-     * Default: 0, so every request renews its session.
+     * Skips the write that renews a session if the last renewal was less than this long ago, so a session may expire up to this much earlier. Capped
+     * at a tenth of the session's lifetime. Only for express-session with `resave: false`. Default: 0, so every request renews its session.
+     *
+     * It also skips `session.touch()`. Changes to the data or to `maxAge` are always stored immediately. A call of `session.save()` counts as the
+     * renewal if its request ends within a second. It has no effect with `@fastify/session`, which renews a session by saving it.
      */
     touchAfterMs: number;
   }>;
@@ -91,26 +107,12 @@ class SeenCookie {
 }
 
 /**
- * Creates a store for express-session or `@fastify/session`: `session({ store: sessionStore(session.Store, group), secret })`.
- * A session created on one node is available on all others.
+ * Without a quorum, requests with a session fail after `timeoutMs`, because reads are `strong` by default: the next request may go to a different
+ * node.
  *
- * A destroyed session stays destroyed: a slower request that started earlier cannot touch or save it. Sessions are
- * stored as JSON data. Reads are `strong` by default, because the next request may go to a different node. Without a
- * quorum, requests with a session fail after `timeoutMs`.
- *
- * - A slower request keeps another request's renewal or change of `maxAge`, unless both end at about the same time, before its node has applied the
- *   other write. Then the session may expire after the old `maxAge`.
- * - `touchAfterMs` is capped at a tenth of the session's lifetime, and also skips `session.touch()`. Changes to the data or to `maxAge` are always
- *   stored immediately. A call of `session.save()` counts as the renewal if its request ends within a second.
- * - `__proto__` keys are not stored.
- * - Until a group is upgraded from 0.2.0, sessions get a TTL, which pauses during an outage. They stay valid, and switch to the wall clock when
- *   they are first renewed after the upgrade.
- *
- * With `@fastify/session`:
- * - `touchAfterMs` has no effect, because @fastify/session renews a session by saving it.
- * - After a logout by another request, `session.reload()` returns an empty session with the old id, and saving it stores it again, as with Redis.
- * - A loaded session has a field `mosaikLoaded`, which is not stored. If your `idGenerator` repeats ids, do not let `regenerate` keep that field,
- *   as Passport's `keepSessionInfo` does. The new session would look like the destroyed one, and would not be saved.
+ * Creates a store for express-session or `@fastify/session`: `session({ store: sessionStore(session.Store, group), secret })`. Sessions are stored as
+ * JSON data. A destroyed session stays destroyed: a slower request that started earlier cannot touch or save it. `SessionOptions` lists the corner
+ * cases.
  *
  * @param Store - the `Store` class of express-session, or the `MemoryStore` class of `@fastify/session`
  * @param options - `name` defaults to `sessions`

@@ -20,7 +20,9 @@ export interface Lease extends AsyncDisposable {
   readonly isHeld: boolean;
   /** How long the lock is guaranteed to stay with this process, even without another renewal. 0 if the lease is lost. */
   readonly expiresInMs: number;
-  /** Ends the lease immediately, and resolves once the group has freed the lock. It never rejects: a failed release is retried in the background. */
+  /**
+   * Never rejects, because a failed release is retried in the background. Ends the lease immediately, and resolves once the group has freed the lock.
+   */
   release(): Promise<void>;
 }
 

@@ -71,7 +71,17 @@ export type KeyOptions<K> = Options<{
 }>;
 /** Options for the values of a collection. */
 export type ValueOptions<V, In> = Options<{
-  /** Determines the type of the values and validates writes. It does not validate values that are already stored. */
+  /**
+   * Determines the type of the values and validates writes. It does not validate values that are already stored.
+   *
+   * For a map's `increment`, it validates the sum that this node predicts from its replica, and never transforms it. If that fails and the replica
+   * turns out to be stale, it validates again, unless this process has written to the key meanwhile. `increment` skips validation in these cases:
+   *
+   * - This process has a pending write to the same key, and the call is not part of a transaction.
+   * - The schema rejects or transforms the current value. A missing key counts as 0.
+   * - The schema transforms numbers, as `z.number().transform((n) => n * 100)` does. To detect this, mosaik passes 1 to the schema and checks whether
+   *   it returns a different value.
+   */
   schema: Schema<V, In>;
   /** Converts values to bytes and back, which class instances need. Default: MessagePack for plain data. */
   codec: Codec<V>;

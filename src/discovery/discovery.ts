@@ -66,11 +66,13 @@ export interface Advertisement {
 export interface Discovery {
   /** This node, as others see it. */
   readonly self: Peer;
-  /** Returns the peer with this id, which may be this node, even if it exceeds the network's `maxRttMs`. */
+  /**
+   * Returns the peer with this id, or `undefined` if this node has not discovered it. The peer may be this node, or exceed the network's `maxRttMs`.
+   */
   get(id: PeerId): Peer | undefined;
   /**
-   * Returns the other peers that match the rule, sorted by id. The lookup is local and synchronous, so `maxRttMs` only
-   * matches peers whose round-trip time is already known; `events` and `when.found` measure it.
+   * Returns only the peers that this node has discovered so far, so await `when.found` at startup. They match the rule, are sorted by id, and exclude
+   * this node. `maxRttMs` matches only peers whose round-trip time is already known: `events` and `when.found` measure it.
    */
   peers(rule?: PeerRule): Peer[];
   /**
@@ -94,9 +96,13 @@ export interface Discovery {
    * @throws `bad-option`, `closed`
    */
   dial(addresses: OneOrMore<string>, options?: Deadline): Promise<void>;
-  /** `found` resolves with the peers that match the rule, once there are at least `minimumOf` of them. */
+  /** Waits for peers. */
   readonly when: {
-    /** Resolves with the peers that match the rule, once there are at least `minimumOf` of them. @throws `closed` */
+    /**
+     * Waits forever without `timeoutMs`. Resolves with the peers that match the rule, once there are at least `minimumOf` of them.
+     *
+     * @throws `closed`
+     */
     found(rule?: PeerCount & Deadline): Promise<Peer[]>;
   };
 }

@@ -10,6 +10,12 @@ import { READ_ONLY_HEADER, type SqlRoute } from "./sql-routes.ts";
 /**
  * Answers `POST` at any path, and passes other requests to `next`. `close` ends waits and watches, so that clients move on. Closing a Node server
  * ends those of that server within a second.
+ *
+ * In an application, give it a path:
+ *
+ * - Express: `app.use("/mosaik", handler)`
+ * - Fastify: `app.post("/mosaik", { onRequest: handler }, () => {})`
+ * - Hono: `app.post("/mosaik", (c) => handler.fetch(c.req.raw, c.env))`
  */
 export interface Gateway extends HttpHandler, Handle {
   /**
@@ -24,12 +30,9 @@ export interface Gateway extends HttpHandler, Handle {
 const ONLY_POST = { allow: "POST", "content-type": "application/json" };
 
 /**
- * Creates a request handler that serves collections to `mosaik/client` and to any HTTP client: `createServer(gateway({ group, collections, token }))`.
- * With `databases`, it also serves SQL to libsql's clients. It closes with its group, or without one, with its first database.
- *
- * In an application, give it a path, ahead of any body parser: `app.use("/mosaik", handler)` in Express,
- * `app.post("/mosaik", { onRequest: handler }, () => {})` in Fastify, and `app.post("/mosaik", (c) => handler.fetch(c.req.raw, c.env))` in Hono.
- * Behind a parser of Express or Fastify, that parser's limits and rounding of numbers apply.
+ * Mount it ahead of any body parser, or the limits and rounding of Express's or Fastify's parser apply. Returns a request handler that serves
+ * collections to `mosaik/client` and any HTTP client: `createServer(gateway({ group, collections, token }))`. With `databases`, it also serves SQL to
+ * libsql's clients. It closes with its group, or without one, with its first database.
  *
  * @throws `bad-option`: neither `token` nor `authorize` is set, or a name occurs twice
  */

@@ -29,10 +29,15 @@ export const UniqueId = {
   derive(id: UniqueId, ...parts: readonly (string | Uint8Array)[]): UniqueId {
     return hash(UniqueId.toBytes(id), ...parts);
   },
+  /** Returns the 32 bytes that the id's hex digits encode. */
   toBytes(id: UniqueId): Uint8Array {
     return hexToBytes(id);
   },
-  /** @param bytes - exactly 32 */
+  /**
+   * Uses the bytes as the id, without hashing them.
+   *
+   * @throws `RangeError` unless there are exactly 32
+   */
   fromBytes(bytes: Uint8Array): UniqueId {
     if (bytes.length !== ID_BYTES) throw new RangeError(`an id must have ${ID_BYTES} bytes, got ${bytes.length}`);
     return bytesToHex(bytes) as UniqueId;

@@ -14,17 +14,14 @@ export interface ServiceRuntime {
 const RUNTIME = Symbol.for("mosaik.service/1");
 
 /**
- * Defines a function that other nodes can call. Peers that use the same name share the same service.
- *
- * A schema does not remove fields before sending: the original value is sent, and the receiver gets the schema's output.
+ * A schema does not remove fields before sending: the original value is sent, and the receiver gets the schema's output. Defines a function that
+ * other nodes can call. Peers that use the same name share the same service.
  *
  * @param name - at most 256 bytes
- * @param options.request - validates a request at the caller and again at the server, whose handler receives the
- *   schema's output. Must be synchronous
- * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output.
- *   Must be synchronous
- * @param options.idempotent - true if a call may safely run more than once. A call is then repeated, at most twice, if its
- *   connection breaks or its server is unresponsive
+ * @param options.request - validates a request at the caller and again at the server, whose handler receives the schema's output. Must be synchronous
+ * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output. Must be synchronous
+ * @param options.idempotent - true if a call may safely run more than once. A call is then repeated, at most twice, if its connection breaks or its
+ *   server is unresponsive
  * @throws `bad-option`
  */
 export function defineService<Request, Reply = void, In = Request, ReplyIn = Reply>(

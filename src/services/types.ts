@@ -23,20 +23,16 @@ export interface Call {
 /** Request and reply between nodes. */
 export interface Services {
   /**
-   * Answers calls on this node. `close` stops taking calls, so that they go to other servers, and waits for the running
-   * ones. If its signal aborts, so do they. `network.close()` does the same, and waits for up to five seconds. A handler
-   * must not await `close`, which waits for that handler.
+   * Answers calls on this node, by default from every peer and up to 1,024 at a time.
    *
-   * An error that a handler throws after that is still logged, unless it is the signal's reason or has it as its `cause`.
+   * The handle's `close` sends new calls to other servers and waits for the running ones, so a handler must not await it. If its signal aborts, so do
+   * they. `network.close()` does the same after five seconds. A caller that is blocked throughout the shutdown gets only the replies that fit in its
+   * connection's TCP buffers, which all its services share.
    *
-   * A caller that is blocked throughout the shutdown gets only the replies that fit in the TCP buffers of its connection, which all its services
-   * share. A handler that closes its own server must not await that, because `close` waits for the handler.
-   *
-   * @param handler - throw a `Rejection` to give the caller a reason. Any other error is logged on this node, and the
-   *   caller gets `call-failed`
+   * @param handler - throw a `Rejection` to give the caller a reason. Any other error gives it `call-failed` and is logged here, even after an abort,
+   *   unless it is the signal's reason or has that as its `cause`
    * @param options.require - the peers that may call. Default: all
-   * @param options.concurrency - the maximum number of running calls. Further ones go to other servers, or wait at
-   *   their callers. Default 1,024
+   * @param options.concurrency - the maximum number of running calls. Further ones go to other servers, or wait at their callers. Default 1,024
    * @throws `definition-conflict`: this node already serves the service
    * @throws `too-large`: this node already serves 256 services
    * @throws `bad-option`, `closed`
@@ -48,7 +44,8 @@ export interface Services {
   ): Handle;
 
   /**
-   * Opens a client, which connects to all servers of the service, including one on this node. Keep it for all calls.
+   * Returns immediately, even if the service has no server. Keep the client for all calls, because it connects to all servers, including one on this
+   * node.
    *
    * @param options.require - the servers to use. Default: all
    * @param options.timeoutMs - the timeout of calls that do not set one. Default 10,000
@@ -86,14 +83,23 @@ export interface ServiceClient<In, Reply> extends Handle {
   /** The servers that take calls from this client. */
   readonly servers: readonly Peer[];
   readonly when: {
-    /** Resolves once the client is online, or, with a rule, once `minimumOf` servers (default: one) match it and take calls. @throws `closed` */
+    /**
+     * Waits forever without `timeoutMs`. Resolves once the client is online, or, with a rule, once `minimumOf` servers (default: one) match it and
+     * take calls.
+     *
+     * @throws `closed`
+     */
     online(rule?: PeerCount & Deadline): Promise<void>;
-    /** Resolves once the client is not online. */
+    /**
+     * Resolves immediately on a client that is not online yet, so await `online` first. Otherwise it waits until `isOnline` is false, by default
+     * forever.
+     */
     offline(options?: Deadline): Promise<void>;
   };
   /**
-   * Calls the server with the fewest open calls from this client, and among those the nearest. Avoids servers that
-   * fail or time out. Waits for a server until the deadline. The request is copied at the call.
+   * A call that fails may still have run, so check the error's `outcome` before you retry. It goes to the server with the fewest open calls from this
+   * client, and among those the nearest, and avoids servers that fail or time out. It waits for a server until the deadline. The request is copied at
+   * the call.
    *
    * @param options.to - call only this server
    * @throws `no-server`, `closed`, or the reason of `signal`: the call did not start

@@ -15,8 +15,14 @@ export interface SimNode {
   readonly network: Network;
   /** Kills the process. Calls in flight never settle. */
   crash(): void;
+  /**
+   * Crashes the node first if it is running, and gives it a new `network`, so earlier handles are dead. It keeps its disk, unless `keepDisk` is
+   * false.
+   */
   restart(options?: Options<{ keepDisk: boolean }>): Promise<void>;
+  /** Freezes the process like `SIGSTOP`: its clocks keep running, but its timers and input wait until `resume`. */
   pause(): void;
+  /** Continues a paused node, which then gets the timers and input that it missed. Does nothing if the node is not paused. */
   resume(): void;
 }
 
@@ -68,6 +74,9 @@ export interface Sim {
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options?: Options<{ oneWay: boolean }>): void;
   /** Heals all partitions. */
   heal(): void;
+  /**
+   * Belongs to no node, so it continues after a crash: in a node's own code, use `network.clock.sleep`. Waits in virtual time, while all nodes run.
+   */
   sleep(ms: number): Promise<void>;
   /** A random number in [0, 1). The same seed produces the same numbers. */
   random(): number;

@@ -1,5 +1,5 @@
 import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
-import type { Conditions, Deadline, Handle, Options, Wait } from "../env/index.ts";
+import type { Deadline, Handle, Options, Wait } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /**
@@ -68,9 +68,9 @@ export type ConsumerOptions<Criteria> = Options<{
 /** The streams of this node. */
 export interface Streams {
   /**
-   * Opens a producer. A second call for the same stream returns another handle to the same producer, so the definition
-   * and options must be the same. Each handle has a separate `undelivered`. A consumer must match the `require.where`
-   * of all handles. The `onlineWhen.where` of the first handle applies.
+   * Opens a producer, whose `send` waits by default until a consumer has connected. A second call for the same stream returns another handle to the
+   * same producer, so the definition and options must be the same. Each handle has a separate `undelivered`. A consumer must match the
+   * `require.where` of all handles. The `onlineWhen.where` of the first handle applies.
    *
    * @throws `bad-option`
    * @throws `definition-conflict`: the stream is already open on this node with a different definition or options
@@ -79,7 +79,8 @@ export interface Streams {
    */
   produce<In, Out, Criteria>(stream: StreamDefinition<In, Out, Criteria>, options?: ProducerOptions<In>): Producer<In>;
   /**
-   * Opens a consumer. Each consumer has separate links and a separate queue.
+   * Returns before any producer has connected, and earlier values are not replayed: await `when.subscribed()` to know that values can arrive. Each
+   * consumer has separate links and a separate queue.
    *
    * @throws `bad-option`, `not-encodable` (for `criteria`), `overloaded`, `closed`
    */
@@ -105,13 +106,23 @@ export type Channel = Readonly<{
   uptimeMs: number;
 }>;
 
-/**
- * Waits for a state of a producer or consumer. `subscribed` resolves once `minimumOf` connected peers (default: one) match the rule.
- */
-export type StreamWhen = Conditions<"online" | "offline"> & {
+/** Waits for a state of a producer or consumer. */
+export type StreamWhen = {
   /**
-   * Resolves once `minimumOf` connected peers (default: one) match the rule. Without a rule, a new consumer also waits up to a second for the other
-   * producers that its node already knows, so that it gets their next values.
+   * A consumer is online immediately by default, so use `subscribed` to wait for a producer. Resolves once the connected peers meet `onlineWhen`,
+   * which for a producer defaults to one consumer. Waits forever without `timeoutMs`.
+   *
+   * @throws `closed`
+   */
+  readonly online: (options?: Deadline) => Promise<void>;
+  /**
+   * Resolves immediately on a producer that is not online yet, and also when the handle closes. Otherwise it waits until the connected peers no
+   * longer meet `onlineWhen`, by default forever.
+   */
+  readonly offline: (options?: Deadline) => Promise<void>;
+  /**
+   * Waits forever without `timeoutMs`. Resolves once `minimumOf` connected peers (default: one) match the rule. Without a rule, a new consumer also
+   * waits up to a second for the other producers that its node already knows, so that it gets their next values.
    *
    * @throws `closed`
    */
@@ -132,9 +143,9 @@ export interface Producer<In> extends Handle {
   readonly consumers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits
-   * while the producer is offline or full. The value is copied at the call, so you can reuse the object immediately. If
-   * you do not await the call, close, abort and overload errors are ignored.
+   * Resolves when the value is queued, not when it has arrived. Waits while the producer is offline or full, by default forever. The value goes to
+   * all consumers that want it, and is copied at the call, so you can reuse the object immediately. If you do not await the call, close, abort and
+   * overload errors are ignored.
    *
    * @throws `schema-rejected`, `not-encodable`, `too-large`: the value is in `details.rejected`
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting
@@ -147,8 +158,8 @@ export interface Producer<In> extends Handle {
    */
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void>;
   /**
-   * Sends a value if that is possible without waiting, and returns the outcome. `full` means that other calls are
-   * waiting, a queue is full, or this event-loop tick has already accepted a full queue's worth of values.
+   * Sends nothing unless it returns `queued`, because it never waits. `full` means that other calls are waiting, a queue is full, or this event-loop
+   * tick has already accepted a full queue's worth of values.
    *
    * @throws the same errors as `send`
    */
@@ -167,7 +178,7 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
   readonly producers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Receives one value, and leaves the consumer open. An abort loses no value.
+   * Waits forever without `timeoutMs`. Receives one value, and leaves the consumer open. An abort loses no value.
    *
    * @throws `closed`, or the reason of the signal
    */
@@ -180,8 +191,8 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
    */
   tryReceive(): Message<Out> | undefined;
   /**
-   * Iterates over the values, each with its producer and the number of values that were missed before it. An abort
-   * rejects with the reason of the signal, and leaves the consumer open. With `keepOpen`, `break` leaves it open too.
+   * `break` closes the consumer, unless you pass `keepOpen`. Iterates over the values, each with its producer and the number of values that were
+   * missed before it. An abort rejects with the reason of the signal, and leaves the consumer open.
    */
   messages(options?: Wait & Options<{ keepOpen: boolean }>): AsyncIterable<Message<Out>>;
 }

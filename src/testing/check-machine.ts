@@ -44,22 +44,19 @@ interface Step {
 }
 
 /**
- * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states
- * after each. Halfway through, one replica is restored from a snapshot. Both get the same commands, group times and
- * `context.random`, but different system clocks, time zones, default locales and platform random numbers. If the
- * state machine sets `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match `apply`.
- * That comparison skips batches that throw or read `Math.random`, or `Date` across different times, and ignores the order
- * of snapshot chunks unless there is a `sync`.
+ * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states after each. Halfway through,
+ * one replica is restored from a snapshot. Both get the same commands, group times and `context.random`, but different system clocks, time zones,
+ * default locales and platform random numbers.
  *
- * `queries` also reveals a query that changes the state. Leave out queries that read the clock, because they see the real time.
- *
+ * @param machine - with `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match `apply`. That skips batches that
+ *   throw or read `Math.random`, or `Date` across different times, and ignores the order of snapshot chunks unless there is a `sync`
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
- * @param options.queries - generates a query, which both replicas answer after each command. States are compared by their
- *   snapshots, so only a query can reveal a field that `snapshot` omits
+ * @param options.queries - generates a query, which both replicas answer after each command. Only this reveals a field that `snapshot` omits, or a
+ *   query that changes the state. Leave out queries that read the clock, because they see the real time
  * @param options.runs - the number of commands. Default: 500
  * @param options.seed - the same seed produces the same commands. Default: 1
- * @throws an error that names the first command that had different effects on the replicas, threw anything other than
- * a `Rejection`, or was rejected after changing the state; `bad-option`
+ * @throws an error that names the first command that had different effects on the replicas, threw anything other than a `Rejection`, or was rejected
+ *   after changing the state; `bad-option`
  */
 export function checkMachine<M extends AnyMachine, Name extends string = never>(
   machine: M,

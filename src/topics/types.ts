@@ -47,15 +47,16 @@ export interface Topics {
  * - A node's first call waits up to a second to learn the subscriptions of its peers.
  * - After 1,024 messages or 4 MiB in one turn of the event loop, it waits for the next turn.
  * - While the queue for a receiving node is half full, it waits for room, so a loop that awaits each call runs at the speed of the connection. A node
- *   that is paused, dead or slower than about 8 MiB per second costs one wait of half a second, and then loses messages until it keeps up again.
+ *   that is paused, dead or slower than 4 MiB or 16,384 messages per half second costs one wait of half a second, and then loses messages until
+ *   it keeps up again. Once 8,192 calls or 64 MiB are waiting, they go ahead, and a full queue drops its oldest messages.
  *
  * When a connection breaks, and again when that node returns or is given up, the next message has a `missed` of at least 1, even if nothing was lost.
  */
 export interface Topic<In, Out = In> extends Handle {
   /**
-   * Subscribes to one channel, or to all channels with a prefix. Resolves when the peers have confirmed, or after a second. Whatever this node or a
-   * confirmed peer publishes afterwards is delivered in order, or counted as missed. A peer that was late or has lost its link is not waited for
-   * until it responds again.
+   * Gets no earlier messages, so await it before you cause the ones that you need. Subscribes to one channel, or to all channels with a prefix, and
+   * resolves when the peers have confirmed, or after a second. Whatever this node or a confirmed peer publishes afterwards is delivered in order, or
+   * counted as missed. A peer that was late or has lost its link is not waited for until it responds again.
    *
    * @throws `bad-option`, `closed`, or the reason of the signal
    * @throws `overloaded`: the topic already has 250,000 subscriptions on this node
@@ -70,11 +71,10 @@ export interface Topic<In, Out = In> extends Handle {
     options: SubscribeOptions & { readonly lossNotices: boolean },
   ): Subscribing<TopicMessage<Out> | TopicLoss>;
   /**
-   * Sends a value to the current subscribers of a channel, if there are any. Resolves when it is queued, not when it has arrived. The first call
-   * waits up to a second for the subscriptions of the known peers. The value is copied at the call.
+   * Resolves when the value is queued, not when it has arrived, even if the channel has no subscriber. The value is copied at the call.
    *
-   * It also waits while the queue for a node that wants the message is half full, as long as that node takes 4 MiB or 16,384 messages every half
-   * second. Later calls wait behind it. Once 8,192 calls or 64 MiB are waiting, they go ahead, and a full queue drops its oldest messages.
+   * The first call waits up to a second for the subscriptions of the known peers. A call also waits while the queue for a receiving node is half
+   * full, and later calls wait behind it. `Topic` has the limits.
    *
    * @throws `bad-option`, `schema-rejected`, `not-encodable`, `too-large`
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting, because the caller does not await them

@@ -9,11 +9,30 @@ import { internalsOf, type Network } from "../../network/index.ts";
 import { type LocalAdapter, type Namespace, NamespaceAdapter } from "./adapter.ts";
 import { Cluster } from "./cluster.ts";
 
-/** Options of `socketAdapter`. */
+/**
+ * Options of `socketAdapter`, which has these limits:
+ *
+ * - A new server holds its outgoing messages, and `network.when.ready()`, until it is connected to the running ones. After 3 seconds it logs a
+ *   warning and continues without those that it cannot reach.
+ * - A request includes every connected server, except those that shut down meanwhile. It fails if a server is lost before it replies, or sends no
+ *   reply for 5 seconds.
+ * - Values travel as JSON does, plus binary data, which arrives as a `Buffer`. Emitting a circular value throws. Fields of `socket.data` with a
+ *   circular reference, such as timers, are left out with a warning. Errors in `serverSideEmit` listeners are logged.
+ * - A message can be up to 128 MiB, or 4 MiB for a server that still runs 0.2.0. A server that is disconnected, or 262,144 messages or 256 MiB
+ *   behind, misses messages and logs a warning.
+ * - `io.close()` waits up to 5 seconds for pending requests. After that, broadcasts and requests no longer reach other servers, and log a warning.
+ */
 export type SocketOptions = Options<{
   /** Servers with the same name form one cluster. Default: `socket.io`. */
   name: string;
-  /** Stores sessions and missed events for socket.io's `connectionStateRecovery`. Nothing else needs a group. */
+  /**
+   * Stores sessions and missed events for socket.io's `connectionStateRecovery`. Nothing else needs a group.
+   *
+   * Each server keeps its latest 8 MiB of events there, and delivery does not wait for these writes. A client starts a new session
+   * (`socket.recovered` is false) if its server crashed, the group has no quorum, or any event since the last one that it received, even one for
+   * another room, is unavailable: expired, beyond the 8 MiB, above 1 MiB, or sent by 0.2.0. If some clients rarely get events, broadcast a small one
+   * to everyone regularly.
+   */
   group: CollectionGroup;
 }>;
 
@@ -33,27 +52,12 @@ const REPLACED = ["serverCount", "serverSideEmit", "persistSession", "restoreSes
 const DURATION_MAX_MS = 30 * 86_400_000;
 
 /**
- * Creates an adapter that connects a socket.io server (4.6 or newer) to those on all other nodes, so that broadcasts,
- * `fetchSockets` and `serverSideEmit` reach every server: `new Server({ adapter: socketAdapter(Adapter, network) })`.
+ * A server that is disconnected or far behind misses messages, and only logs a warning. Connects a socket.io server (4.6 or newer) to those on all
+ * other nodes, so that broadcasts, `fetchSockets` and `serverSideEmit` reach every server:
+ * `new Server({ adapter: socketAdapter(Adapter, network) })`.
  *
- * It needs no quorum: servers that can reach each other form a cluster, and a dead server is dropped immediately. Only
- * `connectionStateRecovery` needs a `group`.
- *
- * - A new server holds its outgoing messages, and `network.when.ready()`, until it is connected to the running ones. After 3 seconds it logs a
- *   warning and continues without those that it cannot reach.
- * - A request includes every connected server, except those that shut down meanwhile. It fails if a server is lost before it replies, or sends no
- *   reply for 5 seconds.
- * - Values travel as JSON does, plus binary data, which arrives as a `Buffer`. Emitting a circular value throws. Fields of `socket.data` with a
- *   circular reference, such as timers, are left out with a warning. Errors in `serverSideEmit` listeners are logged.
- * - A message can be up to 128 MiB, or 4 MiB for a server that still runs 0.2.0. A server that is disconnected, or 262,144 messages or 256 MiB
- *   behind, misses messages and logs a warning.
- *
- * With a `group`, each server keeps its latest 8 MiB of events there, and delivery does not wait for these writes. A client starts a new session
- * (`socket.recovered` is false) if its server crashed, the group has no quorum, or any event since the last one that it received, even one for
- * another room, is unavailable: expired, beyond the 8 MiB, above 1 MiB, or sent by 0.2.0. If some clients rarely get events, broadcast a small one
- * to everyone regularly.
- *
- * `io.close()` waits up to 5 seconds for pending requests. After that, broadcasts and requests no longer reach other servers, and log a warning.
+ * It needs no quorum: servers that can reach each other form a cluster, and a dead server is dropped immediately. Only `connectionStateRecovery`
+ * needs a `group`. `SocketOptions` lists the limits.
  *
  * @param Base - `Adapter` from the socket.io-adapter package. Its `ClusterAdapterWithHeartbeat` works too
  * @throws `bad-option`

@@ -7,7 +7,12 @@ import type { On } from "../transaction.ts";
 import type { ReplicatedList } from "../views/list.ts";
 import type { Synced, SyncedOption } from "../views/synced.ts";
 
-/** `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group time. */
+/**
+ * `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group time.
+ *
+ * The group counts a job toward a rate when a worker takes it. A worker that was blocked and starts its jobs late still keeps to the rate itself, and
+ * hands back the jobs that have waited for more than `perMs`. After a shorter delay, its starts can share a period with those of other workers.
+ */
 export type Limit = Options<{ running: number; rate: Readonly<{ count: number; perMs: number }> }>;
 
 /** Each process sends these settings with its commands, so a deploy changes them. A job that has already ended keeps its retention. */
@@ -19,6 +24,10 @@ export type QueueOptions = Options<{
   /**
    * The memory beyond which the queue takes no new jobs. With failures, progress and results, it stays within twice this. In any case, `add` leaves a
    * quarter of the group's `maxBytes` free.
+   *
+   * At twice this, a failure keeps only its `reason`, `save` and `finish` throw `group-full`, and an attempt fails if a `run` or a flow awaits a
+   * result that does not fit. The one exception is an item of a followed list that is itself larger than `maxBytes`, which becomes a job when the
+   * queue is idle. Near these limits, the last room for progress goes to one job at a time, so that the queue still drains.
    */
   maxBytes: number;
   /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
@@ -39,7 +48,12 @@ export type JobOptions = Options<{
    * `delayMs`, this is a debounce. If the job is running, the last replacement starts after that attempt.
    */
   replace: boolean;
-  /** Jobs with the same key start in the order in which they became due, and keys take turns. A job that will be retried keeps its place. */
+  /**
+   * Jobs with the same key start in the order in which they became due, and keys take turns. A job that will be retried keeps its place.
+   *
+   * Between a key's next job and jobs without a key, the one that became due first starts, unless their priorities differ. A retry becomes due when
+   * its wait ends.
+   */
   key: string;
   /** The lowest starts first, and ties go to the job that became due first. It does not reorder the jobs of one key. Default: 0. */
   priority: number;
@@ -111,7 +125,12 @@ export type JobInfo<V, Result, Progress> = Readonly<
 export type JobAttempt<V> = Omit<Job<V>, "save" | "finish" | "postpone" | "signal" | "isHeld">;
 
 export type WorkOptions<V = unknown, Result = unknown> = Options<{
-  /** How many jobs this worker runs at once. Default: 1. */
+  /**
+   * How many jobs this worker runs at once. Default: 1.
+   *
+   * A handler must not await `run` on a queue whose slots or key it occupies. After a minute without progress, that is logged as a
+   * `possible deadlock`, and so is a handler that awaits its own worker's `close`.
+   */
   concurrency: number;
   /** How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
   attempts: number;
@@ -119,7 +138,12 @@ export type WorkOptions<V = unknown, Result = unknown> = Options<{
   backoffMs: number | ((attempt: number, error: unknown, job: JobAttempt<V>) => number);
   /** An attempt fails after this time, and its `signal` aborts. Default: no limit. */
   attemptTimeoutMs: number;
-  /** How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000. */
+  /**
+   * How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000.
+   *
+   * Results and lease renewals reach the group before the next handler starts, so handlers that block the event loop do not add up. The exception is
+   * handlers that first wait for I/O and then block: keep their blocking time multiplied by `concurrency` under half of `leaseMs`.
+   */
   leaseMs: number;
   /**
    * Called on this node once the group has recorded that an attempt of this worker is done.
@@ -162,28 +186,28 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
   readonly progress: Progress | undefined;
 
   /**
-   * Stores how far the job has come, so that all members see it and the next attempt can continue from there. `write` is a transaction that commits with it.
+   * Stores how far the job has come, so that all members see it and the next attempt can continue from there. It waits for room to send.
    *
-   * It waits for room to send. Without `write` it need not be awaited: a later call may replace it, and its failure does not fail the attempt
-   * unless the handler throws the error. A call after the attempt has ended stores nothing, and is never an unhandled rejection.
+   * Without `write`, you need not await it: a later call may replace it, and its failure does not fail the attempt unless the handler throws the
+   * error. A call after the attempt has ended stores nothing, and is never an unhandled rejection.
    *
+   * @param write - a transaction that commits with the progress
    * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`; `group-full`, as for `finish`
    */
   save(progress: Progress, write?: (on: On) => Synchronous<void>): Promise<void>;
 
   /**
-   * Ends the job with the result of `write`, in one transaction with its writes, so they take effect exactly once. It waits through elections, and for
-   * room to send. Once it has resolved, what the handler returns or throws is ignored.
+   * Once it has resolved, what the handler returns or throws is ignored. Ends the job with the result of `write`, in one transaction with its writes,
+   * so they take effect exactly once. It waits through elections, and for room to send. Within `write`, the job has not ended yet, so adding its `id`
+   * again needs `replace`.
    *
-   * Within `finish` the job has not ended yet, so adding its `id` again needs `replace`. If there is no room and the handler throws that error
-   * unchanged, the job is postponed, and starts to use up attempts only after ten minutes.
-   *
-   * @throws what `write` throws; `group-full`, which for ten minutes uses no attempt if the handler rethrows it
+   * @throws what `write` throws
+   * @throws `group-full`. If the handler rethrows it unchanged, the job is postponed, and uses up attempts only after ten minutes
    * @throws the reason of `signal`. The transaction may still have committed, and then the job does not run again
    */
   finish(write: (on: On) => Synchronous<Result>): Promise<Result>;
 
-  /** Throw the returned error to run the job again after `delayMs`, without counting this attempt. */
+  /** Does nothing unless you throw the error that it returns. The job then runs again after `delayMs`, and this attempt does not count. */
   postpone(delayMs: number): Error;
 }
 
@@ -204,6 +228,12 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   readonly counts: Readonly<Record<JobState, number>>;
   readonly workers: readonly Readonly<{ peer: PeerId; concurrency: number; running: number }>[];
   readonly isPaused: boolean;
+  /**
+   * Returns `undefined` for an unknown id, and also for an ended job that is no longer kept: by default, a done job after an hour. Otherwise it
+   * returns a copy of the job, which can be stale on a member.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
   get(id: string): JobInfo<V, Result, Progress> | undefined;
   /** Returns the jobs in one state, as they were when the loop started. The oldest comes first, or the next due if delayed, or the latest if ended. */
   jobs(state: JobState, options?: Options<{ offset: number }>): Iterable<JobInfo<V, Result, Progress>>;
@@ -211,18 +241,26 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   schedules(): readonly ScheduleInfo[];
   /** Like a plain `watch`, and marks the end of the initial jobs. Only that event has a `type`. */
   watch(options: WatchOptions<string> & SyncedOption): Subscription<JobChange<V, Result, Progress> | Synced>;
-  /** Subscribes to changes of state and progress. As with a map, a slow reader may get only the last change of a job. */
+  /** A slow reader may get only the last change of a job, as with a map. Subscribes to changes of state and progress. */
   watch(options?: WatchOptions<string>): Subscription<JobChange<V, Result, Progress>>;
 
-  /** Adds a job. `isNew` is false if a job with this `id` had not ended yet. @throws `group-full`; the errors of `Group.execute` */
+  /**
+   * Resolves when the job is stored, not when it has run. If a job with this `id` has not ended yet, no other is added, and `isNew` is false.
+   *
+   * @throws `group-full`; the errors of `Group.execute`
+   */
   add(value: In, options?: Deadline & JobOptions): Written<JobName & { readonly isNew: boolean }>;
-  /** Adds many jobs, or an endless source, in order and in batches. It waits while there is no room. The result is the number of new jobs. */
+  /**
+   * Not atomic: it adds jobs in order and in batches, so the source may be endless. It waits while there is no room. The result is the number of new
+   * jobs.
+   */
   addMany(
     jobs: Iterable<{ readonly value: In } & JobOptions> | AsyncIterable<{ readonly value: In } & JobOptions>,
     options?: Deadline,
   ): Written<number>;
   /**
-   * Adds a job, or joins the one with this `id`, and waits for its result. Aborting ends the wait, but not the job.
+   * Waits forever without `timeoutMs`, for example if the queue has no worker. Adds a job, or joins the one with this `id`, and resolves with its
+   * result. A timeout or an abort ends the wait, but not the job.
    *
    * @throws `job-failed` if the job fails, is cancelled or is deleted; the errors of `add`
    * @throws `result-unavailable` if the group has lost its state, or this node was disconnected for ten minutes after the job ended
@@ -233,55 +271,43 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   cancel(id: string, options?: Deadline): Written;
   /** Restarts a failed or cancelled job at attempt 1, with its progress, or makes a delayed one due now. The result is `false` for any other job. */
   retry(id: string, options?: Deadline): Written;
-  /** Cancels the job if it has not ended, and forgets it. */
+  /** Also aborts the handler of a running job. Unlike `cancel`, it keeps no record of the job. The result is `false` if the job does not exist. */
   delete(id: string, options?: Deadline): Written;
   /**
-   * Deletes the jobs in one state, or in all, in batches, and returns their number. With `olderThanMs`, it deletes only those that ended at least that
-   * long ago, or were added that long ago if they have not ended. Without either option, it also resets schedules and followed lists.
+   * Without options, it deletes the jobs in all states, and also resets schedules and followed lists. It works in batches, and resolves with a plain
+   * count. With `olderThanMs`, it deletes only the jobs that ended at least that long ago, or were added that long ago if they have not ended.
    */
   clear(options?: Deadline & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**
-   * Stops all workers from taking jobs. Running jobs continue. With `forMs`, the queue resumes automatically after that time, unless it is already
-   * paused for longer. The result is whether it changed anything.
+   * Running jobs continue, but no worker on any node takes a new one. With `forMs`, the queue resumes automatically after that time, unless it is
+   * already paused for longer. The result is whether it changed anything.
    */
   pause(options?: Deadline & Options<{ forMs: number }>): Written;
+  /** Lets all workers take jobs again, even before the `forMs` of `pause` has passed. The result is `false` if the queue was not paused. */
   resume(options?: Deadline): Written;
 
   /**
-   * Runs jobs on this node. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
+   * A job can run more than once, so make the handler idempotent, or write through `job.finish`. Returns immediately, and runs jobs on this node, by
+   * default one at a time. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
    *
-   * `close` stops taking jobs and waits for the running ones. If its signal aborts, it aborts them and hands them back, which uses no attempt.
-   * Closing the group or the network does the same after five seconds. So does `leave`, but if it fails, the worker continues.
+   * The worker's `close` waits for running jobs, so a handler must not await it.
    *
-   * A handler must not await its own worker's `close`, or `run` on a queue whose slots or key it occupies. After a minute without progress, such a
-   * wait is logged as a `possible deadlock`.
-   *
-   * If a worker's `codec` cannot decode a job, for example during a deploy, the job is offered again within three seconds, so that a newer worker
-   * gets it. That uses no attempt for ten minutes. After that, each try counts as a failed attempt. A client uses its gateway's `codec`.
-   *
-   * Results and lease renewals reach the group before the next handler starts, so handlers that block the event loop do not add up. The exception is
-   * handlers that first wait for I/O and then block: keep their blocking time multiplied by `concurrency` under half of `leaseMs`.
-   *
-   * The group counts a job toward a rate when a worker takes it. A worker that was blocked and starts its jobs late still keeps to the rate itself,
-   * and hands back the jobs that have waited for more than `perMs`. After a shorter delay, its starts can share a period with those of other workers.
-   *
+   * @returns the worker. When its `close` is aborted, it aborts its jobs and hands them back, which uses no attempt. Closing the group or the network
+   *   does that after five seconds, and so does a `leave` that succeeds
    * @throws `bad-option`
    */
   work(handler: (job: Job<V, Result, Progress>) => Result | Promise<Result>, options?: WorkOptions<V, Result>): Handle;
 
   /**
-   * Adds a job at each time that `next` gives, while such a handle is open on any node. The group takes each time once. A number means its multiples
-   * since 1970. A function is for a cron library: `(after) => cron.nextRun(after)`.
+   * Adds jobs only while such a handle is open on some node, and all missed times result in one job, for the latest. The group takes each time once,
+   * however many nodes call this.
    *
-   * The job is added with this `id` and `replace`, so attempts never overlap or pile up, and all missed times result in one job, for the latest.
-   * The schedule ends when `next` gives no later time.
+   * Each job has this `id` and replaces the previous one, even if that has failed or waits for a retry, so attempts never overlap or pile up. For a
+   * history of runs, let it `add` a separate job.
    *
-   * Each time replaces the schedule's previous job, even one that has failed or waits for a retry. For a history of runs, let it `add` a separate
-   * job.
-   *
-   * The group remembers only the last time of each id, so a changed pattern may run immediately for a time that it seems to have missed. `next` must
-   * name fixed times: croner's `maxRuns` and `interval` do not work.
-   *
+   * @param id - the group remembers only the last time of each id, so a changed pattern may run immediately for a time that it seems to have missed
+   * @param next - a number means its multiples since 1970. A function, such as `(after) => cron.nextRun(after)`, must name fixed times, so croner's
+   *   `maxRuns` and `interval` do not work. The schedule ends when it returns no later time
    * @throws `bad-option`, `schema-rejected`, `not-encodable`
    */
   schedule(
@@ -291,22 +317,21 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
     options?: Pick<JobOptions, "key" | "priority" | "attempts" | "backoffMs">,
   ): Handle;
   /**
-   * Removes a schedule, and closes its handles on all nodes. A job that it has already added stays, and a later call of `schedule` creates it again.
-   * The result is `false` if the group had no such schedule.
+   * Remove the `schedule` call from your code too, because a node that restarts, or catches up from a snapshot, creates the schedule again. So does a
+   * later call of `schedule`.
    *
-   * Remove the call from your code too, because a node that restarts, or catches up from a snapshot, creates the schedule again.
+   * Removes a schedule, and closes its handles on all nodes. A job that it has already added stays. The result is `false` if the group had no such
+   * schedule.
    */
   unschedule(id: string, options?: Deadline): Written;
 
   /**
-   * Makes this queue a consumer group of a list in the same group: while such a handle is open on any node, each appended item becomes one job, in order.
-   * The group remembers how far the queue has come, and the list's `maxLength` spares the items that it has not taken yet.
+   * From now on, the list keeps the items that this queue has not taken, even beyond `maxLength`. While such a handle is open on any node, each
+   * appended item becomes one job, in order, as in a consumer group. The group remembers how far the queue has come. Items that `splice` inserts
+   * among those already taken do not become jobs. If `where` or `key` throws, the item becomes a failed job.
    *
-   * `since` is the position after which to start, and counts only the first time. The default of 0 takes all that the list holds. If `where` or `key`
-   * throws, the item becomes a failed job. The list and the queue need the same `codec`.
-   *
-   * Items that `splice` inserts among those already taken do not become jobs.
-   *
+   * @param list - must be in the same group, and have the same `codec`
+   * @param options.since - the position after which to start, which counts only the first time. Default: 0, which takes all that the list holds
    * @throws `bad-option`
    */
   follow(

@@ -21,13 +21,38 @@ import { showContents } from "./show.ts";
 
 /** A single replicated value. */
 export interface Cell<V, In = V> {
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
+   * value, or `undefined` if none is set.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
   get(): V | undefined;
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns the value with
+   * its `position` and remaining lifetime, or `undefined` if none is set.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
   entry(): MapEntry<V> | undefined;
-  /** Resolves with the value as soon as one is set. */
+  /**
+   * Waits forever without `timeoutMs` if no value is set, whereas `get` returns immediately. Resolves with the value as soon as this member has one.
+   */
   value(options?: Deadline): Promise<V>;
+  /**
+   * Removes the value's expiry, unless you pass a new one. Resolves with `{ position, result }`, which is always truthy: `result` is `false` if
+   * `ifPosition` or `lease` did not hold.
+   */
   set(value: In, options?: WriteOptions & Lifetime): Written;
+  /**
+   * Resolves with `{ position, result }`, which is always truthy. `result` is `false` if no value was set, or if `ifPosition` or `lease` did not
+   * hold.
+   */
   delete(options?: WriteOptions): Written;
-  /** Atomically updates the value, like a map's `update`. */
+  /**
+   * `next` runs again after a conflict, so it must have no side effects. Atomically replaces the value with what `next` returns, like a map's
+   * `update`, and `undefined` deletes it. The result is the new value.
+   */
   update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
   /**
    * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the same cases as a map's changes. The
@@ -38,10 +63,18 @@ export interface Cell<V, In = V> {
 
 /** A write-once value: the first write wins. */
 export interface Once<V, In = V> {
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
+   * value, or `undefined` if none is set.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
   get(): V | undefined;
-  /** Resolves with the value as soon as one is set. */
+  /**
+   * Waits forever without `timeoutMs` if no value is set, whereas `get` returns immediately. Resolves with the value as soon as this member has one.
+   */
   value(options?: Deadline): Promise<V>;
-  /** Sets the value. The result is `false` if it was already set. */
+  /** Does not throw if a value is already set, except in a transaction: the first value stays, and the result is `false`. */
   set(value: In, options?: LeaseOptions): Written;
 }
 

@@ -55,25 +55,43 @@ export type ListChange<V> = Readonly<{ type: "insert" | "delete"; index: number;
  * unrelated write, in `since` and in `ifPosition`.
  */
 export interface ReplicatedList<V, In = V> extends Iterable<V> {
+  /**
+   * The number of values. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
+   */
   readonly length: number;
-  /** Returns the value at `index`. A negative index counts from the end. */
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
+   * value at `index`, or `undefined` if there is none. A negative index counts from the end.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
   at(index: number): V | undefined;
   /** The position of the last change, or 0 for an empty list. Pass it to `splice` as `ifPosition`, because concurrent writes can shift the indexes. */
   readonly changedAt: number;
   /** Appends a value. The result is the new length. */
   push(value: In, options?: LeaseOptions): Written<number>;
-  /** Appends values in order and in batches, so the source may be endless. Not atomic: for that, use `splice` or a `transaction`. */
+  /**
+   * Not atomic: for that, use `splice` or a `transaction`. Appends values in order and in batches, so the source may be endless. The result is the
+   * new length.
+   */
   pushMany(values: Iterable<In> | AsyncIterable<In>, options?: LeaseOptions): Written<number>;
-  /** Removes the last value, which only this caller receives. The result is `undefined` if the list is empty. */
+  /**
+   * Does not wait for a value: the result is `undefined` if the list is empty. Otherwise it removes the last value, which only this caller receives.
+   */
   pop(options?: LeaseOptions): Written<V | undefined>;
-  /** Removes the first value, which only this caller receives. The result is `undefined` if the list is empty. */
+  /**
+   * Does not wait for a value: the result is `undefined` if the list is empty. Otherwise it removes the first value, which only this caller receives.
+   */
   shift(options?: LeaseOptions): Written<V | undefined>;
   /**
-   * Removes and inserts values, like `Array.prototype.splice`. The result is the removed values.
-   *
-   * With `ifPosition`, it applies only if `changedAt` still has that value. If a condition fails, the result is `false` and nothing changes.
+   * Concurrent writes can shift the indexes, so pass `changedAt` as `ifPosition` if you computed them from a read. Removes and inserts values, like
+   * `Array.prototype.splice`. The result is the removed values.
    */
   splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
+  /**
+   * The result is `false`, and nothing changes, if `lease` is lost or `changedAt` no longer equals `ifPosition`. Otherwise it removes and inserts
+   * values, like `Array.prototype.splice`, and the result is the removed values.
+   */
   splice(
     start: number,
     deleteCount: number,
@@ -81,14 +99,12 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
     options?: WriteOptions,
   ): Written<readonly V[] | false>;
   /**
-   * Subscribes to changes. With `since`, it first yields the remaining items that were inserted after that position, even across a restart of this process.
-   * If `since` is ahead of this member, the subscription waits.
+   * Yields only later changes, unless you pass `since`. A `reset` event means that you missed something: `maxLength` evicted items that you had not
+   * seen, you read too slowly to get every deletion, or an in-memory group restarted. The items inserted after its position follow, then further
+   * changes. An empty list keeps no history, so you get no `reset` if it was emptied and is still empty.
    *
-   * A `reset` event means that you missed something: `maxLength` evicted items that you had not seen, or you read too slowly to get every deletion. It is
-   * followed by the items inserted after its position, then by further changes. A `since` from before a restore or a recovery also yields a `reset`, and so
-   * does an in-memory group that restarts while you watch.
-   *
-   * An empty list keeps no history, so you get no `reset` if the list was emptied and is still empty.
+   * @param options.since - first yields the remaining items that were inserted after this position, even across a restart of this process. It waits
+   *   if the position is ahead of the member, and yields a `reset` if it is from before a restore or a recovery
    */
   watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<V> | Reset>;
 }

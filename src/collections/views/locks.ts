@@ -30,21 +30,30 @@ import { firstOf, showContents } from "./show.ts";
  * Locks are granted in request order. They are not reentrant: acquiring a lock that you already hold deadlocks, which is logged after a minute.
  */
 export interface Locks<K> {
-  /** Returns the peers that hold the lock, in the order in which they acquired it. */
+  /**
+   * Can be stale, so never use it to decide whether you hold a lock. Returns the peers that hold it, in the order in which they acquired it, or an
+   * empty array.
+   */
   holders(key: K): readonly PeerId[];
   /**
-   * Waits for the lock and returns its lease. Keeps waiting while the group has no leader.
+   * Not reentrant: acquiring a lock that you already hold deadlocks. Waits forever without `timeoutMs`, even while the group has no leader. Resolves
+   * with a lease, which you must release.
    *
-   * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how long your work may
-   * take. Default: 15,000. Minimum: 5,000
-   *
-   * @throws the reason of `signal` if it aborts. The request is then withdrawn, so it does not block other callers
+   * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how
+   *   long your work may take. Default: 15,000. Minimum: 5,000
+   * @throws `timeout`, or the reason of `signal`. The request is then withdrawn, so it does not block other callers
    */
   acquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease>;
-  /** Acquires the lock if it is free. Resolves with `undefined` if other callers hold it or are waiting for it. @throws the errors of `Group.execute` */
+  /**
+   * Resolves with `undefined` if the lock is held or other callers are waiting for it, and otherwise with a lease. It does not wait for the lock, so
+   * `timeoutMs` limits only the request to the group.
+   *
+   * @throws the errors of `Group.execute`
+   */
   tryAcquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
   /**
-   * Waits for the lock, runs `work`, and releases the lock.
+   * Not reentrant: a nested `run` for the same key deadlocks. Waits for the lock, by default forever, runs `work`, and releases the lock even if
+   * `work` throws. Losing the lock does not stop `work`, so pass on `lease.signal`, and write with `{ lease }`.
    *
    * @throws `lease-lost` if the lock was lost before `work` finished
    */

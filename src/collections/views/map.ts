@@ -33,8 +33,11 @@ export type MapEntry<V> = Readonly<{
 }>;
 
 /**
- * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so far behind that the value was dropped.
- * `isAfterGap` marks the first event after changes were merged or dropped.
+ * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so far behind that the value was
+ * dropped. `isAfterGap` marks the first event after changes were merged or dropped.
+ *
+ * Toward a watcher's 32 MiB, each change counts as its key and value plus 200 bytes. After a gap, a `delete` can be for a key that the watcher never
+ * saw. Beyond 32 MiB of waiting deletions, further ones have no `value`. After a snapshot, `isExpired` is false.
  */
 export type MapChange<K, V> = Readonly<
   { key: K; value: V; position: number; isAfterGap?: true } & ({ type: "set" } | { type: "delete"; isExpired: boolean })
@@ -46,17 +49,58 @@ export type MapChange<K, V> = Readonly<
  * A node sorts the keys on its first `scan` and keeps that index, so later pages are fast.
  */
 export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
+  /**
+   * The number of entries. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
+   */
+  readonly size: number;
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
+   * value, or `undefined` if the key is absent.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
+  get(key: K): V | undefined;
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns whether the key
+   * exists.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
+  has(key: K): boolean;
+  /** Can be stale, even on the leader, unless you await `group.sync()` first. Calls `each` with a copy of every value, in insertion order. */
+  forEach(each: (value: V, key: K, map: ReadonlyMap<K, V>) => void, thisArg?: unknown): void;
+  /**
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns the value with
+   * its `position` and remaining lifetime, or `undefined` if the key is absent.
+   *
+   * @throws `not-ready` on a member that has not been online yet
+   */
   entry(key: K): MapEntry<V> | undefined;
-  /** With a `prefix`, this still visits all keys, as `values` and `entries` do. `scan` visits only those that match. */
+  /** Visits all keys even with a `prefix`, so use `scan` on a large map. Iterates in insertion order over this member's copy, which can be stale. */
   keys(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["keys"]>;
+  /**
+   * Copies each value, and visits all keys even with a `prefix`, so use `scan` on a large map. Iterates in insertion order over this member's copy,
+   * which can be stale.
+   */
   values(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["values"]>;
+  /**
+   * Copies each value, and visits all keys even with a `prefix`, so use `scan` on a large map. Yields `[key, value]` in insertion order from this
+   * member's copy, which can be stale.
+   */
   entries(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["entries"]>;
-  /** Returns one page, in the order of the keys. Following the cursors yields every key that exists throughout exactly once. */
+  /**
+   * A page can be empty even if more follow, so continue until there is no `cursor`. Pages are in the order of the keys, and together yield every key
+   * that exists throughout exactly once.
+   */
   scan(options?: ScanOptions): MapPage<K, V>;
-  /** Sets a key. Calls apply in order even if you do not await them, unless one has to wait for other writers of the same key. */
+  /**
+   * Removes the key's expiry, unless you pass a new one. Resolves with `{ position, result }`, which is always truthy: `result` is `false` if
+   * `ifPosition` or `lease` did not hold. Calls apply in order even if you do not await them, unless one has to wait for other writers of the same
+   * key.
+   */
   set(key: K, value: In, options?: WriteOptions & Lifetime): Written;
   /**
-   * Writes entries in order and in batches, so the source may be endless. Not atomic: for that, use a `transaction`.
+   * Not atomic: for that, use a `transaction`. Writes entries in order and in batches, so the source may be endless.
    *
    * A batch has up to 4,096 items or 256 KiB. If the call fails after a batch was applied, the error's `outcome` is `"unknown"`, and
    * `details.applied` is the number of items that are known to be written.
@@ -65,21 +109,24 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
     entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
     options?: LeaseOptions & Lifetime,
   ): Written<void>;
-  delete(key: K, options?: WriteOptions): Written;
   /**
-   * Deletes keys, in batches like `setMany`. The result is how many of them existed. In a transaction, and on a client, all of them are one atomic write.
+   * Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was absent, or if `ifPosition` or `lease` did not
+   * hold.
    */
+  delete(key: K, options?: WriteOptions): Written;
+  /** Not atomic, except in a transaction: it deletes in batches, like `setMany`. The result is how many of the keys existed. */
   deleteMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions): Written<number>;
   /**
-   * Atomically deletes all keys, or those with a `prefix`. Every member is blocked while it deletes them, so remove more than about 20,000 keys of a
-   * prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds a little further, and until then visits all keys.
+   * Blocks every member while it deletes, so remove more than about 20,000 keys of a prefix with `deleteMany`. Atomically deletes all keys, or those
+   * with a `prefix`. A member finds them in the index of `scan`, which each call builds a little further, and until then visits all keys.
    *
-   * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to 0.5.0
+   * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to
+   *   0.5.0
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /**
-   * Atomically reads the value, computes the next one and writes it. Retries on conflict; callers are queued, so none starves. Return `undefined` to delete
-   * the key. The entry keeps its lifetime unless `options` sets a new one.
+   * `next` runs again after a conflict, so it must have no side effects. Atomically replaces the value with what `next` returns, and `undefined`
+   * deletes the key. Callers are queued, so none starves. The result is the new value. The entry keeps its lifetime unless `options` sets a new one.
    *
    * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed. Nothing is changed
    */
@@ -89,35 +136,26 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
     options?: WriteOptions & Lifetime,
   ): Written<R>;
   /**
-   * Atomically adds to a number, with no retries however many callers compete. The result is the sum, or `NaN` if a condition fails. An absent key counts as
-   * 0, and a lifetime applies only when the key is created.
+   * The result is `NaN` if a condition fails, and otherwise the sum. Adds atomically, with no retries however many callers compete. An absent key
+   * counts as 0, and a lifetime applies only when the key is created.
    *
-   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Increments that overlap, even in one
-   * process, can exceed a limit together: use `update` for a strict limit.
-   *
-   * `increment` skips validation in these cases:
-   *
-   * - This process has a pending write to the same key, and the call is not part of a transaction.
-   * - The schema rejects or transforms the current value. A missing key counts as 0.
-   * - The schema transforms numbers, as `z.number().transform((n) => n * 100)` does. To detect this, mosaik passes 1 to the schema and checks whether
-   *   it returns a different value.
-   *
-   * If validation fails and this node's copy turns out to be stale, `increment` validates again with the current value. It skips this second check if
-   * this process has written to the key in the meantime.
+   * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a strict limit.
    *
    * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range
    */
   increment(this: ReplicatedMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
-  /** Changes only the lifetime: the position stays the same, and `watch` emits no event. The result is `false` if the key does not exist. */
+  /**
+   * Changes only the lifetime: the position stays the same, `watch` emits no event, and transactions that read the entry do not conflict. So if two
+   * transactions both read `expiresInMs` and extend it, the last one wins: use `set` if both must count. The result is `false` if the key does not
+   * exist.
+   */
   touch(key: K, lifetime: WriteOptions & Lifetime): Written;
   /** Like a plain `watch`, and marks the end of the initial entries. */
   watch(options: WatchOptions<K> & PrefixOption & SyncedOption): Subscription<MapChange<K, V> | Synced>;
   /**
-   * Subscribes to changes. Applying them in order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from
-   * a snapshot, may get only a key's last change, or none for a key that was added and deleted again. The next event then has `isAfterGap`.
-   *
-   * Each change counts as its key and value plus 200 bytes. After a gap, a `delete` can be for a key that the watcher never saw. Beyond 32 MiB of
-   * waiting deletions, further ones have no `value`. After a snapshot, `isExpired` is false.
+   * Yields only later changes, unless you pass `initial: true`. Applying them in order always yields the current state. A watcher that is more than
+   * 32 MiB behind, or whose node catches up from a snapshot, may get only a key's last change, or none for a key that was added and deleted again.
+   * The next event then has `isAfterGap`.
    */
   watch(options?: WatchOptions<K> & PrefixOption): Subscription<MapChange<K, V>>;
 }

@@ -29,31 +29,50 @@ export type SetChange<K> = Readonly<
 
 /** A set that is replicated to every member and iterates in insertion order. You can pass it to native `Set` methods such as `isSubsetOf`. */
 export interface ReplicatedSet<K> extends Iterable<K> {
+  /** The number of keys. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. */
   readonly size: number;
-  has(key: K): boolean;
-  /** With a `prefix`, this still visits all keys. `scan` visits only those that match. */
-  keys(options?: PrefixOption): IterableIterator<K>;
-  /** Returns one page, in the order of the keys. Following the cursors yields every key that exists throughout exactly once. */
-  scan(options?: ScanOptions): SetPage<K>;
-  /** Adds a key. If it already exists, the result is `false` and the key gets the new lifetime. */
-  add(key: K, options?: WriteOptions & Lifetime): Written;
-  /** Adds keys in order and in batches, so the source may be endless. Not atomic: for that, use a `transaction`. */
-  addMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions & Lifetime): Written<void>;
-  delete(key: K, options?: WriteOptions): Written;
   /**
-   * Deletes keys, in batches like `addMany`. The result is how many of them existed. In a transaction, and on a client, all of them are one atomic write.
+   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns whether the key
+   * exists.
+   *
+   * @throws `not-ready` on a member that has not been online yet
    */
+  has(key: K): boolean;
+  /** Visits all keys even with a `prefix`, so use `scan` on a large set. Iterates in insertion order over this member's copy, which can be stale. */
+  keys(options?: PrefixOption): IterableIterator<K>;
+  /**
+   * A page can be empty even if more follow, so continue until there is no `cursor`. Pages are in the order of the keys, and together yield every key
+   * that exists throughout exactly once.
+   */
+  scan(options?: ScanOptions): SetPage<K>;
+  /**
+   * Adding an existing key replaces its lifetime, or makes it permanent if you pass none. The result is then `false`, and as with a map's `touch`,
+   * transactions that read the key do not conflict.
+   */
+  add(key: K, options?: WriteOptions & Lifetime): Written;
+  /** Not atomic: for that, use a `transaction`. Adds keys in order and in batches, so the source may be endless. */
+  addMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions & Lifetime): Written<void>;
+  /**
+   * Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was absent, or if `ifPosition` or `lease` did not
+   * hold.
+   */
+  delete(key: K, options?: WriteOptions): Written;
+  /** Not atomic, except in a transaction: it deletes in batches, like `addMany`. The result is how many of the keys existed. */
   deleteMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions): Written<number>;
   /**
-   * Atomically deletes all keys, or those with a `prefix`. Every member is blocked while it deletes them, so remove more than about 20,000 keys of a
-   * prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds a little further, and until then visits all keys.
+   * Blocks every member while it deletes, so remove more than about 20,000 keys of a prefix with `deleteMany`. Atomically deletes all keys, or those
+   * with a `prefix`. A member finds them in the index of `scan`, which each call builds a little further, and until then visits all keys.
    *
-   * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to 0.5.0
+   * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to
+   *   0.5.0
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /** Like a plain `watch`, and marks the end of the initial keys. */
   watch(options: WatchOptions<K> & PrefixOption & SyncedOption): Subscription<SetChange<K> | Synced>;
-  /** Subscribes to changes. Applying them in order always yields the current state. A slow reader may get a gap, as with a map. */
+  /**
+   * Yields only later changes, unless you pass `initial: true`. Applying them in order always yields the current state. A slow reader may get a gap,
+   * as with a map.
+   */
   watch(options?: WatchOptions<K> & PrefixOption): Subscription<SetChange<K>>;
 }
 

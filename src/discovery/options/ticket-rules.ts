@@ -57,13 +57,14 @@ export class TicketObjection extends Error {
   /** True if the validator cannot decide yet, for example because its key server is down. False if it rejects the ticket. */
   readonly isUndecided: boolean;
 
+  /** The message appears in logs, so it must not contain secrets. With `isUndecided`, the previous decision about the ticket stands. */
   constructor(message: string, { isUndecided = false, ...options }: { isUndecided?: boolean; cause?: unknown } = {}) {
     super(message, options);
     this.isUndecided = isUndecided;
     Object.defineProperty(this, OBJECTION, { value: true });
   }
 
-  /** Also true for instances from another copy of the package. */
+  /** Like `instanceof`, but also true for an instance from another copy of the package. */
   static is(value: unknown): value is TicketObjection {
     return typeof value === "object" && value !== null && OBJECTION in value;
   }

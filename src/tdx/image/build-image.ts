@@ -13,19 +13,10 @@ import { launchScript } from "./launch-script.ts";
 import { addNode, readExecutable } from "./shared-libraries.ts";
 
 /**
+ * The host can read the image, so it must not contain secrets: `.git` and `.npmrc` are left out, and files such as `.env` are rejected.
+ *
  * Packs a Node.js service as a TDX guest, and calculates its measurements. It runs on Linux, reads only local files, and produces identical bytes
  * from identical files. It blocks the event loop, so call it from a build script.
- *
- * `out` receives `firmware`, `kernel`, `initrd`, `measurements.json` and `launch.sh`. `launch.sh --no-tdx` boots the same image in software
- * emulation. The host can read the image, so it must not contain secrets: `.git` and `.npmrc` are left out, and files such as `.env` are rejected.
- *
- * Use an official Node.js build, because Debian's loads parts of itself from `/usr/share/nodejs`. A package that is linked from outside `app` is
- * copied, but not its dependencies in folders above it, and any other link that leaves `app` is rejected. Files are packed as they are, so a tool
- * that writes absolute paths, as pnpm does in `node_modules/.bin`, ties the measurements to that path.
- *
- * The service runs as root, and the guest powers off when it exits. QEMU then exits with 0, whatever status the console shows for the service.
- *
- * The files may take up to 768 MiB, and must fit three times into `memoryMiB` less 256.
  *
  * @returns `accept` for `tdxValidator`, as in `measurements.json`
  * @throws `bad-option` if a file is missing or unsuitable, such as a kernel without the TDX driver

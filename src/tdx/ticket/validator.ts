@@ -62,16 +62,10 @@ interface TdxPolicy {
 }
 
 /**
- * Accepts a ticket from `tdxTicket` if its quote passes `verifyQuote`, is bound to the peer that presents it, and matches one rule in `accept`.
- * Without valid collateral, the validator is undecided about new peers. Those that it has admitted are checked against the last collateral, and stay.
- * Share one validator between rules, because it caches collateral and results. Needs the package `@phala/dcap-qvl`.
- *
- * If collateral cannot be renewed, the node logs a warning when it checks a ticket, at most once an hour. Once it has expired, usually after a month,
- * new guests have to wait. Guests that are already admitted stay, so the node misses any revocation during the outage. A node that starts during an
- * outage admits no guest until it ends.
+ * Needs the package `@phala/dcap-qvl`. Accepts a ticket from `tdxTicket` if its quote passes `verifyQuote`, is bound to the peer that presents it,
+ * and matches one rule in `accept`. Share one validator between rules, because it caches collateral and results.
  *
  * Ticket times come from the guest's clock, which its host controls. So `maxAgeMs` and `notBefore` catch stale tickets, but do not prove freshness.
- * `maxLifetimeMs` rejects tickets that were issued with a longer `expiresInMs`.
  *
  * @throws `bad-option`
  */
@@ -79,6 +73,11 @@ export function tdxValidator(
   rule: {
     /** The images to admit, from `buildImage` or `ownMeasurements`. */
     readonly accept: OneOrMore<MeasurementRule>;
+    /**
+     * Where to get Intel's revocation lists and ratings. If they cannot be renewed, the node logs a warning when it checks a ticket, at most once an
+     * hour. Once they have expired, usually after a month, new guests have to wait. Admitted guests are checked against the last collateral and stay,
+     * so the node misses any revocation during the outage. A node that starts during an outage admits no guest until it ends.
+     */
     readonly collateral: CollateralSource;
   } & RootOptions &
     Options<{

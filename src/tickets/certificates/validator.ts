@@ -11,19 +11,21 @@ import { rootReader, type TrustedRoots } from "./roots.ts";
 import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./ticket-codec.ts";
 
 /**
- * Accepts a ticket from `certificateTicket` if its certificate chains to one of the roots. Checks the validity periods, CA flags,
- * key usages and path lengths of the whole chain. Rejects chains with name constraints, and does not check revocation lists.
- *
- * One valid path to any root is enough. It may have up to four intermediates, including cross-signed copies. Keys are
- * RSA (2048 to 8192 bits), P-256, P-384, P-521 or Ed25519, and an extended key usage must allow TLS clients or servers.
- * Unknown critical extensions, SHA-1 or MD5 signatures, compressed points and X.509 v1 CAs are rejected. OCSP is not
- * checked.
+ * Checks neither revocation lists nor OCSP, so use short-lived certificates. Accepts a ticket from `certificateTicket` if its certificate chains to
+ * one of the roots. Checks the validity periods, CA flags, key usages and path lengths of the whole chain. `roots` lists the supported keys and
+ * extensions.
  *
  * @throws `bad-option`
  */
 export function certificateValidator(
   rule: {
-    /** Root or intermediate CA certificates, as PEM or as paths of PEM files. Files are read again for each check. */
+    /**
+     * Root or intermediate CA certificates, as PEM or as paths of PEM files. Files are read again for each check.
+     *
+     * One valid path to any root is enough. It may have up to four intermediates, including cross-signed copies. Keys are RSA (2048 to 8192 bits),
+     * P-256, P-384, P-521 or Ed25519, and an extended key usage must allow TLS clients or servers. Name constraints, unknown critical extensions,
+     * SHA-1 or MD5 signatures, compressed points and X.509 v1 CAs are rejected.
+     */
     readonly roots: OneOrMore<string>;
   } & Options<{
     /** DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not expanded. Default: any name. */

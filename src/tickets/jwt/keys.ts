@@ -9,8 +9,21 @@ import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./a
 import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
 
 /**
- * A key as PEM, JWK, JWKS or `KeyObject` (RSA of at least 2048 bits, P-256, P-384, P-521, secp256k1 or Ed25519), or a shared secret of at least
- * 32 bytes. With a shared secret, every node that validates tokens can also issue them. The key determines which algorithms a token may use.
+ * A key as PEM, JWK, JWKS or `KeyObject`, or a shared secret. With a shared secret, every node that validates tokens can also issue them.
+ *
+ * The key determines which algorithms a token may use, unless a JWK's `alg` allows only one:
+ *
+ * - Ed25519: EdDSA.
+ * - P-256, P-384, P-521, secp256k1: ES256, ES384, ES512, ES256K.
+ * - RSA (2048 to 8192 bits): RS256, RS384, RS512, PS256, PS384 or PS512.
+ * - At least 32 random bytes: HS256; HS384 from 48 bytes, and HS512 from 64.
+ *
+ * If a token needs a key in a JWKS that cannot be used, the rejection says what is wrong with that key. Keys, certificates and tokens may have a byte
+ * order mark, quotes, indentation, lost line ends or `\n` as text, and may be UTF-16 or wrapped in base64. A shared secret is its exact bytes,
+ * including a trailing newline.
+ *
+ * In `mosaik/sim`, `issueJwt` and validators with `keys` use the virtual clock. Use Ed25519 or a shared secret there, because the ES and PS
+ * algorithms use real randomness.
  */
 export type JwtKey = string | object | Uint8Array;
 

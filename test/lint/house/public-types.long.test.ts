@@ -1,7 +1,7 @@
 // The public types and their declarations, as text. A difference is a change of the public API. `npm test -- --update` regenerates the snapshot.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { test } from "node:test";
 import ts from "typescript";
 import { ROOT } from "../../support/root.ts";
@@ -20,6 +20,7 @@ const ENTRIES: Readonly<Record<string, string>> = {
   "mosaik/tdx": "src/tdx/index.ts",
 };
 const SNAPSHOT = join(ROOT, "test/lint/house/public-types.txt");
+const DESCRIPTION_WORDS_MAX = 80;
 
 /** Emits the declarations into memory, as the build would, and reads them back. */
 function declarationsOf(entries: readonly string[]): ts.Program {
@@ -39,9 +40,11 @@ function declarationsOf(entries: readonly string[]): ts.Program {
   return createProgram([], virtual);
 }
 
-/** The exports of each entry point, then all other types of the package that their declarations name. Sorted, without comments. */
-function publicTypes(): string {
-  const program = declarationsOf(Object.values(ENTRIES));
+/**
+ * Returns the public declarations and their text: the exports of each entry point, then all other types of the package that they name. The text is
+ * sorted and has no comments.
+ */
+function readPublicTypes(program: ts.Program): { text: string; declarations: readonly ts.Declaration[] } {
   const checker = program.getTypeChecker();
   const named = new Set<ts.Declaration>();
   const sections = Object.entries(ENTRIES).map(([name, entry]) => {
@@ -53,7 +56,8 @@ function publicTypes(): string {
     const texts = symbols.flatMap((symbol) => declarationTexts(checker, symbol, named));
     return [`// ── ${name} ──`, ...texts].join("\n");
   });
-  return `${[...sections, ["// ── named by these ──", ...alsoNamed(checker, named)].join("\n")].join("\n\n")}\n`;
+  sections.push(["// ── named by these ──", ...alsoNamed(checker, named)].join("\n"));
+  return { text: `${sections.join("\n\n")}\n`, declarations: [...named] };
 }
 
 function declarationTexts(checker: ts.TypeChecker, symbol: ts.Symbol, named: Set<ts.Declaration>): readonly string[] {
@@ -103,8 +107,50 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
+/**
+ * Finds the functions and methods in a declaration, including each overload and each property that holds a function. It skips parameters, because
+ * the comment of their function describes them.
+ */
+function callablesIn(checker: ts.TypeChecker, node: ts.Node): readonly ts.NamedDeclaration[] {
+  if (ts.isParameter(node)) return [];
+  const found: ts.NamedDeclaration[] = isCallable(checker, node) ? [node] : [];
+  ts.forEachChild(node, (child) => void found.push(...callablesIn(checker, child)));
+  return found;
+}
+
+function isCallable(checker: ts.TypeChecker, node: ts.Node): node is ts.NamedDeclaration {
+  if (ts.isFunctionDeclaration(node) || ts.isCallSignatureDeclaration(node)) return true;
+  if (ts.isMethodSignature(node) || ts.isMethodDeclaration(node)) return true;
+  if (!ts.isPropertySignature(node) && !ts.isPropertyDeclaration(node) && !ts.isVariableDeclaration(node)) return false;
+  return checker.getTypeAtLocation(node).getNonNullableType().getCallSignatures().length > 0;
+}
+
+/** Counts the words of a doc comment before its first tag. */
+function descriptionWords(node: ts.Node): number {
+  const comment = ts.getJSDocCommentsAndTags(node).findLast(ts.isJSDoc)?.comment;
+  return ts.getTextOfJSDocComment(comment)?.match(/\S+/g)?.length ?? 0;
+}
+
+const declared = declarationsOf(Object.values(ENTRIES));
+const publicTypes = readPublicTypes(declared);
+
+test("every public function and method has a short hover text", () => {
+  const callables = publicTypes.declarations.flatMap((node) => callablesIn(declared.getTypeChecker(), node));
+  ok(callables.length > 200, `found only ${callables.length} functions and methods`);
+  const findings = callables.flatMap((node) => {
+    const words = descriptionWords(node);
+    if (words > 0 && words <= DESCRIPTION_WORDS_MAX) return [];
+    const path = relative(join(ROOT, "types"), node.getSourceFile().fileName).replace(/\.d\.ts$/, ".ts");
+    return [
+      `${path}: ${node.name?.getText() ?? "a call signature"} has ${words} words, but needs 1 to ${DESCRIPTION_WORDS_MAX}`,
+    ];
+  });
+  deepEqual(findings, []);
+  equal(publicTypes.text.includes('Conditions<"'), false, "a member of `Conditions` cannot have a hover text");
+});
+
 test("the public types are those of the snapshot", () => {
-  const now = publicTypes();
+  const now = publicTypes.text;
   if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(SNAPSHOT, now);
   deepEqual(now.split("\n"), readFileSync(SNAPSHOT, "utf8").split("\n"));
 });
