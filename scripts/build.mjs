@@ -161,14 +161,19 @@ async function writeClient() {
   }
 }
 
-/** Terser after esbuild compresses about 3% better than either alone. Property names stay, because many of them are public or sent to a gateway. */
+/** Terser after esbuild compresses about 3% better than either alone. */
 function minifyFurther(code, _chunk, { format }) {
+  // All other property names stay, because many of them are public or sent to a gateway.
+  const internal = `admit adopt arrivals closers connection deadlineMs earlierItems fullSinceMs gateways handBack hasStarted isAborted isFailing
+    isInternal isLive isMisdirected isProof isSettled keyTurns lastClaim linesOf lockWaits mayRetry moveOn observe onClosed onListEvent onWrite
+    openWrites revalidate reviewClaims sendsOnce skewMsMax timeAgo tracker unlessSilent writeListeners writesTo`.split(/\s+/);
   return terser.minify(code, {
     ecma: 2022,
     module: format === "es",
     toplevel: true,
     // An inlined function would be allocated again for each call.
     compress: { passes: 2, reduce_funcs: false, hoist_funs: true },
+    mangle: { properties: { regex: new RegExp(`^(${internal.join("|")})$`) } },
     sourceMap: true,
   });
 }
