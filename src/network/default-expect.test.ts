@@ -1,4 +1,4 @@
-import { equal, throws } from "node:assert/strict";
+import { equal, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
@@ -38,11 +38,8 @@ test("without it, only a node that runs alone in development defaults to 1", asy
 test("every kind of group uses the default, and an explicit value wins", async (t) => {
   await using alone = await Network.fromEnv("shop", { logger: false });
   const handles = [alone.groups.join("leader"), alone.collections.join("shop"), openDatabase(alone, "rows")];
-  for (const handle of handles) {
-    await handle.when.online();
-    equal(handle.isOnline, true);
-  }
-  equal(alone.groups.join("three", { expect: 3 }).isOnline, false);
+  for (const handle of handles) await handle.when.online({ timeoutMs: 60_000 });
+  await rejects(alone.groups.join("three", { expect: 3 }).when.online({ timeoutMs: 500 }), { code: "timeout" });
   throws(() => alone.groups.join("nan", { expect: Number.NaN }), /got NaN/);
   throws(() => alone.groups.join("later", { formation: "never" }), /`formation`/);
 
