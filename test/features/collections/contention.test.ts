@@ -2,7 +2,7 @@ import { equal, ok } from "node:assert/strict";
 import { defineMap } from "../../../src/collections/index.ts";
 import { MosaikError } from "../../../src/env/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { three } from "./members.ts";
+import { leaderAndFollowers, three } from "./members.ts";
 
 const Counts = defineMap<string, number>("counts");
 const CALLERS = 12;
@@ -51,4 +51,29 @@ scenario("where there is time for all calls that want a key, each succeeds", asy
   await Promise.all(callers);
   await groups[0].sync();
   equal(groups[0].collection(Counts).get("all"), 60);
+});
+
+scenario("a steady flow of increments takes one command each again once the contention has ended", async (nodes) => {
+  const { leader, writer, other } = await leaderAndFollowers(nodes);
+  nodes.slownessUs = 2_000;
+  const increments: Promise<unknown>[] = [];
+  // The calls do not wait for each other, so new ones arrive while earlier ones are in the group's line.
+  const flow = async (count: number): Promise<void> => {
+    for (let at = 0; at < count; at++) {
+      increments.push((at % 2 === 0 ? writer : other).collection(Counts).increment("all"));
+      await nodes.sleep(1);
+    }
+  };
+  const updates = [leader, writer, other].flatMap((group) =>
+    [1, 2, 3].map(() => nodes.sleep(10).then(() => group.collection(Counts).update("all", (count = 0) => count + 1))),
+  );
+  await flow(300);
+  const before = leader.position;
+  await flow(100);
+  const commands = leader.position - before;
+  await Promise.all([...updates, ...increments]);
+  // A few commands are in flight at either end.
+  ok(commands <= 110, `100 increments took ${commands} commands`);
+  await leader.sync();
+  equal(leader.collection(Counts).get("all"), increments.length + updates.length);
 });
