@@ -1,0 +1,22 @@
+// The main path of a replicated database, which `npm test` always runs.
+import { deepEqual } from "node:assert/strict";
+import { test } from "node:test";
+import { column, withDatabase } from "./kit.ts";
+import { byRole } from "./member-kit.ts";
+
+const migrations = ["CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT)"];
+const INSERT = "INSERT INTO orders (item) VALUES (?)";
+
+test("a database keeps its rows and accepts writes when the leader crashes, and that member catches up", () =>
+  withDatabase({ migrations }, async (cluster) => {
+    const { 0: leader, 1: writer, 2: reader } = byRole(cluster);
+    await writer.db.query(INSERT, ["tea"]);
+    leader.node.crash();
+    await writer.db.transaction(async () => {
+      const [first] = await column(writer.db, "SELECT item FROM orders");
+      await writer.db.query(INSERT, [`more ${first}`]);
+    });
+    await leader.node.restart();
+    for (const db of [reader.db, cluster.open(leader.node)])
+      deepEqual(await column(db, "SELECT item FROM orders ORDER BY id"), ["tea", "more tea"]);
+  }));
