@@ -104,6 +104,11 @@ export class Cluster {
     return true;
   }
 
+  /** Closes all members gracefully. One whose process does not end counts as crashed. */
+  async stop(): Promise<void> {
+    await Promise.all(this.members.map((member) => member.stop()));
+  }
+
   async end(): Promise<void> {
     await Promise.all(this.members.map((member) => member.kill()));
     this.net.close();

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
-import { createServer } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { inspect } from "node:util";
 import { gateway } from "../../../src/gateway/index.ts";
 import { defineMap, type Group, type Logger, MosaikError, Network } from "../../../src/index.ts";
@@ -55,9 +55,9 @@ const groups = [group, collections, database.db.group];
 const jobs = init.startsFile === undefined ? undefined : new MemberJobs(collections, init.startsFile);
 for (const { closed } of groups) void closed.then((cause) => end(cause));
 process.on("message", (asked: Question & { readonly id: number }) => void answer(asked));
-await serve();
+const stopCalls = await listen(createServer(serve), init.serve.port);
 const remote = gateway({ group: collections, collections: [defineMap(REMOTE.map)], token: REMOTE.token });
-await once(createHttpServer(remote).listen(init.gatewayPort, init.serve.host), "listening");
+const stopGateway = await listen(createHttpServer(remote), init.gatewayPort);
 tell({ type: "listening", peer: network.peerId });
 
 function end(cause: MosaikError | undefined): void {
@@ -68,16 +68,33 @@ function end(cause: MosaikError | undefined): void {
   process.exit(1);
 }
 
-function serve(): Promise<void> {
-  const server = createServer((socket) => {
-    socket.setNoDelay(true);
-    socket.on("error", () => {});
-    onLines(socket, (line) => {
-      const call = line as Call;
-      void perform(call).then((reply) => writeLine(socket, reply));
-    });
+/** @returns a function that closes the server and its connections */
+async function listen(server: Server, port: number): Promise<() => void> {
+  const sockets = new Set<Socket>();
+  server.on("connection", (socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
+  await once(server.listen(port, init.serve.host), "listening");
+  return () => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+}
+
+/** Releases what this program holds, but does not exit, so anything that the library leaves open keeps the process alive. */
+async function close(): Promise<void> {
+  await network.close();
+  stopCalls();
+  stopGateway();
+  // Disconnecting would exit the process.
+  process.channel?.unref();
+}
+
+function serve(socket: Socket): void {
+  socket.setNoDelay(true);
+  socket.on("error", () => {});
+  onLines(socket, (line) => {
+    const call = line as Call;
+    void perform(call).then((reply) => writeLine(socket, reply));
   });
-  return new Promise((resolve) => server.listen(init.serve.port, init.serve.host, resolve));
 }
 
 async function perform(call: Call): Promise<Reply> {
@@ -113,7 +130,6 @@ async function answer(asked: Question & { readonly id: number }): Promise<void> 
   } catch (error) {
     tell({ id: asked.id, error: String(error) });
   }
-  if (asked.ask === "close") process.disconnect();
 }
 
 async function answerOf(asked: Question): Promise<Answers[Question["ask"]]> {
@@ -126,7 +142,7 @@ async function answerOf(asked: Question): Promise<Answers[Question["ask"]]> {
     case "pad":
       return pad(asked.count, "x".repeat(asked.bytes));
     case "close":
-      await network.close();
+      await close();
       return null;
     case "add-jobs":
     case "job-progress":

@@ -5,7 +5,7 @@ const ANSWER_TIMEOUT_MS = 40_000;
 const START_TIMEOUT_MS = 30_000;
 const EXIT_TIMEOUT_MS = 10_000;
 
-/** The unexpected end of a member. */
+/** A member's process ended unexpectedly, or did not end cleanly after `close`. */
 export interface Crash {
   readonly member: number;
   readonly status: string;
@@ -73,14 +73,15 @@ export class NodeProcess {
     await this.#child?.kill();
   }
 
-  /** Closes the network in order. Afterwards nothing may keep the process running. */
+  /** Closes the network gracefully. The process must then end with code 0, because nothing keeps it running. */
   async stop(): Promise<void> {
     this.#isDoomed = true;
     const child = this.#child;
     if (child?.isAlive !== true) return;
+    // The process may end before its reply is read.
     await this.ask({ ask: "close" }).catch(() => undefined);
-    if (!(await child.endsWithin(EXIT_TIMEOUT_MS)))
-      this.crashes.push({ member: this.number, status: "closed, and its process did not end" });
+    const status = (await child.endsWithin(EXIT_TIMEOUT_MS)) ? await child.ended : "still running";
+    if (status !== "exit 0") this.crashes.push({ member: this.number, status: `${status} after close` });
   }
 
   /** Freezes the process with SIGSTOP. */

@@ -120,6 +120,7 @@ async function runFaults(
     if (peace.bank !== undefined) tell({ type: "bank", ...countsOfBank(peace.bank) });
     tell({ type: "remote", ...countsOf(history.operations.filter(({ key }) => isRemote(key))) });
     if (peace.syncs !== undefined) tell({ type: "syncs", ...peace.syncs });
+    await cluster.stop();
     const crashes = cluster.members.flatMap((member) => member.crashes);
     const stalls = [...storm.stalls, ...peace.stalls];
     return evaluate({

@@ -112,7 +112,7 @@ describe("the verdict", () => {
 
   const wrong: readonly [overrides: Partial<Findings>, exitCode: number, says: RegExp][] = [
     [{ replicasEqual: false }, 1, /do not hold the same/],
-    [{ crashes: [{ member: 2, status: "exit 1" }] }, 1, /member 2 ended by itself: exit 1/],
+    [{ crashes: [{ member: 2, status: "exit 1" }] }, 1, /member 2 failed: exit 1/],
     [{ stalls: ["in peace it was not whole"] }, 1, /in peace/],
     [{ bank: { wrong: ["transfer-1 counts twice"], thin: [] } }, 1, /transfer-1/],
     [{ bank: { wrong: [], thin: ["0 turns"] } }, 3, /0 turns/],

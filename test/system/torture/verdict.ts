@@ -76,7 +76,7 @@ function wrongOf(check: CheckResult): readonly string[] {
 }
 
 function wrongsOf({ replicasEqual, syncs, crashes, stalls, bank, database }: Findings): readonly string[] {
-  const wrong = [...stalls, ...crashes.map(({ member, status }) => `member ${member} ended by itself: ${status}`)];
+  const wrong = [...stalls, ...crashes.map(({ member, status }) => `member ${member} failed: ${status}`)];
   wrong.push(...(bank?.wrong ?? []), ...(database?.wrong ?? []));
   if (!replicasEqual) wrong.push("the members do not hold the same");
   if (syncs !== undefined) {

@@ -32,7 +32,7 @@ export function judgeJobs({ count, starts, finishes, faults, crashes, stalls }: 
     ...(jobs.lost > 0 ? [`${jobs.lost} jobs never ran, or never finished`] : []),
     ...(jobs.finishedTwice > 0 ? [`\`finish\` committed more than once for ${jobs.finishedTwice} jobs`] : []),
     ...(replicasEqual ? [] : ["the members differ in which jobs have finished"]),
-    ...crashes.map(({ member, status }) => `member ${member} exited unexpectedly: ${status}`),
+    ...crashes.map(({ member, status }) => `member ${member} failed: ${status}`),
     ...stalls,
   ];
   const isThin = Math.min(faults["kill-leader"], faults["kill-worker"]) < KILLS_MIN;

@@ -45,6 +45,7 @@ export function tortureJobs(options: JobsOptions): Promise<ReturnType<typeof jud
       const { added: count, faults, stalls } = run;
       const finishes = await Promise.all(cluster.members.map((member) => member.ask({ ask: "job-finishes", count })));
       const starts = readFileSync(startsFile, "utf8").split("\n").slice(0, -1).map(Number);
+      await cluster.stop();
       const crashes = cluster.members.flatMap((member) => member.crashes);
       return judgeJobs({ count, starts, finishes, faults, crashes, stalls });
     } finally {
