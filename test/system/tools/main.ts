@@ -1,10 +1,19 @@
-// npm run test:tools
+// npm run test:tools [-- --strict]
+//
+// Runs the tests whose tools are available, and names the missing tools. With --strict, as in CI, a missing tool fails the run before any test starts.
+// Exit codes: 0 all tests passed; 1 a test failed; 2 wrong usage, or a tool is missing with --strict; 3 the tests could not run.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { MissingPeer } from "../../../bench/harness.ts";
 import { TOOLS } from "./programs.ts";
 
 const ROOT = join(import.meta.dirname, "..", "..", "..");
+
+const args = process.argv.slice(2);
+if (args.some((one) => one !== "--strict")) {
+  console.error("usage: npm run test:tools [-- --strict]");
+  process.exit(2);
+}
 
 const files: string[] = [];
 const leftOut: string[] = [];
@@ -16,6 +25,10 @@ for (const { name, tests, find } of TOOLS) {
     if (!(error instanceof MissingPeer)) throw error;
     leftOut.push(error.message);
   }
+}
+if (args.includes("--strict") && leftOut.length > 0) {
+  console.error(`--strict needs every tool, so install these first: ${leftOut.join("; ")}`);
+  process.exit(2);
 }
 if (files.length > 0) {
   const { status } = spawnSync(process.execPath, [join(ROOT, "scripts/test.mjs"), ...files], { stdio: "inherit" });
