@@ -10,10 +10,14 @@ const SIMULATOR = join(ROOT, "test", "sim", "random", "main.ts");
 /** A mutation can cause an endless loop, which the simulator's own limits cannot interrupt. */
 const SEED_MS_MAX = 600_000;
 
+/** How many seeds may pass before a bug has escaped, by story. Cheap runs get more. */
+const SEEDS_BY_STORY = { core: 3_000, gossip: 500, access: 300, services: 300, streams: 300, hostile: 300 };
+const SEEDS_OF_OTHER_STORIES = 100;
+
 const isCaught = ({ verdict, invariant }) => verdict === "violation" && isNamedInvariant(invariant);
 const isFailure = ({ verdict }) => verdict !== "ok";
 
-/** A check for mutations.mjs. It tries `seeds` seeds from `base` on, for at most `minutes` per mutation. */
+/** A check for mutations.mjs. For each mutation, it tries seeds from `base` on, until `seeds` or `minutes` is reached. */
 export function randomRuns(search) {
   // Many mutations are caught by the same seed, so each control runs only once.
   const controls = new Map();
@@ -30,7 +34,10 @@ export function randomRuns(search) {
 }
 
 /** Runs seeds in order, in one process, and returns the first whose report matches. */
-function findRun(program, { name, story }, { base, seeds, minutes }, matches) {
+function findRun(program, { name, story }, search, matches) {
+  const { base, minutes } = search;
+  const fixed = SEEDS_BY_STORY[story] ?? SEEDS_OF_OTHER_STORIES;
+  const seeds = search.seeds ?? (Number.isFinite(minutes) ? Number.MAX_SAFE_INTEGER : fixed);
   const args = [`--seed=${base}`, `--seeds=${seeds}`, ...(story === undefined ? [] : [`--story=${story}`])];
   // See test/sim/random/processes.ts: the process runs all these seeds itself, and sends a message for each.
   const env = { ...process.env, MOSAIK_SIM_SHARE: "0/1" };

@@ -8,8 +8,6 @@ import { MutationError, mutatedFiles, mutationNames, readMutation } from "./muta
 import { randomRuns } from "./mutation-search.mjs";
 import { namedTests } from "./mutation-tests.mjs";
 
-const SEARCH_MINUTES = 5;
-
 /** @returns the exit code: 1 if a mutation escaped, or if its control failed */
 export async function runMutations(args) {
   let wanted;
@@ -64,16 +62,25 @@ function parse(args) {
   }
   const isSearch = (values.seed ?? values.seeds ?? values.minutes) !== undefined;
   return {
-    names: values.mutation === undefined ? all : [values.mutation],
+    names: values.mutation === undefined ? all.filter((name) => !isSearch || hasStory(name)) : [values.mutation],
     check: isSearch ? randomRuns(parseSearch(values)) : namedTests(),
     isJson: values.json,
   };
 }
 
-function parseSearch({ seed = 1, seeds = Number.MAX_SAFE_INTEGER, minutes = SEARCH_MINUTES }) {
-  const search = { base: Number(seed), seeds: Number(seeds), minutes: Number(minutes) };
+/** Random runs cannot find the other bugs, because they lack the feature or an invariant for it. */
+function hasStory(name) {
+  return readMutation(name).story !== undefined;
+}
+
+function parseSearch({ seed = 1, seeds, minutes = Number.POSITIVE_INFINITY }) {
+  const search = {
+    base: Number(seed),
+    seeds: seeds === undefined ? undefined : Number(seeds),
+    minutes: Number(minutes),
+  };
   if (!Number.isSafeInteger(search.base)) throw new Error("--seed must be a whole number");
-  if (!Number.isSafeInteger(search.seeds) || search.seeds < 1)
+  if (seeds !== undefined && !(Number.isSafeInteger(search.seeds) && search.seeds >= 1))
     throw new Error("--seeds must be a whole number above 0");
   if (!(search.minutes > 0)) throw new Error("--minutes must be a number above 0");
   return search;

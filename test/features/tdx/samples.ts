@@ -1,5 +1,9 @@
-// Quotes from real hardware. They are not part of the repository. Set MOSAIK_TDX_SAMPLES to a folder with the files of `sample/` in
-// Phala-Network/dcap-qvl, and with `cos-113-quote` and `cos-113-event-log` from the test data of google/go-tdx-guest.
+// Quotes from real hardware. They are not part of the repository, so the tests that read them are manual, and no workflow runs them.
+//
+// Copy the files of `sample/` in Phala-Network/dcap-qvl into a folder. Add `cos-113-quote` and `cos-113-event-log` from the test data of
+// google/go-tdx-guest. Then run:
+//
+//     MOSAIK_TDX_SAMPLES=FOLDER npm run test:full -- --only tdx-samples
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -34,7 +34,7 @@ services, with calls between nodes; access, with tickets and secrets that change
 --trace-events writes a timeline for Perfetto or Chrome: that of the first run that failed, or else of the last seed.
 --minutes stops at the first seed that ends after that time. Without --seeds, it is the only limit.
 --mutations puts known bugs back, one at a time, and fails unless the test that each names catches it.
-With --seed, --seeds or --minutes, random runs search for each bug instead, by default for five minutes.`;
+With --seed, --seeds or --minutes, random runs search for each bug that names a story instead, by default in a fixed number of seeds.`;
 
 /** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
 async function main(): Promise<0 | 1 | 2 | 3> {
