@@ -16,22 +16,22 @@ if (args.some((one) => one !== "--strict")) {
 }
 
 const files: string[] = [];
-const leftOut: string[] = [];
+const leftOut = new Set<string>();
 for (const { name, tests, find } of TOOLS) {
   try {
     console.log(`${name} ${find().version}`);
     files.push(join(ROOT, tests));
   } catch (error) {
     if (!(error instanceof MissingPeer)) throw error;
-    leftOut.push(error.message);
+    leftOut.add(error.message);
   }
 }
-if (args.includes("--strict") && leftOut.length > 0) {
-  console.error(`--strict needs every tool, so install these first: ${leftOut.join("; ")}`);
+if (args.includes("--strict") && leftOut.size > 0) {
+  console.error(`--strict needs every tool, so install these first: ${[...leftOut].join("; ")}`);
   process.exit(2);
 }
 if (files.length > 0) {
   const { status } = spawnSync(process.execPath, [join(ROOT, "scripts/test.mjs"), ...files], { stdio: "inherit" });
   process.exitCode = status ?? 3;
 }
-console.log(leftOut.length === 0 ? "left out: nothing" : `left out: ${leftOut.join("; ")}`);
+console.log(leftOut.size === 0 ? "left out: nothing" : `left out: ${[...leftOut].join("; ")}`);
