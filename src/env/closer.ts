@@ -75,7 +75,9 @@ export class Closer {
   }
 
   #giveUpAfter(timeoutMs: number | undefined, closing: Promise<void>): void {
-    const limited = limitWait(this.#timers, this.#policy, { timeoutMs }, (signal) => {
+    // A shutdown handler passes the time that it has left, which may be none.
+    const leftMs = typeof timeoutMs === "number" ? Math.max(1, timeoutMs) : (timeoutMs ?? undefined);
+    const limited = limitWait(this.#timers, this.#policy, { timeoutMs: leftMs }, (signal) => {
       onceAborted(signal, (reason) => this.#giveUp.abort(reason));
       return closing;
     });

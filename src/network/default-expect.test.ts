@@ -1,4 +1,5 @@
 import { equal, throws } from "node:assert/strict";
+import cluster from "node:cluster";
 import { test } from "node:test";
 import { silentLogger } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
@@ -15,6 +16,12 @@ test("`expect` defaults to MOSAIK_EXPECT", async () => {
   equal((await expectFor({ MOSAIK_EXPECT: '"3"\r', NODE_ENV: "production" }))(), 3);
   for (const MOSAIK_EXPECT of ["three", "0", "6", "1.5"])
     throws(await expectFor({ MOSAIK_EXPECT }), /MOSAIK_EXPECT must be/);
+});
+
+test("a worker of `node:cluster` has no default, because each would form its own group", async (t) => {
+  Reflect.set(cluster, "isWorker", true);
+  t.after(() => Reflect.set(cluster, "isWorker", false));
+  throws(await expectFor({}), /MOSAIK_WORKERS/);
 });
 
 test("without it, only a node that runs alone in development defaults to 1", async () => {

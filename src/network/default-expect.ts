@@ -1,3 +1,4 @@
+import cluster from "node:cluster";
 import { badOption, LIMITS } from "../env/index.ts";
 import type { DefaultExpect } from "../groups/index.ts";
 import { type NodeSettings, wrongSetting } from "../settings/index.ts";
@@ -17,6 +18,7 @@ export function defaultExpectOf(settings: NodeSettings, options: CheckedOptions)
       [options.secrets.length > 0, "this node has a secret"],
       [options.bootstrap.length > 0, "this node has `bootstrap`"],
       [options.workers !== undefined, "this node has `workers`"],
+      [cluster.isWorker, "this process is a worker of pm2 or `node:cluster`, which also needs MOSAIK_WORKERS"],
       [formation !== undefined, "this node has a `formation`"],
       [options.advertise !== undefined, "this node has `advertise`"],
       [!listensOnLoopback(options), "other hosts can reach this node"],

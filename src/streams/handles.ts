@@ -1,4 +1,5 @@
 import {
+  afterItems,
   allowUnhandled,
   badOption,
   bindMethods,
@@ -234,19 +235,27 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     // The next value is requested only after this one is queued, so the caller has no reason to change this one before.
     // No copy is needed.
     const { borrow } = this.#functions;
-    if (Symbol.asyncIterator in kinds) {
-      return this.waits.run(limits.signal, async (either) => {
-        const each = { ...limits, signal: either };
-        for await (const value of untilAborted(values as AsyncIterable<In>, either))
-          await this.#queueOrWait(value, each, borrow, span);
-      });
-    }
-    if (!(Symbol.iterator in kinds))
+    if (!(Symbol.iterator in kinds || Symbol.asyncIterator in kinds))
       throw badOption("values", "must be an iterable, such as an array; use `send` for a single value");
-    // Most values are queued immediately, so the loop awaits only when the tick's budget is spent or a queue is full.
-    for (const value of values as Iterable<In>) {
-      const waiting = this.#queueOrWait(value, limits, borrow, span);
-      if (waiting !== undefined) await waiting;
+    let queued = 0;
+    try {
+      if (Symbol.asyncIterator in kinds) {
+        return await this.waits.run(limits.signal, async (either) => {
+          const each = { ...limits, signal: either };
+          for await (const value of untilAborted(values as AsyncIterable<In>, either)) {
+            await this.#queueOrWait(value, each, borrow, span);
+            queued++;
+          }
+        });
+      }
+      // Most values are queued immediately, so the loop awaits only when the tick's budget is spent or a queue is full.
+      for (const value of values as Iterable<In>) {
+        const waiting = this.#queueOrWait(value, limits, borrow, span);
+        if (waiting !== undefined) await waiting;
+        queued++;
+      }
+    } catch (error) {
+      throw afterItems(queued, error, limits.signal);
     }
   }
 

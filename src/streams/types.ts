@@ -154,7 +154,7 @@ export interface Producer<In> extends Handle {
   send(value: In, options?: Deadline): Promise<void>;
   /**
    * Sends each value in order, as `send` does. The next value is taken from the iterable once the previous one is
-   * queued. An error ends the call, but earlier values are still sent.
+   * queued. An error ends the call, but earlier values are still sent, and `details.applied` counts them. `timeoutMs` applies to each value.
    */
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void>;
   /**

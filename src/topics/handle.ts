@@ -139,8 +139,24 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
   }
 }
 
-async function* messagesOf<T>(this: Promise<Subscription<T>>): AsyncGenerator<T, void> {
-  yield* await this;
+/** Not a generator, whose `return` would wait for the next message, and so would leak the subscription of a quiet channel. */
+function messagesOf<T>(this: Promise<Subscription<T>>): AsyncIterator<T> {
+  let messages: AsyncIterator<T> | undefined;
+  const open = async (): Promise<AsyncIterator<T>> => {
+    const subscription = await this;
+    messages ??= subscription[Symbol.asyncIterator]();
+    return messages;
+  };
+  return {
+    next: () => messages?.next() ?? open().then((opened) => opened.next()),
+    return: async () => {
+      await this.then(
+        (subscription) => subscription.close(),
+        () => {},
+      );
+      return { done: true, value: undefined };
+    },
+  };
 }
 
 /** @throws `bad-option` */

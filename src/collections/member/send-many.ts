@@ -1,4 +1,4 @@
-import { atEndOfTurn, badOption, checkTimeout, kindOf, MosaikError, orAborted, type Timer } from "../../env/index.ts";
+import { afterItems, atEndOfTurn, badOption, checkTimeout, kindOf, orAborted, type Timer } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
 import type { LeaseOptions, Written } from "../options.ts";
 import type { Operation, WriteAnswer } from "../state/index.ts";
@@ -47,19 +47,10 @@ export function sendMany<T, R>(
       const { position, result } = await drain(items, batch, prepare(), options.signal);
       return { position, result: resultOf(result) };
     } catch (error) {
-      const isOurs = MosaikError.is(error) && error !== options.signal?.reason;
-      throw isOurs && batch.applied > 0 ? partlyApplied(error, batch.applied) : error;
+      throw afterItems(batch.applied, error, options.signal);
     }
   };
   return access.allowUnhandled(work(), options ?? {});
-}
-
-/** Repeating the call would write its first items twice, so the error must not say `not-applied`. */
-function partlyApplied(cause: MosaikError, applied: number): MosaikError {
-  const message = `after the first ${applied} items were applied: ${cause.message}`;
-  const error = MosaikError.make(cause.code, message, { outcome: "unknown", cause });
-  Object.assign(Object.defineProperties(error.details, Object.getOwnPropertyDescriptors(cause.details)), { applied });
-  return error;
 }
 
 /** The signal also ends the wait for an item. After any failure the source is closed. */
