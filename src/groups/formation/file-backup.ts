@@ -12,6 +12,7 @@ export async function* backUpFile(
   { driver: { raft }, replica }: RaftNode,
   currency: Currency,
   signal: AbortSignal | undefined,
+  noState: () => Error,
 ): AsyncGenerator<Uint8Array, ExportSummary, void> {
   const { position, index } = replica;
   const tail = raft.entriesFrom(Math.max(index, raft.base.index) + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
@@ -23,14 +24,17 @@ export async function* backUpFile(
   signal?.addEventListener("abort", thaw);
   try {
     const frozen = await (signal === undefined ? freezing : orAborted(freezing, signal));
+    // After a restart, the file is ahead of a replica that has no leader yet.
+    const filePosition = Math.max(position, frozen.position ?? 0);
+    // A member that lost its store, or is still copying the database, has an empty file. That must not replace the operator's last backup.
+    if (filePosition === 0 && currency !== "confirmed") throw noState();
     for (let at = 0; at < frozen.bytes; at += READ_BYTES) {
       signal?.throwIfAborted();
       yield await frozen.read(at, Math.min(READ_BYTES, frozen.bytes - at));
     }
     const { blockedAt = Number.POSITIVE_INFINITY } = frozen;
     if (blockedAt <= position) return { position: blockedAt - 1, entriesLeftOut: position - blockedAt + 1 + later };
-    // After a restart, the file is ahead of a replica that has no leader yet.
-    return { position: Math.max(position, frozen.position ?? 0), entriesLeftOut: mayLackWrites ? later : undefined };
+    return { position: filePosition, entriesLeftOut: mayLackWrites ? later : undefined };
   } finally {
     signal?.removeEventListener("abort", thaw);
     void thaw();
