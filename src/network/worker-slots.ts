@@ -97,6 +97,12 @@ function checkLayout(dataDir: string, workers: number | undefined, folders: read
     .find((folder) => existsSync(join(folder, "identity")));
   if (workers === undefined && !isSingle && used !== undefined)
     throw badOption("dataDir", `${dataDir} has one folder per worker: set \`workers\`, or use one, such as ${used}`);
+  const restores = join(dataDir, "restore");
+  if (workers !== undefined && used === undefined && !isSingle && orElse(() => readdirSync(restores), []).length > 0)
+    throw badOption(
+      "dataDir",
+      `has a backup that no worker would restore: move ${restores} into ${join(dataDir, "worker-0")}`,
+    );
   if (workers === undefined || !isSingle) return;
   const fix =
     used === undefined

@@ -1,5 +1,5 @@
 import { existsSync, promises as files } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { CheckedBackup, FoundGroup } from "../../operate/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
@@ -46,6 +46,7 @@ Exit codes: 0 done, 1 rejected.`,
     const { checkBackup, checkKind, checkRoomFor, RestoreFolder, readPieces } = await import("../../operate/index.ts");
     const { realFileSystem } = await import("../../storage/file/index.ts");
     const dataDir = resolve(settings.dataDir);
+    await checkNotShared(dataDir);
     const real = realFileSystem();
     const read = (doing: string): AsyncGenerator<Uint8Array, void, void> =>
       withProgress(output, doing, isPipe(file) ? readPipe(file, signals.asked) : readPieces(real, file));
@@ -86,6 +87,14 @@ Exit codes: 0 done, 1 rejected.`,
     return EXIT.done;
   },
 });
+
+/** No worker looks for a backup in the directory that they share, so they would start empty. @throws `CliFailure` */
+async function checkNotShared(dataDir: string): Promise<void> {
+  const names = await files.readdir(dataDir).catch((): string[] => []);
+  const worker = names.sort().find((name) => /^worker-\d+$/.test(name));
+  if (worker !== undefined && !names.includes("identity"))
+    throw wrongUsage(`${dataDir} has one folder per worker: pass one of them, such as ${join(dataDir, worker)}`);
+}
 
 /** Writes each piece as `verify` reads it, so that input that is not a backup is rejected before it fills the disk. */
 async function copyVerified(

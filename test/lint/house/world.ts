@@ -85,6 +85,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/storage\/file\/(directory-lock|short-socket-path)\.ts$/,
     names: names("node:fs node:net node:os process"),
   },
+  // Only a real process gets its default from the environment.
+  { path: /^src\/network\/default-expect\.ts$/, names: names("node:cluster") },
   // Checks what the runtime supports and permits.
   { path: /^src\/network\/check-runtime\.ts$/, names: names("node:fs node:tls process") },
   // The socket of a data directory, on both sides.

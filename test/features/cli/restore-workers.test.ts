@@ -1,0 +1,24 @@
+import { equal, match, rejects } from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { it } from "node:test";
+import { Network } from "../../../src/index.ts";
+import { freePortRange } from "../../support/children.ts";
+import { runMain } from "./in-process.ts";
+
+it("a backup is not left where no worker would look for it", async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "mosaik-restore-"));
+  t.after(() => rmSync(dataDir, { recursive: true }));
+  // On a new disk, only the workers can notice.
+  const backup = join(dataDir, "restore", "shop");
+  mkdirSync(join(dataDir, "restore"));
+  writeFileSync(backup, "");
+  const listen = `127.0.0.1:${await freePortRange(3)}`;
+  await rejects(Network.create("shop", { dataDir, listen, workers: 2 }), /no worker would restore: move .*worker-0/);
+
+  mkdirSync(join(dataDir, "worker-0"));
+  const { exitCode, stderr } = await runMain(["restore", "shop", backup, "--data-dir", dataDir]);
+  equal(exitCode, 2);
+  match(stderr, /one folder per worker: pass one of them, such as .*worker-0/);
+});
