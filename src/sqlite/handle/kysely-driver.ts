@@ -25,6 +25,8 @@ export type Target = Pick<Queryable, "query" | "batch">;
 const LAST_ID = ["SELECT last_insert_rowid() AS id"] as const;
 /** Building an index takes long. Other writes wait meanwhile, as they do for the database's own migrations. */
 const MIGRATOR = { transactionTimeoutMs: 600_000 } as const;
+/** Enough to rebuild and check the tables of a database of about a gigabyte. */
+const MIGRATOR_STEPS = { maxSteps: 2_000_000_000 } as const;
 const NESTED = "kysely";
 
 /** Kysely modifies a connection to log its queries, so each use gets a new one. */
@@ -36,6 +38,8 @@ export class DriverConnection {
   connection: DatabaseConnection | undefined;
   /** Its transaction is a savepoint in that of `Migrator`. */
   #isNested = false;
+  /** Whether a statement since the start of the migrations may have changed something. */
+  #mayHaveWritten = false;
   readonly #database: Database;
   readonly #root: Target;
 
@@ -45,17 +49,18 @@ export class DriverConnection {
   }
 
   executeQuery(query: CompiledQuery, wait?: Wait): Promise<QueryResult> {
+    this.#mayHaveWritten ||= query.query.kind !== "SelectQueryNode";
     return execute(this.target, query, wait);
   }
 
   async *streamQuery(query: CompiledQuery, _chunkSize: number, wait?: Wait): AsyncGenerator<QueryResult, void, void> {
-    yield await execute(this.target, query, wait);
+    yield await this.executeQuery(query, wait);
   }
 
   /** @param tx - of the callback that this transaction is for. Without one, it uses a connection */
   async begin(tx: Queryable | undefined, isReadOnly: boolean): Promise<void> {
     if (tx !== undefined) this.target = tx;
-    else if (this.connection === undefined) await this.#connect({ readOnly: isReadOnly }, "begin");
+    else if (this.connection === undefined) await this.#connect({ readOnly: isReadOnly }, () => this.#send("begin"));
     else {
       await this.run("savepoint", NESTED);
       this.#isNested = true;
@@ -81,14 +86,19 @@ export class DriverConnection {
 
   /** All migrations of a run are one transaction with the writer lock, so members cannot run them twice. It could not turn foreign keys off later. */
   startMigrations(): Promise<void> {
-    return this.#connect(MIGRATOR, "pragma foreign_keys = off", "begin");
+    return this.#connect(MIGRATOR, async (connection) => {
+      await connection.query("PRAGMA foreign_keys = OFF");
+      await connection.query("BEGIN", [], MIGRATOR_STEPS);
+      this.#mayHaveWritten = false;
+    });
   }
 
   async endMigrations(): Promise<void> {
     const { connection } = this;
     if (connection === undefined) return;
     try {
-      const [orphan] = (await connection.query("PRAGMA foreign_key_check")).rows;
+      // The check reads the whole database, and services run their migrator at every start.
+      const [orphan] = this.#mayHaveWritten ? (await connection.query("PRAGMA foreign_key_check")).rows : [];
       if (orphan === undefined) return void (await connection.query("COMMIT"));
       const text = `FOREIGN KEY constraint failed: ${orphan["table"]} refers to a missing row of ${orphan["parent"]}`;
       throw rejection("foreign-key", text, "SQLITE_CONSTRAINT_FOREIGNKEY");
@@ -105,11 +115,14 @@ export class DriverConnection {
     await connection?.close();
   }
 
-  async #connect(options: Parameters<Database["connect"]>[0], ...statements: string[]): Promise<void> {
+  async #connect(
+    options: Parameters<Database["connect"]>[0],
+    start: (connection: DatabaseConnection) => Promise<void>,
+  ): Promise<void> {
     const { target } = this;
     this.target = this.connection = this.#database.connect(options);
     try {
-      for (const sql of statements) await this.#send(sql);
+      await start(this.connection);
     } catch (cause) {
       await this.release();
       this.target = target;

@@ -42,6 +42,60 @@ describe("a connection", () => {
       for (const db of dbs) deepEqual(await column(db, "PRAGMA user_version"), [2]);
     }));
 
+  it("starts no transaction with a savepoint that is rejected", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect();
+      await rejects(connection.query("SAVEPOINT mosaik_import"), /reserved/);
+      await connection.query(add("a"));
+      await connection.close();
+      deepEqual(await names(db), ["a"]);
+    }));
+
+  it("stops waiting for a commit at its `timeoutMs`", () =>
+    withDatabase({ migrations }, async ({ sim, nodes, dbs: [db] }) => {
+      const connection = db.connect();
+      await connection.exec(`BEGIN; ${add("a")}`);
+      sim.cut(nodes[0], nodes.slice(1));
+      await rejects(connection.query("COMMIT", [], { timeoutMs: 500 }), { code: "timeout", outcome: "unknown" });
+    }));
+
+  it("that holds the lock runs its statements ahead of the member's reads", () =>
+    withDatabase(alone, async ({ sim, dbs: [db] }) => {
+      let [reads, isOver] = [0, false];
+      const reading = (async () => {
+        for (; !isOver; reads++) await Promise.all([names(db), sim.sleep(1)]);
+      })();
+      const connection = db.connect();
+      await connection.exec(`BEGIN; ${add("first")}`);
+      const before = reads;
+      for (let at = 0; at < 5; at++) await Promise.all([connection.query(add(`${at}`)), sim.sleep(10)]);
+      const between = reads - before;
+      await connection.query("COMMIT");
+      isOver = true;
+      await reading;
+      deepEqual([between <= 1, (await names(db)).length], [true, 6], `${between} reads ran between the statements`);
+    }));
+
+  it("that only reads survives a short pause next to this member's writing connections", () =>
+    withDatabase({ migrations }, async ({ sim, dbs: [db, other] }) => {
+      let [count, isOver] = [0, false];
+      const repeat = async (write: (sql: string) => Promise<unknown>): Promise<void> => {
+        while (!isOver) await write(add(`${count++}`)).then(() => sim.sleep(60 * sim.random()));
+      };
+      const writers = [0, 1, 2].map(() => repeat((sql) => db.connect().exec(`BEGIN; ${sql}; COMMIT`)));
+      writers.push(repeat((sql) => other.query(sql)));
+      for (let run = 0; run < 10; run++) {
+        const reader = db.connect();
+        await reader.exec("BEGIN READONLY; SELECT count(*) FROM users");
+        await sim.sleep(200);
+        await reader.exec("SELECT count(*) FROM users; COMMIT");
+        await sim.sleep(300);
+      }
+      isOver = true;
+      await Promise.all(writers);
+      equal((await names(db)).length, count);
+    }));
+
   it("binds named parameters, splits scripts with triggers, and ignores tuning", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const connection = db.connect();

@@ -152,6 +152,26 @@ it("open streams are bounded for each caller, and expire", () =>
     deepEqual([(await post({ requests: [] })).status, await numbers(db)], [200, []]);
   }));
 
+it("an idle stream outside of a transaction stays open until its place is needed", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const post = serverOf(db);
+    const batons: string[] = [];
+    for (let count = 0; count < 256; count++) batons.push((await post({ requests: [] })).baton);
+    await sim.sleep(600_000);
+    equal((await post({ requests: [] })).status, 200);
+    const statusOf = async (baton?: string) => (await post({ baton, requests: [execute("SELECT 1")] })).status;
+    deepEqual([await statusOf(batons[0]), await statusOf(batons[1])], [400, 200]);
+  }));
+
+it("turning foreign keys off fails if the stream closes before anything could use it", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const post = serverOf(db);
+    const off = execute("PRAGMA foreign_keys=OFF");
+    deepEqual((await post({ requests: [off, { type: "get_autocommit" }, CLOSE] })).codes, ["SQLITE_AUTH", "ok", "ok"]);
+    deepEqual((await post({ requests: [off, execute(add(1)), CLOSE] })).codes, ["ok", "ok", "ok"]);
+    deepEqual((await post({ requests: [off] })).codes, ["ok"]);
+  }));
+
 it("damaged requests get an answer, and none lets a reader send a command", () =>
   withDatabase(alone, async ({ dbs: [db] }) => {
     const post = serverOf(db);
