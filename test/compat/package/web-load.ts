@@ -1,11 +1,9 @@
-// Sends 100 requests a second to examples/web-app, and remembers what it acknowledged.
+// Sends a steady stream of requests to examples/web-app, and remembers what it acknowledged.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-
-const PER_SECOND = 100;
 
 export interface Failure {
   readonly startMs: number;
@@ -28,6 +26,7 @@ export async function ask<T>(port: number, method: string, path: string, cookie 
 export class WebLoad {
   readonly failures: Failure[] = [];
   readonly #port: number;
+  readonly #perSecond: number;
   readonly #sessions: { readonly user: string; readonly cookie: string }[] = [];
   readonly #notes: string[] = [];
   readonly #mails: { readonly id: string; readonly cookie: string | undefined }[] = [];
@@ -38,7 +37,8 @@ export class WebLoad {
    */
   #slowestMs = 0;
 
-  constructor(port: number) {
+  constructor(port: number, perSecond = 100) {
+    this.#perSecond = perSecond;
     this.#port = port;
   }
 
@@ -47,7 +47,7 @@ export class WebLoad {
     if (this.#sessions.length === 0) await this.#send(this.#count++);
     const [startMs, sent] = [performance.now(), [] as Promise<void>[]];
     const timer = setInterval(() => {
-      while (sent.length < ((performance.now() - startMs) * PER_SECOND) / 1_000) sent.push(this.#sendAndRecord());
+      while (sent.length < ((performance.now() - startMs) * this.#perSecond) / 1_000) sent.push(this.#sendAndRecord());
     }, 10);
     await work().finally(() => clearInterval(timer));
     await Promise.all(sent);
