@@ -163,8 +163,8 @@ async function withoutSettings(host: Host): Promise<void> {
 }
 
 async function twoHosts(first: Host, second: Host): Promise<void> {
-  // Twice as many workers apply each write, and both hosts share the same cores.
-  const load = new WebLoad(first.port, 50);
+  // Six new workers apply each write, and both hosts share the same cores. Two slow ones are full at 50 requests a second.
+  const load = new WebLoad(first.port, 20);
   await first.pm2("start", CONFIG);
   await serving(first);
   // The second host knows only the first one's `listen`, which has moved to another worker by now.
