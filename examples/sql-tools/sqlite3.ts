@@ -3,6 +3,17 @@ import type { Database, DatabaseConnection, Parameter, Result } from "mosaik/sql
 
 type Callback = (this: object, error: Error | null, rows?: unknown[]) => void;
 
+interface KnexTransaction extends PromiseLike<unknown> {
+  commit(...args: unknown[]): Promise<unknown>;
+}
+
+/** Knex's own `trx.commit()` resolves even if the commit has failed, and only the transaction's promise rejects. */
+export function withCheckedCommit(transaction: KnexTransaction): KnexTransaction {
+  const commit = transaction.commit.bind(transaction);
+  transaction.commit = (...args) => commit(...args).then(() => transaction);
+  return transaction;
+}
+
 export function sqlite3Of(db: Database): object {
   class Driver {
     readonly #connection: DatabaseConnection = db.connect();

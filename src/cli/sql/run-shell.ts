@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { buffer } from "node:stream/consumers";
 import { orAborted } from "../../env/index.ts";
-import { splitScript } from "../../sqlite/text/index.ts";
+import { endsInComment, splitScript } from "../../sqlite/text/index.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { SqlOptions } from "../commands/sql.ts";
@@ -85,8 +85,9 @@ async function prompt(
     output.note("End each statement with a semicolon. Press Ctrl+D to leave.");
     ask();
     for await (const line of lines) {
-      const { statements, rest } = splitScript(`${pending}${line}\n`);
-      pending = rest;
+      const text = `${pending}${line}\n`;
+      const { statements, rest } = splitScript(text);
+      pending = rest === "" && endsInComment(text) ? "/* " : rest;
       try {
         for (const sql of statements) show(output, await connection.execute(sql, false));
       } catch (error) {

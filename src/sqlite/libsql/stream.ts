@@ -29,11 +29,6 @@ const USED_CHARACTERS_MAX = 2 * 1_024 * 1_024;
 /** A stored text counts this much besides its length. */
 const TEXT_CHARACTERS = 128;
 
-/** The client would open another stream for its next statement, and dropping a table there would delete the rows that refer to it. */
-const FORGOTTEN_PRAGMA =
-  "`PRAGMA foreign_keys = OFF` would have no effect, because this client closes its connection after each call: send it in one script with the " +
-  "statements that need it, or use `client.migrate`";
-
 /** The room for stored texts that several streams share. */
 export interface TextBudget {
   characters: number;
@@ -45,8 +40,6 @@ export class Stream implements StepRunner {
   readonly #connection: ConnectionHandle;
   readonly #texts = new Map<unknown, string>();
   readonly #budgets: readonly TextBudget[];
-  /** Those of the current request. */
-  readonly #statements: string[] = [];
   #usedCharacters = 0;
   #replyCharacters = 0;
   /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
@@ -71,21 +64,14 @@ export class Stream implements StepRunner {
   async pipeline(requests: readonly JsonFields[]): Promise<string[]> {
     this.#startRequest();
     const results: string[] = [];
-    let lastRun = 0;
     for (const request of requests) {
       try {
-        const before = this.#statements.length;
         const fields = await this.#answer(request);
-        if (this.#statements.length > before) lastRun = results.length;
         results.push(`{"type":"ok","response":{"type":"${request["type"]}"${fields && `,${fields}`}}}`);
       } catch (error) {
         results.push(`{"type":"error","error":${errorText(error)}}`);
       }
     }
-    const [only, second] = this.#statements.splice(0);
-    if (this.isClosed && only !== undefined && second === undefined && dropsForeignKeys(only))
-      results[lastRun] =
-        `{"type":"error","error":${errorText(rejection("not-allowed", FORGOTTEN_PRAGMA, "SQLITE_AUTH"))}}`;
     return results;
   }
 
@@ -96,14 +82,11 @@ export class Stream implements StepRunner {
       return (await runSteps(this, stepsOf(batch, this.#textOf))).flatMap(entriesOf);
     } catch (error) {
       return [`{"type":"error","error":${errorText(error)}}`];
-    } finally {
-      this.#statements.length = 0;
     }
   }
 
   async execute({ sql, params, wantsRows }: Statement): Promise<EncodedResult> {
     const type = controlOf(sql)?.type;
-    this.#statements.push(sql);
     const isOutside = !this.isInTransaction;
     this.#checkMayRun(type);
     try {
@@ -116,7 +99,6 @@ export class Stream implements StepRunner {
 
   async executeAll(statements: readonly Statement[], isReadOnly: boolean): Promise<EncodedResult[]> {
     this.#checkMayRun(undefined);
-    for (const { sql } of statements) this.#statements.push(sql);
     const pairs = statements.map(({ sql, params }) => [sql, params] as const);
     const encoded: EncodedResult[] = [];
     for (const [at, result] of (await this.#connection.batchAs(isReadOnly, pairs, OPTIONS)).entries())
@@ -150,12 +132,9 @@ export class Stream implements StepRunner {
         return `"result":${resultText(await this.execute(statementOf(request["stmt"], this.#textOf)))}`;
       case "batch":
         return `"result":${batchText(await runSteps(this, stepsOf(request["batch"], this.#textOf)))}`;
-      case "sequence": {
+      case "sequence":
         this.#checkMayRun(undefined);
-        const script = sqlOf(request, this.#textOf);
-        this.#statements.push(script);
-        return this.#connection.exec(script).then(() => "");
-      }
+        return this.#connection.exec(sqlOf(request, this.#textOf)).then(() => "");
       case "describe":
         return `"result":${await this.#describe(sqlOf(request, this.#textOf))}`;
       case "store_sql":
@@ -215,11 +194,6 @@ export class Stream implements StepRunner {
     this.#texts.delete(id);
     return "";
   }
-}
-
-function dropsForeignKeys(sql: string): boolean {
-  const control = controlOf(sql);
-  return control?.type === "foreign-keys" && control.isOn === false;
 }
 
 function batchText(outcomes: readonly BatchStepOutcome[]): string {

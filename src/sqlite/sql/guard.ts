@@ -12,6 +12,8 @@ export class Traits {
   rollsBack = false;
   /** The table of an `ALTER TABLE`. */
   altered: string | undefined;
+  /** The table of a `DROP TABLE`. */
+  dropped: string | undefined;
   /** The triggers that it can fire, and the views that it uses. */
   triggers: Set<string> | undefined;
   /** Why the guard denied it. */
@@ -129,6 +131,7 @@ function note(traits: Traits, action: number, a: string, b: string | undefined):
   traits.changesSchema ||= SCHEMA_ACTIONS.has(action) || (changesRows && a.startsWith("sqlite_stat"));
   traits.changesSchema ||= TEMPORARY_ACTIONS.has(action);
   if (action === ACTION.alterTable) traits.altered = b;
+  if (action === ACTION.dropTable) traits.dropped = a;
   traits.isPragma ||= action === ACTION.pragma;
   traits.rollsBack ||= controls && a === "ROLLBACK";
   traits.needsCommand ||= controls;

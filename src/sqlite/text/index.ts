@@ -44,6 +44,13 @@ export function splitScript(script: string): { readonly statements: string[]; re
   return { statements, rest: from < 0 ? "" : script.slice(from) };
 }
 
+/** Whether the text ends inside a block comment, which a prompt must keep for its next line. */
+export function endsInComment(sql: string): boolean {
+  let last = "";
+  for (const [text] of sql.matchAll(TOKEN)) last = text;
+  return last.startsWith("/*") && !last.slice(2).endsWith("*/");
+}
+
 /** The name of each parameter with its prefix, in SQLite's order. A plain `?` has none. */
 export function parameterNamesOf(sql: string): (string | undefined)[] {
   const names: (string | undefined)[] = [];

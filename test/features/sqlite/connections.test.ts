@@ -1,6 +1,7 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Database } from "../../../src/sqlite/index.ts";
+import { endsInComment } from "../../../src/sqlite/text/index.ts";
 import { column, withDatabase } from "./kit.ts";
 
 const migrations = [
@@ -40,6 +41,35 @@ describe("a connection", () => {
       await connection.exec("BEGIN; PRAGMA user_version = 3; ROLLBACK");
       await rejects(dbs[0].connect({ readOnly: true }).query("PRAGMA user_version = 4"), /readonly/);
       for (const db of dbs) deepEqual(await column(db, "PRAGMA user_version"), [2]);
+    }));
+
+  it("rejects a table's rebuild that would cascade, because foreign keys are still on", () =>
+    withDatabase({ migrations }, async ({ dbs }) => {
+      const connection = dbs[0].connect();
+      await connection.exec(`${add("a")}; INSERT INTO posts VALUES (1)`);
+      const rebuild = [
+        "CREATE TABLE n (id INTEGER PRIMARY KEY, name)",
+        "INSERT INTO n SELECT id, name FROM users",
+        "DROP TABLE Users",
+        "ALTER TABLE n RENAME TO users",
+      ];
+      const cascade = /would delete or change rows of posts/;
+      await rejects(connection.batch(["PRAGMA foreign_keys = OFF", ...rebuild].map((sql) => [sql])), cascade);
+      await rejects(connection.exec(`BEGIN; PRAGMA foreign_keys = OFF; ${rebuild.join(";")}; COMMIT`), cascade);
+      await connection.exec(
+        `ROLLBACK; PRAGMA foreign_keys = OFF; BEGIN; ${rebuild.join(";")}; COMMIT; PRAGMA foreign_keys = ON`,
+      );
+      for (const db of dbs) deepEqual(await column(db, "SELECT author FROM posts"), [1]);
+      await connection.exec("DELETE FROM posts; DROP TABLE users");
+    }));
+
+  it("that holds the lock delays the reads that it waits for only once", () =>
+    withDatabase(alone, async ({ nodes: [{ network }], dbs: [db] }) => {
+      const connection = db.connect();
+      await connection.query("BEGIN");
+      const startMs = network.clock.nowMs();
+      for (let at = 0; at < 20; at++) await names(db).then(() => connection.query(add(`${at}`)));
+      equal(network.clock.nowMs() - startMs < 200, true);
     }));
 
   it("starts no transaction with a savepoint that is rejected", () =>
@@ -222,4 +252,9 @@ describe("a result", () => {
       await rejects(db.batch(batch), failed);
       await db.transaction((tx) => rejects(tx.batch(batch), failed));
     }));
+});
+
+it("a prompt can tell that its line ends inside a comment", () => {
+  const lines = ["SELECT 1; /* not yet:\n", "/*/", "/* done */\n", "SELECT '/*'\n", "-- /*\n"];
+  deepEqual(lines.map(endsInComment), [true, true, false, false, false]);
 });

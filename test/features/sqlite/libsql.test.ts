@@ -163,15 +163,6 @@ it("an idle stream outside of a transaction stays open until its place is needed
     deepEqual([await statusOf(batons[0]), await statusOf(batons[1])], [400, 200]);
   }));
 
-it("turning foreign keys off fails if the stream closes before anything could use it", () =>
-  withDatabase(alone, async ({ dbs: [db] }) => {
-    const post = serverOf(db);
-    const off = execute("PRAGMA foreign_keys=OFF");
-    deepEqual((await post({ requests: [off, { type: "get_autocommit" }, CLOSE] })).codes, ["SQLITE_AUTH", "ok", "ok"]);
-    deepEqual((await post({ requests: [off, execute(add(1)), CLOSE] })).codes, ["ok", "ok", "ok"]);
-    deepEqual((await post({ requests: [off] })).codes, ["ok"]);
-  }));
-
 it("damaged requests get an answer, and none lets a reader send a command", () =>
   withDatabase(alone, async ({ dbs: [db] }) => {
     const post = serverOf(db);
