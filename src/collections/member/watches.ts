@@ -60,14 +60,14 @@ export class Watches {
 
   /** @param state - as it is after the last change */
   onChanges(changes: readonly ItemChange[], state: CollectionsState): void {
-    const reported = new Set<BufferedSubscription<unknown>>();
+    const reported = new Map<BufferedSubscription<unknown>, number>();
     for (const change of changes) {
       for (const [subscription, buffer] of this.#watches.get(change.collection) ?? []) {
         guarded(subscription, () => buffer.add(change, state.find(change.collection), state.position));
-        reported.add(subscription);
+        reported.set(subscription, (reported.get(subscription) ?? 0) + 1);
       }
     }
-    for (const subscription of reported) subscription.wake();
+    for (const [subscription, count] of reported) subscription.wake(count);
   }
 
   onNewHistory(start: number): void {

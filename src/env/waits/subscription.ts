@@ -48,7 +48,7 @@ export class BufferedSubscription<T> implements Subscription<T> {
   #endListening: () => void = () => {};
   readonly #waiters: Waiter<T>[] = [];
   readonly #timers: SubscriptionEnds<T>["timers"];
-  /** The events that the reader got since it last had to wait. */
+  /** The events that the reader got since it last had to wait, less those that have arrived meanwhile. */
   #takenInARow = 0;
   #ended = false;
   #failure: { readonly reason: unknown } | undefined;
@@ -66,8 +66,9 @@ export class BufferedSubscription<T> implements Subscription<T> {
     return this.#ended;
   }
 
-  /** Called when the buffer got an event. */
-  wake(): void {
+  /** Called when the buffer got events. @param count - a reader never yields for these, because it would fall behind a steady source */
+  wake(count = 0): void {
+    this.#takenInARow -= count;
     while (this.#waiters.length > 0) {
       const next = this.#take();
       if (next === undefined) return;
@@ -119,7 +120,7 @@ export class BufferedSubscription<T> implements Subscription<T> {
 
   async #nextAfterTick(timers: Pick<Env, "after">): Promise<IteratorResult<T, void>> {
     await new Promise<void>((resolve) => timers.after(0, resolve));
-    this.#takenInARow = 0;
+    this.#takenInARow -= EVENTS_PER_TICK;
     return this.#next();
   }
 
