@@ -1,6 +1,6 @@
-import { type Deadline, type Handle, limitWait, type MosaikError, onceAborted } from "../env/index.ts";
-import { checkOptions, WAIT_MS } from "./checks.ts";
-import type { ClientEnv } from "./waits.ts";
+import type { Deadline, Handle, MosaikError } from "../env/index.ts";
+import { checkOptions } from "./checks.ts";
+import { type ClientEnv, within } from "./waits.ts";
 
 /** @param stop - called once, with a signal that aborts with the `signal` or `timeoutMs` of any `close` call */
 export function handleOf(
@@ -10,14 +10,21 @@ export function handleOf(
 ): Handle {
   let controller: AbortController | undefined;
   const close = async (options: Deadline = {}): Promise<void> => {
-    checkOptions(options, { signal: true, timeoutMs: WAIT_MS });
+    const { signal, timeoutMs = Infinity } = checkOptions(options, { signal: true, timeoutMs: [-Infinity, Infinity] });
     if (!controller) {
       controller = new AbortController();
       stop(controller.signal);
     }
-    await limitWait(env, { method: "close" }, options, (signal) =>
-      closed.finally(onceAborted(signal, () => controller?.abort())),
-    );
+    if (
+      !(await within(
+        env,
+        timeoutMs,
+        signal,
+        closed.then(() => true),
+      ))
+    )
+      controller.abort();
+    await closed;
   };
   return { closed, close, [Symbol.asyncDispose]: close };
 }

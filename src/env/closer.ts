@@ -6,6 +6,11 @@ import { onceAborted, orAborted } from "./waits/abort.ts";
 import { allowUnhandled } from "./waits/allow-unhandled.ts";
 import { limitWait } from "./waits/limit-wait.ts";
 
+/** A shutdown handler passes the time that it has left, which may be none. */
+export function closeTimeoutOf(timeoutMs: number | undefined): number | undefined {
+  return typeof timeoutMs === "number" ? Math.max(1, timeoutMs) : (timeoutMs ?? undefined);
+}
+
 /**
  * Implements `close` and `closed` for a public handle. It is a field of the handle and not its base class, so that applications
  * see none of its methods.
@@ -75,9 +80,7 @@ export class Closer {
   }
 
   #giveUpAfter(timeoutMs: number | undefined, closing: Promise<void>): void {
-    // A shutdown handler passes the time that it has left, which may be none.
-    const leftMs = typeof timeoutMs === "number" ? Math.max(1, timeoutMs) : (timeoutMs ?? undefined);
-    const limited = limitWait(this.#timers, this.#policy, { timeoutMs: leftMs }, (signal) => {
+    const limited = limitWait(this.#timers, this.#policy, { timeoutMs: closeTimeoutOf(timeoutMs) }, (signal) => {
       onceAborted(signal, (reason) => this.#giveUp.abort(reason));
       return closing;
     });

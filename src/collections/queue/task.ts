@@ -1,6 +1,7 @@
 import {
   backoffMs,
   checkWait,
+  closeTimeoutOf,
   type Deadline,
   type Handle,
   limitWait,
@@ -73,7 +74,8 @@ export abstract class QueueTask implements HostedTask {
       const policy = { method: `${this.role}.close`, logger: this.host.options.logger };
       checkWait(options, policy);
       this.host.forgetFailure(this);
-      await limitWait(this.host.options.env, policy, options, (signal) => this.drain(signal));
+      const limits = { signal: options?.signal, timeoutMs: closeTimeoutOf(options?.timeoutMs) };
+      await limitWait(this.host.options.env, policy, limits, (signal) => this.drain(signal));
     };
     const handle = { closed: this.closed, close, [Symbol.asyncDispose]: () => close() };
     showAs(handle, () => ({ [this.role]: this.queue, isClosed: this.#isEnded }));
