@@ -17,7 +17,7 @@ export async function* backUpFile(
   const { position, index } = replica;
   const tail = raft.entriesFrom(Math.max(index, raft.base.index) + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
   const later = tail.filter(holdsCommands).length;
-  const mayLackWrites = currency === "unconfirmed" || (currency === "unasked" && later > 0);
+  const mayLackWrites = currency !== "confirmed";
   const freezing = file.backup(true);
   // The freeze may begin after the caller has given up, and a caller that aborts may never resume this generator.
   const thaw = (): Promise<void> => freezing.then((frozen) => frozen.close()).catch(() => undefined);

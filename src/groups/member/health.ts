@@ -91,6 +91,13 @@ export class Health {
     options.problems.forget();
   }
 
+  /** See `GroupFormation.isDormant`. A new member's log names no voters, so it uses those that other members report. */
+  get isDormant(): boolean {
+    const { member, formation } = this.#options;
+    const newer = member.raftNode && this.lastVoters.newerThan(member.raftNode);
+    return formation.isDormant(newer?.map((voter) => voter.member));
+  }
+
   get voterCount(): number {
     return this.#options.member.raftNode?.voters.length ?? 0;
   }
@@ -163,7 +170,7 @@ export class Health {
       isInMemory:
         (this.voterCount > 0 || !this.#options.storage.isDurable) &&
         this.#unreachableVoters.every((voter) => lost.has(voter) || lost.isVolatile(voter)),
-      isDormant: this.#options.formation.isDormant,
+      isDormant: this.isDormant,
       rival: this.#servingRival,
       members,
       known,
