@@ -11,6 +11,8 @@ import { type CheckedOptions, listensOnLoopback } from "./options.ts";
 export function defaultExpectOf(settings: NodeSettings, options: CheckedOptions): DefaultExpect {
   const text = settings.given("MOSAIK_EXPECT")?.text;
   const isProduction = settings.given("NODE_ENV")?.text.toLowerCase() === "production";
+  // In its fork mode, pm2 does not use `node:cluster`.
+  const hasPm2Siblings = settings.given("pm_id") !== undefined && Number(settings.given("instances")?.text) > 1;
   return (formation) => {
     if (text !== undefined) return parseExpect(text);
     const signs: readonly (readonly [boolean, string])[] = [
@@ -18,7 +20,10 @@ export function defaultExpectOf(settings: NodeSettings, options: CheckedOptions)
       [options.secrets.length > 0, "this node has a secret"],
       [options.bootstrap.length > 0, "this node has `bootstrap`"],
       [options.workers !== undefined, "this node has `workers`"],
-      [cluster.isWorker, "this process is a worker of pm2 or `node:cluster`, which also needs MOSAIK_WORKERS"],
+      [
+        cluster.isWorker || hasPm2Siblings,
+        "this process is a worker of pm2 or `node:cluster`, which also needs MOSAIK_WORKERS",
+      ],
       [formation !== undefined, "this node has a `formation`"],
       [options.advertise !== undefined, "this node has `advertise`"],
       [!listensOnLoopback(options), "other hosts can reach this node"],

@@ -28,6 +28,7 @@ interface Folder {
   readonly number: number;
   readonly usedMs: number;
   readonly pm2Id: string;
+  readonly hasBackup: boolean;
 }
 
 /** The options of each slot that this process may take now, in order of preference. @throws `bad-option` */
@@ -55,10 +56,12 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
   }
 }
 
-/** Prefers the folders that were in use last, because older ones may have lost their votes. */
+/** Prefers a folder with a backup to restore, and then those that were in use last, because older ones may have lost their votes. */
 function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker | undefined): readonly number[] {
-  const numbers = [...new Set([...folders.map(({ number }) => number), ...upTo(count)])].slice(0, count);
-  if (pm2 === undefined) return numbers.sort((a, b) => a - b);
+  const restoring = folders.filter(({ hasBackup }) => hasBackup).map(({ number }) => number);
+  const numbers = [...new Set([...restoring, ...folders.map(({ number }) => number), ...upTo(count)])].slice(0, count);
+  if (pm2 === undefined)
+    return numbers.sort((a, b) => Number(restoring.includes(b)) - Number(restoring.includes(a)) || a - b);
   const staleMs = (folders[0]?.usedMs ?? 0) - STALE_MS;
   const predecessor = folders.find(({ pm2Id, usedMs }) => pm2Id === pm2.id && usedMs > staleMs);
   return pm2.isSuccessor && predecessor !== undefined ? [predecessor.number] : numbers;
@@ -76,8 +79,13 @@ function foldersIn(dataDir: string): readonly Folder[] {
       number: Number(name.slice("worker-".length)),
       usedMs: orElse(() => statSync(join(dataDir, name, LAST_USED)).mtimeMs, 0),
       pm2Id: orElse(() => readFileSync(join(dataDir, name, LAST_USED), "utf8"), ""),
+      hasBackup: hasPendingBackup(join(dataDir, name)),
     }))
     .sort((a, b) => b.usedMs - a.usedMs || a.number - b.number);
+}
+
+function hasPendingBackup(folder: string): boolean {
+  return orElse(() => readdirSync(join(folder, "restore")), []).some((name) => !/\.(refused|part|check)$/.test(name));
 }
 
 function orElse<T>(read: () => T, fallback: T): T {
@@ -97,12 +105,10 @@ function checkLayout(dataDir: string, workers: number | undefined, folders: read
     .find((folder) => existsSync(join(folder, "identity")));
   if (workers === undefined && !isSingle && used !== undefined)
     throw badOption("dataDir", `${dataDir} has one folder per worker: set \`workers\`, or use one, such as ${used}`);
-  const restores = join(dataDir, "restore");
-  if (workers !== undefined && used === undefined && !isSingle && orElse(() => readdirSync(restores), []).length > 0)
-    throw badOption(
-      "dataDir",
-      `has a backup that no worker would restore: move ${restores} into ${join(dataDir, "worker-0")}`,
-    );
+  if (workers !== undefined && used === undefined && !isSingle && hasPendingBackup(dataDir)) {
+    const fix = `delete ${join(dataDir, "restore")}, and run \`mosaik restore\` again with \`--data-dir ${join(dataDir, "worker-0")}\``;
+    throw badOption("dataDir", `has a backup that no worker would restore: ${fix}`);
+  }
   if (workers === undefined || !isSingle) return;
   const fix =
     used === undefined

@@ -1,5 +1,5 @@
 import { equal, match, rejects } from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -15,10 +15,21 @@ it("a backup is not left where no worker would look for it", async (t) => {
   mkdirSync(join(dataDir, "restore"));
   writeFileSync(backup, "");
   const listen = `127.0.0.1:${await freePortRange(3)}`;
-  await rejects(Network.create("shop", { dataDir, listen, workers: 2 }), /no worker would restore: move .*worker-0/);
+  await rejects(
+    Network.create("shop", { dataDir, listen, workers: 2 }),
+    /no worker would restore: .*--data-dir .*worker-0/,
+  );
 
   mkdirSync(join(dataDir, "worker-0"));
   const { exitCode, stderr } = await runMain(["restore", "shop", backup, "--data-dir", dataDir]);
   equal(exitCode, 2);
   match(stderr, /one folder per worker: pass one of them, such as .*worker-0/);
+
+  // The only worker that starts takes the folder with the backup, although another one was used last.
+  rmSync(join(dataDir, "restore"), { recursive: true });
+  writeFileSync(join(dataDir, "worker-0", "last-used"), "");
+  mkdirSync(join(dataDir, "worker-1", "restore"), { recursive: true });
+  writeFileSync(join(dataDir, "worker-1", "restore", "shop"), "");
+  await (await Network.create("shop", { dataDir, listen, workers: 2 })).close();
+  equal(existsSync(join(dataDir, "worker-1", "identity")), true);
 });
