@@ -1,5 +1,6 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { MosaikError } from "../../../src/index.ts";
 import type { Database } from "../../../src/sqlite/index.ts";
 import { endsInComment } from "../../../src/sqlite/text/index.ts";
 import { column, withDatabase } from "./kit.ts";
@@ -86,7 +87,21 @@ describe("a connection", () => {
       const connection = db.connect();
       await connection.exec(`BEGIN; ${add("a")}`);
       sim.cut(nodes[0], nodes.slice(1));
-      await rejects(connection.query("COMMIT", [], { timeoutMs: 500 }), { code: "timeout", outcome: "unknown" });
+      await rejects(
+        connection.query("COMMIT", [], { timeoutMs: 500 }),
+        (error: MosaikError<"outcome-unknown">) => typeof error.details.receipt === "string",
+      );
+    }));
+
+  it("does not send a commit after its `timeoutMs`", () =>
+    withDatabase({ migrations }, async ({ sim, dbs: [db, other] }) => {
+      const [slow, holder] = [db.connect(), other.connect()];
+      await slow.exec(`BEGIN; ${add("late")}`);
+      await holder.exec("BEGIN; DELETE FROM posts");
+      await rejects(slow.query("COMMIT", [], { timeoutMs: 500 }), { outcome: "not-applied" });
+      await holder.query("COMMIT");
+      await sim.sleep(3_000);
+      deepEqual(await names(db), []);
     }));
 
   it("that holds the lock runs its statements ahead of the member's reads", () =>

@@ -17,11 +17,12 @@ it("a member that lost its disk refuses a backup, and the survivor delivers one 
     await dbs[2].query("INSERT INTO t VALUES ('precious')");
     await sim.sleep(1_000);
     await Promise.all(nodes.map(({ network }) => network.close()));
-    for (const node of nodes) {
-      await node.restart({ keepDisk: node === nodes[2] });
-      open(node);
+    for (const [at, node] of nodes.entries()) {
+      await node.restart({ keepDisk: at === 2 });
+      dbs[at] = open(node);
     }
     await sim.sleep(5_000);
     await rejects(backUp(nodes[0]), { code: "snapshot-refused", details: { reason: "no-state" } });
+    await rejects(dbs[0].backup({ consistency: "weak" })[Symbol.asyncIterator]().next(), { code: "snapshot-refused" });
     ok((await backUp(nodes[2])).includes("precious"));
   }));
