@@ -94,6 +94,13 @@ scenario("an export on a partitioned follower warns, although its own log has no
   deepEqual(entriesLeftOut(nodes), [0]);
 });
 
+scenario("an export warns on a follower that has long lost its leader, too", async (nodes) => {
+  const { third } = await payBehindLeader(nodes);
+  await nodes.sleep(10_000);
+  await nodes.within(2_500, backUp(third));
+  deepEqual([third.group.leader, entriesLeftOut(nodes)], [undefined, [0]]);
+});
+
 scenario("a signal ends the wait of an export", async (nodes) => {
   const { leader } = await payBehindLeader(nodes);
   const controller = new AbortController();

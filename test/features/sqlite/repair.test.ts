@@ -178,6 +178,19 @@ it("a leader whose file does not respond steps down, and accepts no entries beyo
     equal(await rowCount(leader.db), 37);
   }));
 
+it("a follower whose file does not respond takes no writer lock, so the others keep writing", () =>
+  withFailingFiles(async (cluster, faults) => {
+    const { 0: leader, 1: follower } = byRole(cluster);
+    faults.set(follower.node.name, "stuck");
+    await insert(leader.db, 1);
+    await cluster.sim.sleep(100);
+    const stuck = follower.db.connect().exec("BEGIN; INSERT INTO t (n) VALUES (0); COMMIT");
+    await cluster.sim.sleep(500);
+    await doesNotReject(leader.db.query("INSERT INTO t (n) VALUES (1)", [], { timeoutMs: 1_000 }));
+    faults.clear();
+    await stuck.catch(() => {});
+  }));
+
 it("a new member without disk space for the copy reports that, and copies the file once there is space", () =>
   withFailingFiles(async ({ sim, dbs, open }, faults) => {
     await insert(dbs[0], 40);
