@@ -121,7 +121,7 @@ class Bench {
   /** What it exports, and how much its commands came to. */
   async exported(): Promise<{ position: number; chunks: unknown[] }> {
     const reader = new ExportReader(new ChunkList());
-    for await (const bytes of exportState(this.context, this.raftNode, "unasked", undefined)) reader.push(bytes);
+    for await (const bytes of exportState(this.context, this.raftNode, "confirmed", undefined)) reader.push(bytes);
     const { position, chunks } = reader.end();
     return { position, chunks: [...chunks] };
   }
@@ -211,7 +211,7 @@ describe("a store that is read while it is in use", () => {
 describe("an import", () => {
   play("makes no machine but that of its replica, which makes another one to take the state", async (bench) => {
     const bytes: Uint8Array[] = [];
-    for await (const piece of exportState(bench.context, bench.raftNode, "unasked", undefined)) bytes.push(piece);
+    for await (const piece of exportState(bench.context, bench.raftNode, "confirmed", undefined)) bytes.push(piece);
     let machines = 0;
     const create: typeof runtime.create = () => {
       machines++;

@@ -143,7 +143,7 @@ local("wrong options from plain JavaScript are rejected by name, and change noth
     ...[
       { delayMs: -1 },
       { delayMs: "5" },
-      { at: 5 },
+      { at: "tomorrow" },
       { at: new Date(Number.NaN) },
       { at: new Date(0), delayMs: 1 },
       { jobId: "a" },
