@@ -163,13 +163,11 @@ async function writeClient() {
 
 /** Terser after esbuild compresses about 3% better than either alone. */
 function minifyFurther(code, _chunk, { format }) {
-  // All other property names stay, because many of them are public or sent to a gateway.
+  // All other property names stay, because many of them are public, sent to a gateway, or read by the host, as `next.revalidate` is.
   const internal =
-    `admit adopt arrivals closers connection deadlineMs earlierItems fullSinceMs gateways handBack hasStarted isAborted isFailing
-    isInternal isLive isMisdirected isProof isSettled keyTurns lastClaim linesOf lockWaits mayRetry moveOn observe onClosed onListEvent onWrite
-    openWrites revalidate reviewClaims sendsOnce skewMsMax timeAgo tracker unlessSilent writeListeners writesTo`.split(
-      /\s+/,
-    );
+    `admit adopt arrivals closers connection deadlineMs earlierItems endMs fullSinceMs gateways handBack hasStarted isAborted isFailing isInternal isLive
+    isMisdirected isProof isSettled isWeak keyTurns lastClaim linesOf lockWaits mayRetry moveOn observe onClosed onListEvent onWrite openWrites
+    reviewClaims skewMsMax timeAgo unlessSilent writeListeners writesTo`.split(/\s+/);
   return terser.minify(code, {
     ecma: 2022,
     module: format === "es",

@@ -159,7 +159,7 @@ local("wrong options from plain JavaScript are rejected by name, and change noth
   ];
   const calls = [
     ...wrong((options) => queue.add("x", options), ...ofJobs, { signal: {} }),
-    ...wrong((options) => queue.run("x", options), ...ofJobs, { signal: {} }, { timeoutMs: 1 }),
+    ...wrong((options) => queue.run("x", options), ...ofJobs, { signal: {} }, { timeoutMs: -1 }),
     ...wrong((options) => queue.addMany([{ value: "x", ...options }]), ...ofJobs, { data: "x" }),
     ...wrong(
       (options) => queue.work(handler, options),
