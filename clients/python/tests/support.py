@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import random
 import socket
 import subprocess
 import sys
@@ -35,8 +36,13 @@ def until(is_true: Callable[[], object]) -> None:
 
 
 def free_addresses(count: int) -> list[str]:
+    """The ports are below those of outgoing connections, which could take one before its server starts."""
     with ExitStack() as stack:
-        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        listeners: list[socket.socket] = []
+        while len(listeners) < count:
+            with suppress(OSError):
+                address = ("127.0.0.1", random.randrange(10_000, 20_000))
+                listeners.append(stack.enter_context(socket.create_server(address)))
         return [f"127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
 
 

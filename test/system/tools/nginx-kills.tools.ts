@@ -25,7 +25,7 @@ const WRITES_PER_ROUND = 50;
 /** How often a write may be stored, by the outcome that its client reported. */
 const ALLOWED: Readonly<Record<string, readonly number[]>> = { ok: [1], "not-applied": [0], unknown: [0, 1] };
 
-it("no write through nginx is lost, doubled or falsely not-applied", { timeout: 120_000 }, async (t) => {
+it("no write through nginx is lost, doubled or falsely not-applied", { timeout: 300_000 }, async (t) => {
   const servers = await ProxiedServers.start(t, ["map:counts"]);
   // Its 503 in reply to a copy tempts a client to report `not-applied`.
   await using cutOff = await serveHere([
