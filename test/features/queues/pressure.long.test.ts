@@ -200,7 +200,7 @@ scenario(
     const worker = bob.collection(Slow).work(held.handler);
     await ada.collection(Slow).add("first");
     await soon(nodes, () => held.all.length === 1);
-    for (const options of [{ timeoutMs: "5" }, { signal: "abort" }])
+    for (const options of [{ timeoutMs: -5 }, { signal: "abort" }])
       equal(await nodes.within(1, outcomeOf(bob.leave(options as never))), "bad-option");
     held.at(0).resolve();
     await worker.close();
