@@ -35,6 +35,16 @@ describe("a connection", () => {
       deepEqual(await names(db), ["a", "d", "g"]);
     }));
 
+  it("applies a script's `maxSteps` to the transaction that the script starts", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect();
+      await connection.exec(`BEGIN; ${add("a")}; COMMIT`, { maxSteps: 100_000 });
+      const count = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT max(i) FROM n";
+      await rejects(connection.exec(`BEGIN; ${add("b")}; ${count}; COMMIT`, { maxSteps: 100_000 }), /steps/);
+      await connection.close();
+      deepEqual(await names(db), ["a"]);
+    }));
+
   it("sets `user_version`, as hand-written migrations do, and rolls it back with its transaction", () =>
     withDatabase({ migrations }, async ({ dbs }) => {
       const connection = dbs[0].connect();
