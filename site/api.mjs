@@ -73,6 +73,12 @@ export async function writeApi() {
   app.converter.on(Converter.EVENT_CREATE_SIGNATURE, (context, signature, declaration) => {
     if (declaration?.type?.kind === TypeScript.SyntaxKind.UnionType)
       signature.type = context.converter.convertType(context.withScope(signature), declaration.type);
+    // It also forgets the names and comments in the type of an optional parameter.
+    for (const { name, questionToken, type } of declaration?.parameters ?? []) {
+      const parameter = signature.parameters?.find((one) => one.name === name?.text);
+      if (parameter !== undefined && questionToken && type?.kind === TypeScript.SyntaxKind.IntersectionType)
+        parameter.type = context.converter.convertType(context.withScope(parameter), type);
+    }
   });
   // The priority puts this before TypeDoc matches `@param options.name` with fields.
   app.converter.on(

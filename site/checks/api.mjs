@@ -101,7 +101,7 @@ test("the API pages have parameters, the comments of options, and whole sentence
   for (const [page, text] of [
     ["interfaces/Queue", "follow(list: ReplicatedList"],
     ["interfaces/ReplicatedMap", "get(key: K): V | undefined"],
-    ["interfaces/ReplicatedMap", "It reads local memory"],
+    ["interfaces/ReplicatedMap", "Can be stale on a member"],
     ["interfaces/ReplicatedMap", "entry(key: K): MapEntry"],
     ["interfaces/Collections", "Default: 64 MiB"],
     ["interfaces/Services", "the maximum number of running calls"],
