@@ -77,7 +77,7 @@ export async function writeApi() {
     for (const { name, questionToken, type } of declaration?.parameters ?? []) {
       const parameter = signature.parameters?.find((one) => one.name === name?.text);
       if (parameter !== undefined && questionToken && type?.kind === TypeScript.SyntaxKind.IntersectionType)
-        parameter.type = context.converter.convertType(context.withScope(parameter), type);
+        parameter.type = context.converter.convertType(context.withScope(signature).withScope(parameter), type);
     }
   });
   // The priority puts this before TypeDoc matches `@param options.name` with fields.

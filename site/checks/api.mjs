@@ -110,7 +110,7 @@ test("the API pages have parameters, the comments of options, and whole sentence
     ["not-exported/type-aliases/GroupTuning", "electionTimeoutMs"],
     ["variables/UniqueId", "from(text: string)"],
     ["adapters/functions/bullBoardAdapter", "BullBoardOptions"],
-    ["adapters/functions/fastifyRateLimitStore", "@fastify/rate-limit that counts requests"],
+    ["adapters/functions/fastifyRateLimitStore", "for @fastify/rate-limit: app.register"],
   ]) {
     ok(
       site
