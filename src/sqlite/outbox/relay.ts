@@ -2,7 +2,7 @@
  * Turns the outbox's rows into jobs, and then deletes them. The queue's group records how far it has come in the same command as the jobs, so any
  * member may deliver any row at any time, and it still becomes one job.
  */
-import { type CollectionGroup, defineMap, type Queue } from "../../collections/index.ts";
+import { type CollectionGroup, defineMap, EncodedJobValue, type Queue } from "../../collections/index.ts";
 import { type Env, endsWithin, MosaikError } from "../../env/index.ts";
 import { untagged } from "../../typed-json/index.ts";
 import type { DatabaseInternals } from "../handle/database.ts";
@@ -158,7 +158,8 @@ export class Relay {
           if (keys.has(key) || (origin !== null && id <= (ids.get(origin) ?? 0))) continue;
           ids.delete(origin ?? incarnation);
           ids.set(origin ?? incarnation, id);
-          on(queue).add(parse(value), { id: key, ...(parse(options) as object) });
+          const job = typeof value === "string" ? parse(value) : new EncodedJobValue(value);
+          on(queue).add(job, { id: key, ...(parse(options) as object) });
           keys.add(key);
           isNew = true;
         }

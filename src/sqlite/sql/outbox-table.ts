@@ -3,7 +3,7 @@
 /**
  * The migration that an outbox needs. Append it to `migrations` once: its text never changes.
  *
- * A row is a message: `queue` is `GROUP/QUEUE`, and `value` and `options` are JSON.
+ * A row is a message: `queue` is `GROUP/QUEUE`, and `options` is JSON. `value` is a blob in the queue's encoding, or JSON if your own SQL inserts it.
  */
 export const OUTBOX_MIGRATION: string = `CREATE TABLE IF NOT EXISTS mosaik_outbox (
   id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -22,7 +22,7 @@ export interface OutboxRow {
   readonly key: string;
   /** The incarnation that `id` belongs to, unless that is the current one. */
   readonly origin: string | null;
-  readonly value: string;
+  readonly value: string | Uint8Array;
   readonly options: string;
 }
 
