@@ -8,6 +8,8 @@ export interface SqlRequest {
   /** Only the same caller can continue a connection. */
   readonly caller: string;
   readonly isReadOnly: boolean;
+  /** Aborts once the reply can no longer be delivered. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface SqlResponse {

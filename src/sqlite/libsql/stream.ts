@@ -44,6 +44,8 @@ export class Stream implements StepRunner {
   #replyCharacters = 0;
   /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
   #failedBegin: { readonly cause: unknown } | undefined;
+  /** Of this request. It ends only a wait for the writer lock. */
+  #signal: AbortSignal | undefined;
 
   constructor(env: Env, connection: ConnectionHandle, budgets: readonly TextBudget[]) {
     this.#env = env;
@@ -61,8 +63,8 @@ export class Stream implements StepRunner {
   }
 
   /** Runs all requests, even after an error. @returns the JSON of each result */
-  async pipeline(requests: readonly JsonFields[]): Promise<string[]> {
-    this.#startRequest();
+  async pipeline(requests: readonly JsonFields[], signal: AbortSignal | undefined): Promise<string[]> {
+    this.#startRequest(signal);
     const results: string[] = [];
     for (const request of requests) {
       try {
@@ -76,8 +78,8 @@ export class Stream implements StepRunner {
   }
 
   /** @returns the lines of JSON */
-  async cursor(batch: unknown): Promise<string[]> {
-    this.#startRequest();
+  async cursor(batch: unknown, signal: AbortSignal | undefined): Promise<string[]> {
+    this.#startRequest(signal);
     try {
       return (await runSteps(this, stepsOf(batch, this.#textOf))).flatMap(entriesOf);
     } catch (error) {
@@ -87,12 +89,13 @@ export class Stream implements StepRunner {
 
   async execute({ sql, params, wantsRows }: Statement): Promise<EncodedResult> {
     const type = controlOf(sql)?.type;
-    const isOutside = !this.isInTransaction;
+    const isBegin = !this.isInTransaction && (type === "begin" || type === "savepoint");
+    const options = isBegin ? { ...OPTIONS, signal: this.#signal } : OPTIONS;
     this.#checkMayRun(type);
     try {
-      return this.#count(await encodeResult(this.#env, await this.#connection.query(sql, params, OPTIONS), wantsRows));
+      return this.#count(await encodeResult(this.#env, await this.#connection.query(sql, params, options), wantsRows));
     } catch (cause) {
-      if (isOutside && (type === "begin" || type === "savepoint")) this.#failedBegin = { cause };
+      if (isBegin) this.#failedBegin = { cause };
       throw cause;
     }
   }
@@ -112,7 +115,8 @@ export class Stream implements StepRunner {
     return this.#connection.close();
   }
 
-  #startRequest(): void {
+  #startRequest(signal: AbortSignal | undefined): void {
+    this.#signal = signal;
     this.#replyCharacters = this.#usedCharacters = 0;
     this.#failedBegin = undefined;
   }

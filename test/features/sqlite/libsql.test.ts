@@ -192,3 +192,20 @@ it("damaged requests get an answer, and none lets a reader send a command", () =
     ok(seen.has("SQLITE_READONLY") && seen.has("SQLITE_ERROR") && !seen.has("SQLITE_INTERNAL"), [...seen].join());
     equal(db.group.position, position);
   }));
+
+it("clients that leave while their `BEGIN` waits or runs hold up nobody", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const post = serverOf(db);
+    const { baton } = await post({ requests: [execute("BEGIN")] });
+    const left = new AbortController();
+    const requests = [execute("BEGIN"), execute(add(1))];
+    const abandoned = [1, 2, 3].map(() => post({ requests }, { signal: left.signal }));
+    await sim.sleep(1_000);
+    left.abort();
+    await Promise.all(abandoned);
+    // The holder's client leaves too, without its next baton.
+    const last = await post({ baton, requests: [execute(add(2))] }, { signal: left.signal });
+    await db.query(add(3), [], { timeoutMs: 500 });
+    equal((await post({ baton: last.baton, requests: [execute("COMMIT")] })).code, "BATON_INVALID");
+    deepEqual(await numbers(db), [3]);
+  }));
