@@ -165,7 +165,8 @@ export function errorText(error: unknown): string {
 /** Drivers retry `SQLITE_BUSY`, so only a call that had no effect may get that code. */
 function codeOf(error: unknown): string {
   if (!MosaikError.is(error)) return "SQLITE_INTERNAL";
-  if (error.outcome === "unknown") return "OUTCOME_UNKNOWN";
+  // A script that has committed a part keeps the code of the statement that SQLite rejected.
+  if (error.outcome === "unknown" && !MosaikError.is(error, "command-rejected")) return "OUTCOME_UNKNOWN";
   if (error.outcome === "applied") return "RESULT_UNAVAILABLE";
   if (MosaikError.is(error, "command-rejected")) {
     const { reason, sqliteCode = CODES[reason] ?? "SQLITE_ERROR" } = error.details;

@@ -45,6 +45,44 @@ describe("a connection", () => {
       deepEqual(await names(db), ["a"]);
     }));
 
+  it("has the rules of version 2 in its first write after a restart", () =>
+    withDatabase(alone, async ({ nodes: [node], dbs: [db], open }) => {
+      await db.connect().exec(`${add("a")}; INSERT INTO posts VALUES (1)`);
+      const restart = async (): Promise<Database> => {
+        await node.network.close();
+        await node.restart();
+        return open(node, { migrations: [] });
+      };
+      await rejects((await restart()).connect().query("DROP TABLE users"), /would delete or change rows of posts/);
+      const last = await restart();
+      await last.connect().exec("PRAGMA foreign_keys = OFF; DELETE FROM users");
+      deepEqual(await column(last, "SELECT author FROM posts"), [1]);
+    }));
+
+  it("does not say `not-applied` for a script that has committed a part", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect();
+      const details = { reason: "unique", sqliteCode: "SQLITE_CONSTRAINT_UNIQUE", applied: 1 };
+      await rejects(connection.exec(`${add("a")}; ${add("a")}`), { outcome: "unknown", details });
+      await rejects(connection.exec(`${add("a")}; ${add("b")}`), { outcome: "not-applied" });
+    }));
+
+  it("counts the wait for its earlier calls towards `timeoutMs`, and never runs a call that gave up", () =>
+    withDatabase(alone, async ({ sim, dbs: [db] }) => {
+      const [holder, connection] = [db.connect(), db.connect()];
+      await holder.query("BEGIN");
+      const first = connection.query(add("a"));
+      const late = { code: "group-offline", outcome: "not-applied" };
+      const limited = [add("b"), "BEGIN"].map((sql) => rejects(connection.query(sql, [], { timeoutMs: 100 }), late));
+      const behindBegin = rejects(connection.query(add("c")), late);
+      await Promise.all(limited);
+      await sim.sleep(100);
+      await holder.query("COMMIT");
+      await Promise.all([first, behindBegin]);
+      await Promise.all([connection.query(add("d")), connection.query(add("e"), [], { timeoutMs: 1_000 })]);
+      deepEqual(await names(db), ["a", "d", "e"]);
+    }));
+
   it("sets `user_version`, as hand-written migrations do, and rolls it back with its transaction", () =>
     withDatabase({ migrations }, async ({ dbs }) => {
       const connection = dbs[0].connect();

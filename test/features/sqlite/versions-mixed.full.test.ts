@@ -82,6 +82,9 @@ test("next to 0.5.0, a connection takes no lock, its conflict is `SQLITE_BUSY`, 
       await dbs[1].query("INSERT INTO p VALUES (2)", [], { timeoutMs: 500 });
       await rejects(connection.query("COMMIT"), { details: { reason: "conflict", sqliteCode: "SQLITE_BUSY" } });
       await connection.exec("ROLLBACK; BEGIN; INSERT INTO p VALUES (3); COMMIT");
+      await rejects(connection.query("DROP TABLE c"), /can drop tables once/);
+      await rejects(connection.exec("BEGIN; drop /* a rebuild */ table c"), /can drop tables once/);
+      await connection.query("ROLLBACK");
       await rejects(connection.exec("PRAGMA foreign_keys = OFF; BEGIN; DELETE FROM p; COMMIT"), /foreign keys/);
       for (const db of dbs) deepEqual(await column(db, "SELECT id FROM p"), [2, 3]);
     },
