@@ -139,6 +139,7 @@ export class CommandCompatibility {
     const areAllReachable = members.every(({ isReachable }) => isReachable);
     const isSettled = (what: "format" | "version", value: number): boolean =>
       areAllReachable &&
+      !this.#hasObserverBelow(what, value) &&
       (this.#emulatesLegacyMember || this.#options.connections().memberVersions.settlesInMs(what, value) === 0);
     return decideVersion(agreed, known, { commands, isSettled });
   }
@@ -203,6 +204,13 @@ export class CommandCompatibility {
   /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
   #isReportExpected({ support, isReachable }: MemberSupport): boolean {
     return support === undefined && (isReachable || !this.#options.connections().memberVersions.hasChecked);
+  }
+
+  /** An observer stays connected to the leader while it writes or reads strongly. If it is too old already, it does not delay an agreement. */
+  #hasObserverBelow(what: "format" | "version", value: number): boolean {
+    return this.#options
+      .connections()
+      .all.some((one) => !one.status.canVote && (one.machine?.[what] ?? value) < value && this.canApplyLog(one));
   }
 
   /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */

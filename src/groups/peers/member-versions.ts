@@ -49,7 +49,11 @@ export class MemberVersions {
   /** Called when a peer has disconnected. Its last report is kept. */
   onGone(peer: PeerId): void {
     const level = this.#last.get(peer);
-    if (level === undefined) return;
+    if (level !== undefined) this.onSeen(level);
+  }
+
+  /** A peer had this level until now. For observers, which are too many to remember one by one. */
+  onSeen(level: Level): void {
     const key = `${level.format}/${level.version}`;
     this.#seen.delete(key);
     this.#seen.set(key, { level, untilUs: this.#nowUs() });

@@ -119,6 +119,31 @@ play(
   },
 );
 
+play("an observer that still uses the previous version delays the agreement on the next", async (crowd) => {
+  const join = (name: string, options: RoleOptions, version: number) => {
+    const machine = defineMachine("sum", { version, state: () => ({}), commands: { add: (_, by: number) => by } });
+    return crowd.join(name, { ...options, machine });
+  };
+  const voters = [await join("ada", { expect: 3 }, 2), await join("bob", { expect: 3 }, 2)] as const;
+  const cyd = await join("cyd", { expect: 3 }, 1);
+  await Promise.all([...voters, cyd].map((group) => group.when.online()));
+  await voters[0].transferLeadership((crowd.nodes[0] as CrowdNode).id);
+  await (await join("dan", { expect: 3 }, 2)).when.online();
+  const observer = await join("eve", { leadership: "observer" }, 1);
+  await observer.execute({ add: 1 });
+  await cyd.close();
+  const version = () => inside(crowd.nodes[0] as CrowdNode).agreed?.version;
+  for (let second = 0; second < 20; second++) {
+    await crowd.sleep(1_000);
+    await observer.execute({ add: 1 });
+  }
+  equal(version(), 1);
+  await observer.close();
+  await crowd.sleep(500);
+  equal(version(), 1, "it may only be restarting");
+  await crowd.until(5_000, "the second version is in force", () => version() === 2);
+});
+
 play("observers that have nothing to ask leave the leader alone when the group agrees on a version", async (crowd) => {
   const machineOf = (version: number) =>
     defineMachine("sum", { version, state: () => ({}), commands: { add: (_, by: number) => by } });
