@@ -64,7 +64,7 @@ function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker |
     return numbers.sort((a, b) => Number(restoring.includes(b)) - Number(restoring.includes(a)) || a - b);
   const staleMs = (folders[0]?.usedMs ?? 0) - STALE_MS;
   const predecessor = folders.find(({ pm2Id, usedMs }) => pm2Id === pm2.id && usedMs > staleMs);
-  return pm2.isSuccessor && predecessor !== undefined ? [predecessor.number] : numbers;
+  return pm2.isSuccessor && predecessor !== undefined ? [...new Set([...restoring, predecessor.number])] : numbers;
 }
 
 function upTo(count: number): readonly number[] {

@@ -1,5 +1,5 @@
 import { equal, match, rejects } from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -32,4 +32,12 @@ it("a backup is not left where no worker would look for it", async (t) => {
   writeFileSync(join(dataDir, "worker-1", "restore", "shop"), "");
   await (await Network.create("shop", { dataDir, listen, workers: 2 })).close();
   equal(existsSync(join(dataDir, "worker-1", "identity")), true);
+
+  // So does a worker that pm2 has restarted, which otherwise takes the folder of its predecessor.
+  const pm2 = { exec_mode: "cluster_mode", pm_id: "7", restart_time: "1" };
+  t.after(() => Object.keys(pm2).map((name) => Reflect.deleteProperty(process.env, name)));
+  Object.assign(process.env, pm2);
+  writeFileSync(join(dataDir, "worker-0", "last-used"), pm2.pm_id);
+  await (await Network.create("shop", { dataDir, listen, workers: 2, logger: false })).close();
+  equal(readFileSync(join(dataDir, "worker-1", "last-used"), "utf8"), pm2.pm_id);
 });
