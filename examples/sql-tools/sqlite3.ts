@@ -10,7 +10,12 @@ interface KnexTransaction extends PromiseLike<unknown> {
 /** Knex's own `trx.commit()` resolves even if the commit has failed, and only the transaction's promise rejects. */
 export function withCheckedCommit(transaction: KnexTransaction): KnexTransaction {
   const commit = transaction.commit.bind(transaction);
-  transaction.commit = (...args) => commit(...args).then(() => transaction);
+  transaction.commit = (...args) => {
+    const checked = commit(...args).then(() => transaction);
+    // A callback need not await its commit, because its caller gets the error.
+    checked.catch(() => {});
+    return checked;
+  };
   return transaction;
 }
 

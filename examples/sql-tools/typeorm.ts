@@ -2,6 +2,7 @@
 import type { Database, DatabaseConnection, Parameter } from "mosaik/sqlite";
 
 interface QueryRunner {
+  isReleased: boolean;
   connect(): Promise<object>;
   release(): Promise<void>;
 }
@@ -19,9 +20,14 @@ export function dataSourceOf<Source extends { driver: { createQueryRunner(mode: 
   // TypeORM shares one connection for SQLite, on which concurrent transactions would mix.
   driver.createQueryRunner = () => {
     const connection = db.connect();
-    return Object.assign(new Runner(driver), {
+    const runner = new Runner(driver);
+    return Object.assign(runner, {
       connect: async () => expoOf(connection),
-      release: () => connection.close(),
+      release: () => {
+        // An entity's lazy relations use the runner that loaded it, unless that is marked as released.
+        runner.isReleased = true;
+        return connection.close();
+      },
     });
   };
   return source;
