@@ -1,5 +1,5 @@
 // The main path of a replicated database, which `npm test` always runs.
-import { deepEqual } from "node:assert/strict";
+import { deepEqual, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { column, withDatabase } from "./kit.ts";
 import { byRole } from "./member-kit.ts";
@@ -19,4 +19,19 @@ test("a database keeps its rows and accepts writes when the leader crashes, and 
     await leader.node.restart();
     for (const db of [reader.db, cluster.open(leader.node)])
       deepEqual(await column(db, "SELECT item FROM orders ORDER BY id"), ["tea", "more tea"]);
+  }));
+
+test("the writes that a restarted member gets before it is online have the group's version, and keep their order", () =>
+  withDatabase({ migrations: ["CREATE TABLE early (n)"], members: 1 }, async ({ sim, nodes: [node], open }) => {
+    await node.network.close();
+    await node.restart();
+    const db = open(node, { migrations: [] });
+    const stale = rejects(db.query("INSERT INTO early VALUES (last_insert_rowid())"), { code: "command-rejected" });
+    const writes: Promise<unknown>[] = [];
+    for (let n = 0; n < 200; n++) {
+      writes.push(db.query("INSERT INTO early VALUES (?)", [n]));
+      await sim.sleep(10);
+    }
+    await Promise.all([stale, ...writes]);
+    deepEqual(await column(db, "SELECT n FROM early"), [...writes.keys()]);
   }));
