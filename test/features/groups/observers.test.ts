@@ -135,9 +135,9 @@ play("an observer that still uses the previous version delays the agreement on t
   const version = () => inside(crowd.nodes[0] as CrowdNode).agreed?.version;
   for (let second = 0; second < 20; second++) {
     await crowd.sleep(1_000);
+    equal(version(), 1);
     await observer.execute({ add: 1 });
   }
-  equal(version(), 1);
   await observer.close();
   await crowd.sleep(500);
   equal(version(), 1, "it may only be restarting");
