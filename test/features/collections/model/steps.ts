@@ -54,10 +54,11 @@ export const isWrite = (target: Target): boolean => methodOf(target).type.endsWi
 export const fitsTransaction = (target: Target): boolean => ["read", "write"].includes(methodOf(target).type);
 export const TRANSACTION: ChoicesFor<collections.CollectionGroup["transaction"]> = LEASED;
 
-/** Whether the latest release lacks this method or option. */
+/** Whether a release in the mixed tests lacks this method or option. */
 export function isUnreleased({ kind, name }: Target, options: readonly string[]): boolean {
   const methods = ["scan", "deleteMany", "rankOf", ...(kind === "definePriorityQueue" ? ["increment"] : [])];
-  return methods.includes(String(name)) || options.includes("prefix");
+  const newOptions = ["prefix", ...(["acquire", "run", "value"].includes(String(name)) ? ["timeoutMs"] : [])];
+  return methods.includes(String(name)) || newOptions.some((option) => options.includes(option));
 }
 
 /** The same program without the steps that need a newer version. */
