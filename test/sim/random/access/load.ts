@@ -35,6 +35,7 @@ export class Load {
   readonly #unknown = new Set<string>();
   /** The process of each member that waits for a command. */
   readonly #busy = new Map<Member, number>();
+  #laxReader: Group<typeof Ledger> | undefined;
   #commands = 0;
   #isOver = false;
 
@@ -102,7 +103,10 @@ export class Load {
       // A reader without the rule sends its commands on, so the others have to refuse them.
       const isLax = member.name === GUEST && this.#stage.random.chance(1, 2);
       const tuning = { ...GROUP.tuning, removeDeadAfterMs: 10_000 };
-      return groups.join(Ledger.name, { ...common, tuning, require: isLax ? {} : { write: writers, vote: writers } });
+      const require = isLax ? {} : { write: writers, vote: writers };
+      const group = groups.join(Ledger.name, { ...common, tuning, require });
+      if (isLax) this.#laxReader = group;
+      return group;
     }
     if (member.name !== GUEST) return groups.join(Ledger.name, common);
     return groups.join(Ledger.name, { machine: Ledger, ...GROUP, leadership: "observer" });
@@ -181,6 +185,8 @@ export class Load {
     const written = applied.find((id) => id.startsWith(`${GUEST}/`));
     if (written !== undefined) violate(this.#stage, "access-roles", `the reader's command ${written} was applied`);
     const { peerId } = simulation.node(GUEST);
+    // A reader without the rule may propose a group with itself as a voter. The others ignore it, so it never has a leader.
+    if (group === this.#laxReader && group.leader === undefined) return;
     if (group.members.some(({ id, role }) => id === peerId && role === "voter"))
       violate(this.#stage, "access-roles", "the reader has a vote");
   }

@@ -1,3 +1,4 @@
+import { LIMITS } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { OPERATOR_ACTS, type OperatorScene, requireTickets } from "./acts.ts";
@@ -83,7 +84,9 @@ class AccessRun {
     const { simulation, plan, spared } = this.stage;
     simulation.trace.add("sim", `plans ${JSON.stringify(plan)}`);
     await this.#gather();
-    await this.#expectAllIn();
+    // An unauthenticated peer at a bootstrap address may never answer, and the group waits for it before it forms.
+    const hasSilentAddress = plan.stranger !== undefined || plan.hand !== undefined;
+    await this.#expectAllIn(hasSilentAddress ? LIMITS.formingSilenceMs : 0);
     if (plan.faults.length === 0) for (const { peerId } of this.#members) spared.add(peerId);
     const storm = new Storm(this.stage, this.#members);
     const storming = storm.run();
@@ -136,7 +139,7 @@ class AccessRun {
     return member;
   }
 
-  async #expectAllIn(): Promise<void> {
+  async #expectAllIn(formingMs = 0): Promise<void> {
     const { world } = this.stage.simulation;
     const sinceUs = world.nowUs;
     const members = this.#members;
@@ -147,7 +150,7 @@ class AccessRun {
     );
     this.times.returnMs = Math.floor((world.nowUs - sinceUs) / 1_000);
     const serviceMs = this.stage.plan.hasStreamRule ? SERVICE_MS.withStreamRule : SERVICE_MS.usual;
-    await expectWithin(this.stage, "access-returns", serviceMs, () => this.load.serve(members, sinceUs));
+    await expectWithin(this.stage, "access-returns", formingMs + serviceMs, () => this.load.serve(members, sinceUs));
     this.times.serviceMs = Math.floor((world.nowUs - sinceUs) / 1_000);
   }
 }
