@@ -141,11 +141,11 @@ class Workers(ServerTest):
         started, release = threading.Event(), threading.Event()
         self.addCleanup(release.set)
         id, worker = self.jobs.add(None), self.start(hang, grace=0)
+        self.addCleanup(self.jobs.cancel, id)
         started.wait()
         worker.stop()
         self.thread.join()
         self.assertEqual(self.wait_for(id, "waiting")["attempts"], 0)
-        self.jobs.cancel(id)
 
     def test_a_worker_that_is_cut_off_aborts_its_job_and_recovers(self) -> None:
         def handle(job: Job[None]) -> int:

@@ -48,6 +48,22 @@ scenario(
   },
 );
 
+scenario("a `take` that arrives after its worker has left gets no job", async (nodes) => {
+  const [ada, bob, cyd] = await serveThree(nodes);
+  const mails = ada.group.collection(Mails);
+  const take = ["mails", "take", { worker: "w", after: 1, attempts: 1, waitMs: 5_000 }];
+  await ada.call("mails", "take", { worker: "w", attempts: 1 });
+  await ada.call("mails", "take", { worker: "w", stop: true });
+  await mails.add("one", { id: "1" });
+  deepEqual(await nodes.within(500, bob.call(...take)), { jobs: [], running: [] });
+  await nodes.sleep(20_000);
+  deepEqual([mails.get("1")?.state, mails.get("1")?.attempts], ["waiting", 0]);
+
+  // A worker whose lease has expired looks the same, but it asks again.
+  deepEqual((await cyd.call(...take)).jobs, []);
+  equal((await cyd.call(...take)).jobs[0].id, "1");
+});
+
 scenario("large jobs arrive over several replies, each at its first attempt", async (nodes) => {
   const { call, group } = await serveOne(nodes);
   for (let id = 0; id < 6; id++) await group.collection(Mails).add("x".repeat(900_000), { id: `${id}` });

@@ -139,6 +139,20 @@ const others: Scenarios = {
     await client.untilStopped();
     deepEqual([(await setup.jobs.get("a"))?.state, await client.runCount()], ["done", 1]);
   },
+  async "a request that arrives after the shutdown takes no job"({ client, jobs, proxy, until }) {
+    const copies: (() => Promise<unknown>)[] = [];
+    proxy.rule = (forward, body) => {
+      if (body.includes('"stop":false')) copies.push(forward);
+      return forward(body.replace(/"waitMs":\d+/, '"waitMs":50'));
+    };
+    await client.work({});
+    await until(() => copies.length > 3);
+    await client.stop();
+    await client.untilStopped();
+    await jobs.add("tea", { id: "a" });
+    await copies.at(-1)?.();
+    equal((await jobs.get("a"))?.state, "waiting");
+  },
   async "a worker stops if its token is wrong"({ connect }) {
     const client = connect({ token: "a-token-that-is-wrong" });
     await client.work({});
