@@ -31,7 +31,9 @@ if (args.includes("--strict") && leftOut.size > 0) {
   process.exit(2);
 }
 if (files.length > 0) {
-  const { status } = spawnSync(process.execPath, [join(ROOT, "scripts/test.mjs"), ...files], { stdio: "inherit" });
+  // Most of these files keep every core busy by themselves, and the leases of their servers expire in real time.
+  const command = [join(ROOT, "scripts/test.mjs"), "--test-concurrency=1", ...files];
+  const { status } = spawnSync(process.execPath, command, { stdio: "inherit" });
   process.exitCode = status ?? 3;
 }
 console.log(leftOut.size === 0 ? "left out: nothing" : `left out: ${[...leftOut].join("; ")}`);
