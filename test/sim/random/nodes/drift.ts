@@ -53,8 +53,16 @@ async function play(acts: LastActs, builds: Builds, { node, isReported }: Drift)
     throw new RunViolation("replicas-differ", `nobody says that ${node.name} has another state than the others`);
   });
   // A member that dies before it has stored the state of the majority comes back with its former state, until the states are compared again.
-  const isMended = async (): Promise<boolean> =>
-    (await areEqual(acts)) && !simulation.nodes.some((one) => hasSnapshotPending(one));
+  // Busy nodes keep starting new snapshots, so there may be no moment at which none has one pending.
+  const unsaved = new Set(simulation.nodes);
+  const isMended = async (): Promise<boolean> => {
+    const isEqual = await areEqual(acts);
+    for (const one of simulation.nodes) {
+      if (!isEqual) unsaved.add(one);
+      else if (!hasSnapshotPending(one)) unsaved.delete(one);
+    }
+    return unsaved.size === 0;
+  };
   const fail = (): never => {
     throw new RunViolation("replicas-differ", `the replicas are not equal again after ${node.name} drifted`);
   };
