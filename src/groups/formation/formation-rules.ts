@@ -64,6 +64,7 @@ export type FormationStep =
  * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy `require.vote` and
  *    may form the group are eligible.
  * 6. A member that is still waiting for answers neither forms the group nor is named as an initial member.
+ * 7. No member forms an empty group next to one that has lost its store, which would then join it and forget the loss.
  */
 export function decideFormation(view: FormationView): FormationStep {
   const kept = view.others.filter(({ status }) => status.incarnation !== view.discarded);
@@ -82,6 +83,8 @@ export function decideFormation(view: FormationView): FormationStep {
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
   if (view.others.some((other) => restoresBefore(other, view.self))) return { type: "wait" };
+  if (!isRestoring && view.others.some(({ status }) => status.canVote && status.hasLostStore === true))
+    return { type: "wait" };
 
   const free = [view.self, ...view.others.filter(({ status }) => status.role === "free" && status.canVote)].sort(
     byPeer,

@@ -53,7 +53,14 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "conne
   readonly member: OwningMember;
   readonly formation: Pick<
     GroupFormation,
-    "restore" | "wait" | "lostStore" | "isUndecided" | "isUnformed" | "isDormant" | "isLeaderlessForLong"
+    | "restore"
+    | "wait"
+    | "lostStore"
+    | "isRestoring"
+    | "isUndecided"
+    | "isUnformed"
+    | "isDormant"
+    | "isLeaderlessForLong"
   >;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
@@ -290,8 +297,9 @@ export class Health {
     const asking = others
       .filter(({ status }) => status.isAsking === true)
       .map(({ peer }) => this.#peerDisplayName(peer));
-    if (others.length + 1 < expect || (silent.length === 0 && others.length + 1 - asking.length >= expect))
-      return undefined;
+    const isBlocked = !formation.isRestoring && others.some(({ status }) => status.hasLostStore === true);
+    const hasEnough = !isBlocked && silent.length === 0 && others.length + 1 - asking.length >= expect;
+    if (others.length + 1 < expect || hasEnough) return undefined;
     return { code: "waiting", text: awaitsAnswersText(group, silent, asking) };
   }
 

@@ -104,6 +104,30 @@ scenario("no power loss while the store is set aside makes the member forget its
   }
 });
 
+for (const expect of [1, 3])
+  scenario(`new nodes form no empty group next to a member with a lost store, with expect ${expect}`, async (nodes) => {
+    const cluster = new Cluster(nodes, expect);
+    const backup = await cluster.run(THREE.slice(0, expect));
+    cluster.damage(["ada"]);
+    const names = ["ada", ...["dan", "eve", "fay"].slice(0, expect)];
+    await cluster.start("ada");
+    await told(nodes, "ada", "store-lost", /was damaged/);
+    for (const name of names.slice(1)) await cluster.start(name);
+    await nodes.sleep(LONG_MS);
+    deepEqual(
+      names.map((name) => cluster.groups.get(name)?.state),
+      names.map(() => "joining"),
+    );
+    await told(nodes, "dan", "waiting", /has lost its store: see that node's problems/);
+
+    await cluster.stop(["dan"]);
+    nodes.invariants.onExtinct();
+    await cluster.start("dan", backup);
+    const ada = cluster.groups.get("ada") as Counters;
+    await ada.when.online({ timeoutMs: 30_000 });
+    equal(await counted(ada, "strong"), 5);
+  });
+
 scenario("a member with a lost store does not count towards an empty group", async (nodes) => {
   const cluster = new Cluster(nodes, 3);
   await cluster.run(THREE);
