@@ -94,7 +94,12 @@ export class Stream implements StepRunner {
     this.#checkMayRun(type);
     try {
       return this.#count(await encodeResult(this.#env, await this.#connection.query(sql, params, options), wantsRows));
-    } catch (cause) {
+    } catch (error) {
+      // The client is still there if the gateway is closing.
+      const isInterrupted = isBegin && this.#signal?.aborted === true && error === this.#signal.reason;
+      const cause = isInterrupted
+        ? rejection("conflict", "database is locked: the wait was interrupted", "SQLITE_BUSY")
+        : error;
       if (isBegin) this.#failedBegin = { cause };
       throw cause;
     }

@@ -67,6 +67,18 @@ describe("a connection", () => {
       await rejects(connection.exec(`${add("a")}; ${add("b")}`), { outcome: "not-applied" });
     }));
 
+  it("can retry a `BEGIN` that gave up behind an earlier call, and ignores a pragma that did", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const [holder, connection] = [db.connect(), db.connect()];
+      await holder.query("BEGIN");
+      const first = connection.query(add("a"));
+      for (const sql of ["PRAGMA foreign_keys = OFF", "BEGIN"])
+        await rejects(connection.query(sql, [], { timeoutMs: 100 }), { outcome: "not-applied" });
+      await Promise.all([connection.query("BEGIN"), holder.query("COMMIT"), first]);
+      deepEqual((await connection.query("PRAGMA foreign_keys")).rows, [{ foreign_keys: 1 }]);
+      await connection.close();
+    }));
+
   it("counts the wait for its earlier calls towards `timeoutMs`, and never runs a call that gave up", () =>
     withDatabase(alone, async ({ sim, dbs: [db] }) => {
       const [holder, connection] = [db.connect(), db.connect()];

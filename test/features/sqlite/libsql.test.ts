@@ -202,7 +202,8 @@ it("clients that leave while their `BEGIN` waits or runs hold up nobody", () =>
     const abandoned = [1, 2, 3].map(() => post({ requests }, { signal: left.signal }));
     await sim.sleep(1_000);
     left.abort();
-    await Promise.all(abandoned);
+    // A gateway that closes aborts them too, and its clients can retry this error elsewhere.
+    for (const { results } of await Promise.all(abandoned)) equal(results[0].error.code, "SQLITE_BUSY");
     // The holder's client leaves too, without its next baton.
     const last = await post({ baton, requests: [execute(add(2))] }, { signal: left.signal });
     await db.query(add(3), [], { timeoutMs: 500 });
