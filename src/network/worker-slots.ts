@@ -23,12 +23,15 @@ const LAST_USED = "last-used";
 const TOUCH_EVERY_MS = 1_000;
 /** pm2 reuses ids, so the id in a folder that was last used this much earlier than another one means nothing. */
 const STALE_MS = 30_000;
+/** A backup that has waited this long while other folders were in use was forgotten, and must not replace their data. */
+const FORGOTTEN_MS = 10 * 60_000;
 
 interface Folder {
   readonly number: number;
   readonly usedMs: number;
   readonly pm2Id: string;
-  readonly hasBackup: boolean;
+  /** When a backup was put there, if one is pending. */
+  readonly backupMs: number | undefined;
 }
 
 /** The options of each slot that this process may take now, in order of preference. @throws `bad-option` */
@@ -58,11 +61,14 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
 
 /** Prefers a folder with a backup to restore, and then those that were in use last, because older ones may have lost their votes. */
 function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker | undefined): readonly number[] {
-  const restoring = folders.filter(({ hasBackup }) => hasBackup).map(({ number }) => number);
+  const lastUsedMs = folders[0]?.usedMs ?? 0;
+  const restoring = folders
+    .filter(({ backupMs }) => backupMs !== undefined && backupMs > lastUsedMs - FORGOTTEN_MS)
+    .map(({ number }) => number);
   const numbers = [...new Set([...restoring, ...folders.map(({ number }) => number), ...upTo(count)])].slice(0, count);
   if (pm2 === undefined)
     return numbers.sort((a, b) => Number(restoring.includes(b)) - Number(restoring.includes(a)) || a - b);
-  const staleMs = (folders[0]?.usedMs ?? 0) - STALE_MS;
+  const staleMs = lastUsedMs - STALE_MS;
   const predecessor = folders.find(({ pm2Id, usedMs }) => pm2Id === pm2.id && usedMs > staleMs);
   return pm2.isSuccessor && predecessor !== undefined ? [...new Set([...restoring, predecessor.number])] : numbers;
 }
@@ -79,7 +85,9 @@ function foldersIn(dataDir: string): readonly Folder[] {
       number: Number(name.slice("worker-".length)),
       usedMs: orElse(() => statSync(join(dataDir, name, LAST_USED)).mtimeMs, 0),
       pm2Id: orElse(() => readFileSync(join(dataDir, name, LAST_USED), "utf8"), ""),
-      hasBackup: hasPendingBackup(join(dataDir, name)),
+      backupMs: hasPendingBackup(join(dataDir, name))
+        ? orElse(() => statSync(join(dataDir, name, "restore")).mtimeMs, undefined)
+        : undefined,
     }))
     .sort((a, b) => b.usedMs - a.usedMs || a.number - b.number);
 }

@@ -1,5 +1,5 @@
 import { equal, match, rejects } from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -40,4 +40,18 @@ it("a backup is not left where no worker would look for it", async (t) => {
   writeFileSync(join(dataDir, "worker-0", "last-used"), pm2.pm_id);
   await (await Network.create("shop", { dataDir, listen, workers: 2, logger: false })).close();
   equal(readFileSync(join(dataDir, "worker-1", "last-used"), "utf8"), pm2.pm_id);
+});
+
+it("a backup that was forgotten in an idle folder does not replace the folder in use", async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "mosaik-restore-"));
+  t.after(() => rmSync(dataDir, { recursive: true }));
+  const [restores, lastWeek] = [join(dataDir, "worker-1", "restore"), new Date(Date.now() - 7 * 86_400_000)];
+  mkdirSync(restores, { recursive: true });
+  writeFileSync(join(restores, "shop"), "");
+  utimesSync(restores, lastWeek, lastWeek);
+  mkdirSync(join(dataDir, "worker-0"));
+  writeFileSync(join(dataDir, "worker-0", "last-used"), "");
+  const listen = `127.0.0.1:${await freePortRange(2)}`;
+  await (await Network.create("shop", { dataDir, listen, workers: 1, logger: false })).close();
+  equal(existsSync(join(dataDir, "worker-0", "identity")), true);
 });
