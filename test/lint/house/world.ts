@@ -150,8 +150,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/sqlite-thread\//,
     names: names("node:crypto node:worker_threads performance setTimeout setInterval"),
   },
-  // All calls inside a transaction's callback belong to it.
-  { path: /^src\/sqlite\/calls\/transaction\.ts$/, names: names("node:async_hooks") },
+  // All calls inside a transaction's callback belong to it, and those inside a cache's computation to that one.
+  { path: /^src\/sqlite\/(calls\/transaction|connection\/open-transactions)\.ts$/, names: names("node:async_hooks") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.
