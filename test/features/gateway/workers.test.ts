@@ -51,7 +51,7 @@ scenario(
 scenario("a `take` that arrives after its worker has left gets no job", async (nodes) => {
   const [ada, bob, cyd] = await serveThree(nodes);
   const mails = ada.group.collection(Mails);
-  const take = ["mails", "take", { worker: "w", after: 1, attempts: 1, waitMs: 5_000 }];
+  const take = ["mails", "take", { worker: "w", isContinuing: true, attempts: 1, waitMs: 5_000 }];
   await ada.call("mails", "take", { worker: "w", attempts: 1 });
   await ada.call("mails", "take", { worker: "w", stop: true });
   await mails.add("one", { id: "1" });
@@ -62,6 +62,19 @@ scenario("a `take` that arrives after its worker has left gets no job", async (n
   // A worker whose lease has expired looks the same, but it asks again.
   deepEqual((await cyd.call(...take)).jobs, []);
   equal((await cyd.call(...take)).jobs[0].id, "1");
+});
+
+scenario("a script that polls less often than its lease gets a job each time", async (nodes) => {
+  const { call, group } = await serveOne(nodes);
+  let after = 0;
+  for (const id of ["1", "2"]) {
+    await group.collection(Mails).add(id, { id });
+    const [job] = (await call("mails", "take", { worker: "w", after })).jobs;
+    equal(job?.id, id);
+    after = job.token;
+    await call("mails", "finish", job.lease);
+    await nodes.sleep(60_000);
+  }
 });
 
 scenario("large jobs arrive over several replies, each at its first attempt", async (nodes) => {

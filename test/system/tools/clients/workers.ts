@@ -153,6 +153,12 @@ const others: Scenarios = {
     await copies.at(-1)?.();
     equal((await jobs.get("a"))?.state, "waiting");
   },
+  async "a worker runs jobs through a gateway that does not know `isContinuing`"(setup) {
+    setup.proxy.rule = (forward, body) => forward(body.replace('"isContinuing"', '"unknownOption"'));
+    const client = await startJob(setup);
+    await client.end(0, "postpone");
+    equal((await client.started(1)).attempt, 1);
+  },
   async "a worker stops if its token is wrong"({ connect }) {
     const client = connect({ token: "a-token-that-is-wrong" });
     await client.work({});
