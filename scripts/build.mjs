@@ -165,9 +165,10 @@ async function writeClient() {
 function minifyFurther(code, _chunk, { format }) {
   // All other property names stay, because many of them are public, sent to a gateway, or read by the host, as `next.revalidate` is.
   const internal =
-    `admit adopt arrivals closers connection deadlineMs earlierItems endMs fullSinceMs gateways handBack hasStarted isAborted isFailing isInternal isLive
-    isMisdirected isProof isSettled isWeak keyTurns lastClaim linesOf lockWaits mayRetry moveOn observe onClosed onListEvent onWrite openWrites
-    reviewClaims skewMsMax timeAgo unlessSilent writeListeners writesTo`.split(/\s+/);
+    `admit adopt ageMs arrivals claims closers connection deadlineMs discard earlierItems endMs epoch fullSinceMs gateways handBack
+    hasStarted isAborted isFailing isInternal isLive isMisdirected isOpen isOver isProof isSettled isWeak keyTurns keyWrites lastClaim
+    later leases linesOf lockWaits lose mayRetry moveOn names observe onClosed onListEvent onWrite openWrites receive returned reviewClaims
+    skewMsMax targets thrown timeAgo turn unlessSilent verify writeListeners writesTo`.split(/\s+/);
   return terser.minify(code, {
     ecma: 2022,
     module: format === "es",
