@@ -150,24 +150,36 @@ scenario("a recovery on the leader keeps the write", async (nodes) => {
   equal(await currentOrder(leader), "paid");
 });
 
-scenario("the write survives a rollback of its author's store, after the leader has stepped down", async (nodes) => {
-  const trio = await startTrio(nodes);
-  const { leader, writer, third } = trio;
-  const copy = writer.disk.copy();
-  const member = nodes.invariants.presentOf(nodes.network(writer.name).peerId, writer.group.id)?.member;
-  ok(member !== undefined);
-  await behindLeader(nodes, trio, () => writer.group.collection(Orders).set("a", "paid"));
-  nodes.kill(writer.name);
-  writer.disk.crash();
-  writer.disk.putBack(copy);
-  nodes.invariants.excuseRollback(member);
-  await nodes.sleep(15_000);
-  equal(leader.group.isLeader, false);
-  // The two voters that lack the write reach each other, but only one of them reaches the previous leader.
-  nodes.heal();
-  nodes.cut([third.name], [leader.name]);
-  equal(await currentOrder(await start(nodes, writer.name, writer.disk)), "paid");
-});
+for (const when of ["immediately", "late"]) {
+  scenario(
+    `the write survives a rollback of its author's store, if the previous leader connects ${when}`,
+    async (nodes) => {
+      const trio = await startTrio(nodes);
+      const { leader, writer, third } = trio;
+      const copy = writer.disk.copy();
+      const member = nodes.invariants.presentOf(nodes.network(writer.name).peerId, writer.group.id)?.member;
+      ok(member !== undefined);
+      await behindLeader(nodes, trio, () => writer.group.collection(Orders).set("a", "paid"));
+      nodes.kill(writer.name);
+      writer.disk.crash();
+      writer.disk.putBack(copy);
+      nodes.invariants.excuseRollback(member);
+      await nodes.sleep(15_000);
+      equal(leader.group.isLeader, false);
+      // The two voters that lack the write reach each other, but only one of them reaches the previous leader.
+      nodes.heal();
+      nodes.cut([third.name], [leader.name]);
+      if (when === "late") {
+        nodes.cut([writer.name], [leader.name]);
+        void nodes.sleep(2_500).then(() => {
+          nodes.heal();
+          nodes.cut([third.name], [leader.name]);
+        });
+      }
+      equal(await currentOrder(await start(nodes, writer.name, writer.disk)), "paid");
+    },
+  );
+}
 
 for (const who of ["writer", "third"] as const) {
   scenario(`the ${who} has the write once it is online after a restart`, async (nodes) => {
