@@ -524,7 +524,8 @@ scenario("a disk that cannot be read for a moment ends no member when a command 
   // The leader rebuilds its state from its own snapshot. Then a follower asks for a snapshot of another member.
   await rejects(nodes.within(10_000, leader.execute("stumble")), { code: "command-failed" });
   await nodes.within(10_000, leader.when.online());
-  const follower = NAMES.find((name) => groups.get(name)?.isLeader === false) as string;
+  // The caller may have stepped down meanwhile. If it took the snapshot itself, it would have no result.
+  const follower = NAMES.find((name) => groups.get(name) !== leader && !groups.get(name)?.isLeader) as string;
   await nodes.within(20_000, leader.execute({ trip: ["alone", follower] }));
   const { position } = await nodes.within(20_000, leader.execute({ trip: ["last", ""] }));
   for (const group of groups.values()) {

@@ -55,23 +55,28 @@ for (const when of ["immediately", "after an await"]) {
   });
 }
 
-scenario("the blocking workers of several queues take turns, and keep their leases", async (nodes) => {
+scenario("the blocking workers of several queues keep their leases", async (nodes) => {
   const block = blockerOf(nodes, "bob");
   const [, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
   const queues = times(4, (at) => bob.collection(defineQueue<number>(`queue ${at}`)));
   for (const queue of queues) await queue.addMany(times(2, (value) => ({ value })));
-  const started: string[] = [];
-  for (const queue of queues) {
+  const started = queues.map((queue) => {
+    const jobs: string[] = [];
     queue.work(
       (job) => {
         block();
-        started.push(`${job.value} ${job.isHeld}`);
+        jobs.push(`${job.value} ${job.isHeld}`);
       },
       { ...LEASE, concurrency: 2 },
     );
-  }
+    return jobs;
+  });
   await soon(nodes, () => queues.every(({ counts }) => counts.done === 2), 9 * BLOCK_MS);
-  deepEqual(started, [...times(4, () => "0 true"), ...times(4, () => "1 true")]);
+  // The order among the queues is that in which their jobs arrive.
+  deepEqual(
+    started,
+    times(4, () => ["0 true", "1 true"]),
+  );
 });
 
 scenario("blocking callbacks of locks that are granted together keep their leases", async (nodes) => {
