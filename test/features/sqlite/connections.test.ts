@@ -35,6 +35,23 @@ describe("a connection", () => {
       deepEqual(await names(db), ["a", "d", "g"]);
     }));
 
+  it("closes within `timeoutMs`, and then starts none of the calls that were waiting", () =>
+    withDatabase(alone, async ({ sim, dbs: [db] }) => {
+      const [holder, connection] = [db.connect(), db.connect()];
+      await holder.query("BEGIN");
+      const calls = [connection.query("BEGIN"), connection.query(add("a")), connection.batch([[add("b")]])];
+      const ended = Promise.allSettled([...calls, connection.query("COMMIT")]);
+      let isClosed = false;
+      void connection.close({ timeoutMs: 100 }).then(() => (isClosed = true));
+      await sim.sleep(200);
+      equal(isClosed, true);
+      await holder.close();
+      const codes = (await ended).map((call) => (call.status === "rejected" ? call.reason.code : "done"));
+      deepEqual(codes, ["done", "closed", "closed", "closed"]);
+      await db.query(add("c"), [], { timeoutMs: 200 });
+      deepEqual(await names(db), ["c"]);
+    }));
+
   it("applies a script's `maxSteps` to the transaction that the script starts", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const connection = db.connect();
