@@ -1,4 +1,4 @@
-import type { Deadline } from "../../env/index.ts";
+import { afterItems, type Deadline } from "../../env/index.ts";
 import type { Access } from "../member/access-types.ts";
 import { asBoolean } from "../member/write-helpers.ts";
 import { KIND } from "../state/index.ts";
@@ -36,26 +36,33 @@ export async function clearOlderJobs(
     job !== undefined && (state ?? job.state) === job.state && (job.endedAtMs ?? job.addedAtMs) <= latestMs;
   const read = (id?: string): QueueCollection | undefined =>
     access.read(name, KIND.queue, id) as QueueCollection | undefined;
-  const deleteOld = async (ids: readonly string[]): Promise<number> => {
+  let count = 0;
+  const deleteOld = async (ids: readonly string[]): Promise<void> => {
     const run = (on: On): number => {
       const old = ids.filter((id) => isOld(read(id)?.entries.get(id)));
       const draft = on(queue);
       for (const id of old) draft.delete(id);
       return old.length;
     };
-    return (await transact(access, run, limits)).result;
+    try {
+      const { result } = await transact(access, run, limits);
+      count += result;
+    } catch (cause) {
+      throw afterItems(count, cause, limits.signal);
+    }
   };
   // Once this command is applied, the replica has every job that was there at the call.
   await access.write(() => ({ operations: [deleteInQueue(name, NO_JOB)], resultOf: asBoolean }), limits);
   const capture = () =>
     (state === undefined ? CLEARED_STATES : [state]).map((one) => read()?.indexes[one].capture() ?? []);
-  let [count, batch] = [0, [] as string[]];
+  let batch: string[] = [];
   for (const jobs of await access.until(capture, limits)) {
     for (const job of jobs) {
       if (!isOld(job) || batch.push(job.id) < BATCH_JOBS) continue;
-      count += await deleteOld(batch);
+      await deleteOld(batch);
       batch = [];
     }
   }
-  return count + (await deleteOld(batch));
+  await deleteOld(batch);
+  return count;
 }

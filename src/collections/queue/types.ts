@@ -276,6 +276,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   /**
    * Without options, it deletes the jobs in all states, and also resets schedules and followed lists. It works in batches, and resolves with a plain
    * count. With `olderThanMs`, it deletes only the jobs that ended at least that long ago, or were added that long ago if they have not ended.
+   * If a later batch fails, the error has the outcome `unknown`, and `details.applied` counts the deleted jobs.
    */
   clear(options?: Deadline & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**

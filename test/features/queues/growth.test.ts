@@ -238,6 +238,21 @@ local("clear with olderThanMs counts from a job's end, or from when it was added
   await rejects(queue.clear({ olderThanMs: -1 }), { code: "bad-option" });
 });
 
+for (const options of [{}, { olderThanMs: 0 }]) {
+  scenario(`clear(${JSON.stringify(options)}) reports the jobs that it has deleted before it failed`, async (nodes) => {
+    const group = await voter(nodes, "ada");
+    const queue = group.collection(defineQueue<number>("jobs"));
+    await queue.addMany(times(3_000, (value) => ({ value })));
+    await nodes.sleep(10);
+    const clearing = queue.clear(options).catch((error) => error);
+    await group.when.matches(() => queue.counts.waiting < 3_000);
+    await group.close();
+    const { code, outcome, details } = await clearing;
+    deepEqual([code, outcome], ["closed", "unknown"]);
+    ok(details.applied > 0 && details.applied <= 3_000);
+  });
+}
+
 scenario(
   "failed jobs are reported well before `add` fails, with the command that clears them",
   async (nodes) => {
