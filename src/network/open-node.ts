@@ -10,7 +10,7 @@ import { type Node, startNode, type World } from "./node.ts";
 import type { CheckedOptions } from "./options.ts";
 import { closeBeforeExit, warnOfPm2Settings } from "./process-manager-support.ts";
 import { takeOver } from "./take-over-slot.ts";
-import { slotsOf } from "./worker-slots.ts";
+import { slotsOf, warnOfForgottenBackups } from "./worker-slots.ts";
 
 /**
  * The environment of a real process. Without a data directory the groups are in memory, and without an identity as well
@@ -47,6 +47,7 @@ async function realWorld(env: Env, { dataDir, identity: seed, slot }: CheckedOpt
 export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
   checkRuntime(options.dataDir);
   warnOfPm2Settings(options);
+  warnOfForgottenBackups(options);
   const slots = () => slotsOf(options);
   const node = await takeOver(env, options, slots, async (slot, mayBeTaken) => {
     const world = await realWorld(env, slot);

@@ -11,6 +11,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { badOption, type Scope } from "../env/index.ts";
+import { isPendingBackup, RESTORE_FOLDER } from "../operate/index.ts";
 import { formatAddress, parseAddress } from "../transport/index.ts";
 import type { CheckedOptions, CheckedUpdate } from "./options.ts";
 import { type Pm2Worker, pm2Worker } from "./process-manager-support.ts";
@@ -63,7 +64,7 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
 function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker | undefined): readonly number[] {
   const lastUsedMs = folders[0]?.usedMs ?? 0;
   const restoring = folders
-    .filter(({ backupMs }) => backupMs !== undefined && backupMs > lastUsedMs - FORGOTTEN_MS)
+    .filter((folder) => folder.backupMs !== undefined && !hasForgottenBackup(folder, folders))
     .map(({ number }) => number);
   const numbers = [...new Set([...restoring, ...folders.map(({ number }) => number), ...upTo(count)])].slice(0, count);
   if (pm2 === undefined)
@@ -71,6 +72,20 @@ function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker |
   const staleMs = lastUsedMs - STALE_MS;
   const predecessor = folders.find(({ pm2Id, usedMs }) => pm2Id === pm2.id && usedMs > staleMs);
   return pm2.isSuccessor && predecessor !== undefined ? [...new Set([...restoring, predecessor.number])] : numbers;
+}
+
+function hasForgottenBackup({ backupMs }: Folder, [lastUsed]: readonly Folder[]): boolean {
+  return backupMs !== undefined && backupMs <= (lastUsed?.usedMs ?? 0) - FORGOTTEN_MS;
+}
+
+export function warnOfForgottenBackups({ workers, dataDir, logger }: CheckedOptions): void {
+  if (workers === undefined || dataDir === undefined) return;
+  const folders = foldersIn(dataDir);
+  for (const { number } of folders.filter((folder) => hasForgottenBackup(folder, folders))) {
+    const path = join(dataDir, `worker-${number}`, RESTORE_FOLDER);
+    const text = `the backup in ${path} is older than the data in use, so no worker prefers its folder`;
+    logger.warn({ path }, `${text}: delete it, or run \`mosaik restore\` again`);
+  }
 }
 
 function upTo(count: number): readonly number[] {
@@ -85,15 +100,15 @@ function foldersIn(dataDir: string): readonly Folder[] {
       number: Number(name.slice("worker-".length)),
       usedMs: orElse(() => statSync(join(dataDir, name, LAST_USED)).mtimeMs, 0),
       pm2Id: orElse(() => readFileSync(join(dataDir, name, LAST_USED), "utf8"), ""),
-      backupMs: hasPendingBackup(join(dataDir, name))
-        ? orElse(() => statSync(join(dataDir, name, "restore")).mtimeMs, undefined)
-        : undefined,
+      backupMs: backupTimeIn(join(dataDir, name)),
     }))
     .sort((a, b) => b.usedMs - a.usedMs || a.number - b.number);
 }
 
-function hasPendingBackup(folder: string): boolean {
-  return orElse(() => readdirSync(join(folder, "restore")), []).some((name) => !/\.(refused|part|check)$/.test(name));
+/** Undefined if no backup is pending there. */
+function backupTimeIn(folder: string): number | undefined {
+  const path = join(folder, RESTORE_FOLDER);
+  return orElse(() => (readdirSync(path).some(isPendingBackup) ? statSync(path).mtimeMs : undefined), undefined);
 }
 
 function orElse<T>(read: () => T, fallback: T): T {
@@ -113,8 +128,8 @@ function checkLayout(dataDir: string, workers: number | undefined, folders: read
     .find((folder) => existsSync(join(folder, "identity")));
   if (workers === undefined && !isSingle && used !== undefined)
     throw badOption("dataDir", `${dataDir} has one folder per worker: set \`workers\`, or use one, such as ${used}`);
-  if (workers !== undefined && used === undefined && !isSingle && hasPendingBackup(dataDir)) {
-    const fix = `delete ${join(dataDir, "restore")}, and run \`mosaik restore\` again with \`--data-dir ${join(dataDir, "worker-0")}\``;
+  if (workers !== undefined && used === undefined && !isSingle && backupTimeIn(dataDir) !== undefined) {
+    const fix = `delete ${join(dataDir, RESTORE_FOLDER)}, and run \`mosaik restore\` again with \`--data-dir ${join(dataDir, "worker-0")}\``;
     throw badOption("dataDir", `has a backup that no worker would restore: ${fix}`);
   }
   if (workers === undefined || !isSingle) return;

@@ -3,7 +3,7 @@ import { isSqliteFile, type PendingRestore, type PendingRestores } from "../grou
 import { hash } from "../identity/index.ts";
 import type { FileSystem, OpenFile } from "../storage/index.ts";
 
-const FOLDER = "restore";
+export const RESTORE_FOLDER = "restore";
 /** An export ends with its hash, which identifies it. */
 const END_BYTES = 32;
 const READ_BYTES = 256 * 1_024;
@@ -24,7 +24,7 @@ export class RestoreFolder implements PendingRestores {
   constructor(files: FileSystem, dataDir: string, modifiedMs?: ModifiedMs) {
     this.#modifiedMs = modifiedMs;
     this.#files = files;
-    this.path = `${dataDir}/${FOLDER}`;
+    this.path = `${dataDir}/${RESTORE_FOLDER}`;
   }
 
   /** The path of the backup for this group. */
@@ -59,6 +59,11 @@ export class RestoreFolder implements PendingRestores {
       },
     };
   }
+}
+
+/** False for a file in that folder that was rejected, or that `mosaik restore` is still writing or checking. */
+export function isPendingBackup(name: string): boolean {
+  return !/\.(refused|part|check)$/.test(name);
 }
 
 /** Reads a file piece by piece. @throws errors of the file system; RangeError for more bytes than a state can have */

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
+import { silentLogger } from "../../../src/env/index.ts";
 import { Network } from "../../../src/index.ts";
 import { freePortRange } from "../../support/children.ts";
 import { runMain } from "./in-process.ts";
@@ -52,6 +53,9 @@ it("a backup that was forgotten in an idle folder does not replace the folder in
   mkdirSync(join(dataDir, "worker-0"));
   writeFileSync(join(dataDir, "worker-0", "last-used"), "");
   const listen = `127.0.0.1:${await freePortRange(2)}`;
-  await (await Network.create("shop", { dataDir, listen, workers: 1, logger: false })).close();
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (_: unknown, message: string) => void warnings.push(message) };
+  await (await Network.create("shop", { dataDir, listen, workers: 1, logger })).close();
+  match(warnings.join(), /the backup in .*worker-1.restore is older than the data in use/);
   equal(existsSync(join(dataDir, "worker-0", "identity")), true);
 });
