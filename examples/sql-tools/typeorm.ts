@@ -3,6 +3,7 @@ import type { Database, DatabaseConnection, Parameter } from "mosaik/sqlite";
 
 interface QueryRunner {
   isReleased: boolean;
+  isTransactionActive: boolean;
   connect(): Promise<object>;
   release(): Promise<void>;
 }
@@ -23,10 +24,14 @@ export function dataSourceOf<Source extends { driver: { createQueryRunner(mode: 
     const runner = new Runner(driver);
     return Object.assign(runner, {
       connect: async () => expoOf(connection),
-      release: () => {
+      release: async () => {
         // An entity's lazy relations use the runner that loaded it, unless that is marked as released.
         runner.isReleased = true;
-        return connection.close();
+        const isForgotten = connection.isInTransaction && !runner.isTransactionActive;
+        await connection.close();
+        // Each `query` of a data source has its own runner, so the statements after a bare BEGIN would commit one by one.
+        if (isForgotten)
+          throw new Error("a transaction cannot outlast its query runner: use `transaction()` instead of BEGIN");
       },
     });
   };
