@@ -1,7 +1,7 @@
 // The only voter with the latest writes has restarted, so it does not know that they were committed.
 import { ok } from "node:assert/strict";
 import { scenario } from "../../../support/groups/nodes.ts";
-import { addFive, expectFullVoter, startPods } from "./kit.ts";
+import { addFive, expectFullVoter, Pod, startPods } from "./kit.ts";
 
 for (const leadership of ["reluctant", "never"] as const) {
   scenario(`two rolled-back voters wait for a restarted one with \`leadership: "${leadership}"\``, async (nodes) => {
@@ -30,6 +30,31 @@ scenario("a rolled-back voter does not elect one that was only partitioned", asy
   await nodes.sleep(300);
   nodes.heal();
   await expectFullVoter(nodes, behind);
+});
+
+scenario("a long wait for a quorum does not use up the wait for the voter with the newer log", async (nodes) => {
+  const pods = ["ada", "bob", "cyd", "dan", "eve"].map((name) => new Pod(nodes, name));
+  for (const pod of pods) await pod.start({ expect: 5 });
+  for (const pod of pods) await pod.ready();
+  await nodes.sleep(3_000);
+  pods.sort((a, b) => Number(b.group.isLeader) - Number(a.group.isLeader));
+  const [survivor, lost, victim, early, late] = pods as [Pod, Pod, Pod, Pod, Pod];
+  const rollBack = victim.snapshot();
+  nodes.cut([early.name, late.name], [survivor.name, lost.name, victim.name]);
+  await addFive(nodes, survivor);
+  rollBack();
+  for (const pod of [survivor, lost, early, late]) pod.kill();
+  nodes.heal();
+  // At first, the survivor reaches only the rolled-back voter.
+  nodes.cut([survivor.name], [early.name, late.name]);
+  for (const pod of [victim, early]) await pod.start({ expect: 5 });
+  await nodes.sleep(30_000);
+  await survivor.start({ expect: 5 });
+  await nodes.sleep(1_500);
+  await late.start({ expect: 5 });
+  await nodes.sleep(4_500);
+  nodes.heal();
+  await expectFullVoter(nodes, victim);
 });
 
 scenario("restarted voters elect a leader if the one with a newer log cannot win", async (nodes) => {
