@@ -26,6 +26,8 @@ export interface FormationView {
   readonly awaited: readonly PeerId[];
   /** A rule keeps a member apart from this one, or may have done so until now. That member may serve the group. Default: false. */
   readonly isRejected?: boolean;
+  /** Another member has reported that it lost its store. Default: false. */
+  readonly knowsOfLostStore?: boolean;
   /** A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1` waits for this. */
   readonly isDiscoveryComplete: boolean;
   /** Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was reached by mistake. */
@@ -83,8 +85,7 @@ export function decideFormation(view: FormationView): FormationStep {
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
   if (view.others.some((other) => restoresBefore(other, view.self))) return { type: "wait" };
-  if (!isRestoring && view.others.some(({ status }) => status.canVote && status.hasLostStore === true))
-    return { type: "wait" };
+  if (!isRestoring && view.knowsOfLostStore === true) return { type: "wait" };
 
   const free = [view.self, ...view.others.filter(({ status }) => status.role === "free" && status.canVote)].sort(
     byPeer,

@@ -21,6 +21,11 @@ export function awaitsAnswersText(group: string, silent: readonly string[], aski
   return `${start} ${wait}; check that those nodes are reachable, or remove dead addresses from \`bootstrap\``;
 }
 
+export function peerLostStoreText(group: string, peers: readonly string[]): string {
+  const text = `this node forms no empty group \`${group}\`, because ${listOf(peers)} has lost its store: see that node's problems`;
+  return `${text}. If that node is gone for good, restore a backup, or restart this node to start empty`;
+}
+
 export function neverFormsText(group: string, silent: readonly string[], hasBackup: boolean): string {
   const fix = hasBackup
     ? "restore its backup on a member that may"

@@ -21,6 +21,7 @@ import {
   NEW_GROUP_ADVICE,
   neverFormsText,
   noAnswerFrom,
+  peerLostStoreText,
   storeLostText,
   undecidedText,
 } from "./forming-texts.ts";
@@ -289,16 +290,17 @@ export class Health {
     if (expect === undefined || this.#roleProblems.barrier !== undefined) return undefined;
     if (formation.restore.reason?.isRefused === true) return undefined;
     const { silent } = formation.wait;
+    if (formation.lostStore.isLost && !(neverForms && formation.restore.isWaiting)) return this.#lostStoreReason;
     if (neverForms) return { code: "waiting", text: neverFormsText(group, silent, formation.restore.isWaiting) };
-    if (formation.lostStore.isLost) return this.#lostStoreReason;
+    const lost = [...formation.lostStore.peers].map((peer) => this.#peerDisplayName(peer));
+    if (lost.length > 0 && !formation.isRestoring) return { code: "waiting", text: peerLostStoreText(group, lost) };
     const others = connections.all.filter(
       (connection) => roles.mayVote(connection) && connection.status.neverForms !== true,
     );
     const asking = others
       .filter(({ status }) => status.isAsking === true)
       .map(({ peer }) => this.#peerDisplayName(peer));
-    const isBlocked = !formation.isRestoring && others.some(({ status }) => status.hasLostStore === true);
-    const hasEnough = !isBlocked && silent.length === 0 && others.length + 1 - asking.length >= expect;
+    const hasEnough = silent.length === 0 && others.length + 1 - asking.length >= expect;
     if (others.length + 1 < expect || hasEnough) return undefined;
     return { code: "waiting", text: awaitsAnswersText(group, silent, asking) };
   }

@@ -27,8 +27,8 @@ class Cluster {
     return disk;
   }
 
-  async start(name: string, backups = new Folder()): Promise<Counters> {
-    const network = await this.#nodes.start(name, { disk: this.diskOf(name), backups });
+  async start(name: string, backups = new Folder(), formation?: "never" | number): Promise<Counters> {
+    const network = await this.#nodes.start(name, { disk: this.diskOf(name), backups, formation });
     const group = network.groups.join("counter", { machine: Counter, expect: this.#expect });
     this.groups.set(name, group);
     return group;
@@ -126,6 +126,43 @@ for (const expect of [1, 3])
     const ada = cluster.groups.get("ada") as Counters;
     await ada.when.online({ timeoutMs: 30_000 });
     equal(await counted(ada, "strong"), 5);
+  });
+
+for (const ending of ["restores a backup", "starts empty", "stays away"])
+  scenario(`new nodes keep waiting while the member with the lost store is down, until it ${ending}`, async (nodes) => {
+    const cluster = new Cluster(nodes, 3);
+    const backup = await cluster.run(THREE);
+    cluster.damage(["ada"]);
+    const fresh = ["dan", "eve", "fay"];
+    await cluster.start("ada");
+    await told(nodes, "ada", "store-lost", /was damaged/);
+    for (const name of fresh) await cluster.start(name);
+    await nodes.sleep(10_000);
+    await cluster.stop(["ada"]);
+    await nodes.sleep(LONG_MS);
+    for (const name of fresh) equal(cluster.groups.get(name)?.state, "joining");
+    await told(nodes, "dan", "waiting", /has lost its store: .* restart this node to start empty/);
+
+    nodes.invariants.onExtinct();
+    if (ending === "starts empty") for (const path of cluster.marksOf("ada")) cluster.diskOf("ada").files.lose(path);
+    if (ending === "stays away") await cluster.stop(fresh);
+    for (const name of ending === "stays away" ? fresh : ["ada"])
+      await cluster.start(name, ending === "restores a backup" ? backup : undefined);
+    const dan = cluster.groups.get("dan") as Counters;
+    await dan.when.online({ timeoutMs: 60_000 });
+    equal(await counted(dan, "strong"), ending === "restores a backup" ? 5 : 0);
+  });
+
+for (const formation of ["never", 4] as const)
+  scenario(`a lost store holds new nodes back even with formation ${formation}`, async (nodes) => {
+    const cluster = new Cluster(nodes, 3);
+    await cluster.run(THREE);
+    cluster.damage(["ada"]);
+    const groups = [await cluster.start("ada", undefined, formation)];
+    await told(nodes, "ada", "store-lost", /was damaged/);
+    for (const name of ["dan", "eve", "fay"]) groups.push(await cluster.start(name));
+    await nodes.sleep(LONG_MS);
+    for (const group of groups) equal(group.state, "joining");
   });
 
 scenario("a member with a lost store does not count towards an empty group", async (nodes) => {
