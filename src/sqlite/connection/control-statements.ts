@@ -44,6 +44,16 @@ export function controlOf(sql: string): Control | undefined {
   return TUNING.has(pragma) ? { type: "tuning" } : undefined;
 }
 
+/** True for `BEGIN`, `COMMIT` and `ROLLBACK`. */
+export function isBoundary(control: Control | undefined): boolean {
+  return control?.type === "begin" || control?.type === "commit" || control?.type === "rollback";
+}
+
+/** True if these statements start a transaction, and leave it open. */
+export function endsInTransaction(statements: readonly string[]): boolean {
+  return statements.map(controlOf).findLast(isBoundary)?.type === "begin";
+}
+
 function unquoted(name: string): string {
   return name.replace(/^["'`[](.*).$/s, "$1");
 }

@@ -52,6 +52,14 @@ describe("a connection", () => {
       deepEqual(await names(db), ["c"]);
     }));
 
+  it("fails the calls behind a script that stopped before its BEGIN, but not behind a complete one", () =>
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const connection = db.connect();
+      await Promise.allSettled([connection.exec("SELECT nothing; BEGIN"), connection.query(add("a"))]);
+      await Promise.allSettled([connection.exec("SELECT nothing; BEGIN; COMMIT"), connection.query(add("b"))]);
+      deepEqual(await names(db), ["b"]);
+    }));
+
   it("applies a script's `maxSteps` to the transaction that the script starts", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const connection = db.connect();
