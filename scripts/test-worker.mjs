@@ -9,6 +9,8 @@ import { describe, test } from "node:test";
 
 /** After its last test, a process has this long to exit. */
 const EXIT_WITHIN_MS = 60_000;
+/** A process that has a spare one claims no file after this long, so that it ends within Node's timeout. */
+const CLAIM_FOR_MS = 600_000;
 // Tests replace `performance.now`.
 const now = performance.now.bind(performance);
 
@@ -18,9 +20,10 @@ const now = performance.now.bind(performance);
  *
  * @param files - the `name` of each source, the `url` of its compiled form, and whether it may share its process (`isShared`)
  */
-export async function runFiles(files, folder) {
+export async function runFiles(files, folder, hasSpare) {
   const names = [];
   for (const { name, url, isShared } of files) {
+    if (hasSpare && now() > CLAIM_FOR_MS) break;
     if (!claim(folder, name)) continue;
     const startMs = now();
     const before = sharedValues();
