@@ -111,10 +111,11 @@ export function decideFormation(view: FormationView): FormationStep {
 
 /**
  * Decides whether a free member may accept a genesis that names it. Its sender may have asked other addresses than this member, or none, so the member
- * needs its own answers, and none of them may show an open incarnation.
+ * needs its own answers, and none of them may show an open incarnation or a lost store.
  */
 export function mayAcceptGenesis(view: FormationView): boolean {
-  const { isAsking, neverForms } = view.self.status;
+  const { isAsking, neverForms, isRestoring } = view.self.status;
+  if (view.knowsOfLostStore === true && !isRestoring) return false;
   const { type } = decideFormation(view);
   return isAsking !== true && neverForms !== true && type !== "follow" && type !== "undecided";
 }

@@ -293,7 +293,8 @@ export class Health {
     if (formation.lostStore.isLost && !(neverForms && formation.restore.isWaiting)) return this.#lostStoreReason;
     if (neverForms) return { code: "waiting", text: neverFormsText(group, silent, formation.restore.isWaiting) };
     const lost = [...formation.lostStore.peers].map((peer) => this.#peerDisplayName(peer));
-    if (lost.length > 0 && !formation.isRestoring) return { code: "waiting", text: peerLostStoreText(group, lost) };
+    const isRestoring = formation.isRestoring || connections.all.some(({ status }) => status.isRestoring);
+    if (lost.length > 0 && !isRestoring) return { code: "waiting", text: peerLostStoreText(group, lost) };
     const others = connections.all.filter(
       (connection) => roles.mayVote(connection) && connection.status.neverForms !== true,
     );

@@ -153,6 +153,41 @@ for (const ending of ["restores a backup", "starts empty", "stays away"])
     equal(await counted(dan, "strong"), ending === "restores a backup" ? 5 : 0);
   });
 
+scenario("a restore that fails does not make new nodes forget the lost store", async (nodes) => {
+  const cluster = new Cluster(nodes, 3);
+  const backup = await cluster.run(THREE);
+  cluster.damage(["ada"]);
+  await cluster.start("ada", Object.assign(new Folder(), { bytes: backup.bytes?.slice(0, -5) }));
+  await told(nodes, "ada", "restore-failed", /./);
+  for (const name of ["dan", "eve", "fay"]) await cluster.start(name);
+  await nodes.sleep(10_000);
+  await cluster.stop(["ada"]);
+  await nodes.sleep(LONG_MS);
+  nodes.invariants.onExtinct();
+  const ada = await cluster.start("ada", backup);
+  await ada.when.online({ timeoutMs: 60_000 });
+  equal(await counted(ada, "strong"), 5);
+});
+
+for (const early of [1, 2])
+  scenario(`a later node forms no empty group with ${early} that know of a lost store`, async (nodes) => {
+    const cluster = new Cluster(nodes, 3);
+    const backup = await cluster.run(THREE);
+    cluster.damage(["ada"]);
+    const fresh = ["dan", "eve", "fay"];
+    await cluster.start("ada");
+    await told(nodes, "ada", "store-lost", /was damaged/);
+    for (const name of fresh.slice(0, early)) await cluster.start(name);
+    await nodes.sleep(10_000);
+    await cluster.stop(["ada"]);
+    nodes.invariants.onExtinct();
+    for (const name of fresh.slice(early)) await cluster.start(name);
+    await nodes.sleep(LONG_MS);
+    const ada = await cluster.start("ada", backup);
+    await ada.when.online({ timeoutMs: 120_000 });
+    equal(await counted(ada, "strong"), 5);
+  });
+
 for (const formation of ["never", 4] as const)
   scenario(`a lost store holds new nodes back even with formation ${formation}`, async (nodes) => {
     const cluster = new Cluster(nodes, 3);
