@@ -49,6 +49,12 @@ export function isBoundary(control: Control | undefined): boolean {
   return control?.type === "begin" || control?.type === "commit" || control?.type === "rollback";
 }
 
+/** The last statement of a script needs no semicolon. */
+export function statementsOf(script: string): readonly string[] {
+  const { statements, rest } = splitScript(script);
+  return rest === "" ? statements : [...statements, rest];
+}
+
 /** True if these statements start a transaction, and leave it open. */
 export function endsInTransaction(statements: readonly string[]): boolean {
   return statements.map(controlOf).findLast(isBoundary)?.type === "begin";

@@ -2,7 +2,7 @@
 import { type Env, mosaikError } from "../../env/index.ts";
 import { rejection } from "../calls/results.ts";
 import type { ConnectionHandle } from "../connection/connection.ts";
-import { controlOf } from "../connection/control-statements.ts";
+import { controlOf, endsInTransaction, statementsOf } from "../connection/control-statements.ts";
 
 import { firstWordsOf, parameterNamesOf } from "../text/index.ts";
 import { type BatchStepOutcome, runSteps, type StepRunner } from "./batch.ts";
@@ -142,8 +142,7 @@ export class Stream implements StepRunner {
       case "batch":
         return `"result":${batchText(await runSteps(this, stepsOf(request["batch"], this.#textOf)))}`;
       case "sequence":
-        this.#checkMayRun(undefined);
-        return this.#connection.exec(sqlOf(request, this.#textOf)).then(() => "");
+        return this.#runScript(sqlOf(request, this.#textOf)).then(() => "");
       case "describe":
         return `"result":${await this.#describe(sqlOf(request, this.#textOf))}`;
       case "store_sql":
@@ -156,6 +155,16 @@ export class Stream implements StepRunner {
         return this.close().then(() => "");
       default:
         throw malformed("a request has an unknown `type`");
+    }
+  }
+
+  async #runScript(script: string): Promise<void> {
+    this.#checkMayRun(undefined);
+    try {
+      await this.#connection.exec(script);
+    } catch (cause) {
+      if (!this.isInTransaction && endsInTransaction(statementsOf(script))) this.#failedBegin = { cause };
+      throw cause;
     }
   }
 

@@ -117,6 +117,13 @@ it("a script that has committed a statement does not fail with `SQLITE_BUSY`", (
     await holder.close();
   }));
 
+it("the requests behind a script that stopped before its `BEGIN` write nothing", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const statements = [add(1), "ROLLBACK", add(2)].map((sql) => ({ type: "execute", stmt: { sql } }));
+    await serverOf(db)({ requests: [{ type: "sequence", sql: "SELECT nothing; BEGIN" }, ...statements, CLOSE] });
+    deepEqual(await numbers(db), [2]);
+  }));
+
 it("stored texts and errors cannot multiply a request, and one caller cannot use up the room of others", () =>
   withDatabase(alone, async ({ dbs: [db] }) => {
     const post = serverOf(db);
