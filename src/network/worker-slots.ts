@@ -64,7 +64,7 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
 function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker | undefined): readonly number[] {
   const lastUsedMs = folders[0]?.usedMs ?? 0;
   const restoring = folders
-    .filter((folder) => folder.backupMs !== undefined && !hasForgottenBackup(folder, folders))
+    .filter(({ backupMs }) => backupMs !== undefined && !isLongAgo(backupMs, folders))
     .map(({ number }) => number);
   const numbers = [...new Set([...restoring, ...folders.map(({ number }) => number), ...upTo(count)])].slice(0, count);
   if (pm2 === undefined)
@@ -74,14 +74,16 @@ function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker |
   return pm2.isSuccessor && predecessor !== undefined ? [...new Set([...restoring, predecessor.number])] : numbers;
 }
 
-function hasForgottenBackup({ backupMs }: Folder, [lastUsed]: readonly Folder[]): boolean {
-  return backupMs !== undefined && backupMs <= (lastUsed?.usedMs ?? 0) - FORGOTTEN_MS;
+function isLongAgo(timeMs: number, [lastUsed]: readonly Folder[]): boolean {
+  return timeMs <= (lastUsed?.usedMs ?? 0) - FORGOTTEN_MS;
 }
 
 export function warnOfForgottenBackups({ workers, dataDir, logger }: CheckedOptions): void {
   if (workers === undefined || dataDir === undefined) return;
   const folders = foldersIn(dataDir);
-  for (const { number } of folders.filter((folder) => hasForgottenBackup(folder, folders))) {
+  for (const { number, backupMs, usedMs } of folders) {
+    // The worker in a folder that is in use reports its backup itself.
+    if (backupMs === undefined || !isLongAgo(Math.max(backupMs, usedMs), folders)) continue;
     const path = join(dataDir, `worker-${number}`, RESTORE_FOLDER);
     const text = `the backup in ${path} is older than the data in use, so no worker prefers its folder`;
     logger.warn({ path }, `${text}: delete it, or run \`mosaik restore\` again`);

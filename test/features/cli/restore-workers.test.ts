@@ -1,4 +1,4 @@
-import { equal, match, rejects } from "node:assert/strict";
+import { doesNotMatch, equal, match, rejects } from "node:assert/strict";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -52,10 +52,16 @@ it("a backup that was forgotten in an idle folder does not replace the folder in
   utimesSync(restores, lastWeek, lastWeek);
   mkdirSync(join(dataDir, "worker-0"));
   writeFileSync(join(dataDir, "worker-0", "last-used"), "");
-  const listen = `127.0.0.1:${await freePortRange(2)}`;
+  const listen = `127.0.0.1:${await freePortRange(3)}`;
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: unknown, message: string) => void warnings.push(message) };
   await (await Network.create("shop", { dataDir, listen, workers: 1, logger })).close();
   match(warnings.join(), /the backup in .*worker-1.restore is older than the data in use/);
   equal(existsSync(join(dataDir, "worker-0", "identity")), true);
+
+  // A restore may wait for other members for a long time.
+  warnings.length = 0;
+  writeFileSync(join(dataDir, "worker-1", "last-used"), "");
+  await (await Network.create("shop", { dataDir, listen, workers: 1, logger })).close();
+  doesNotMatch(warnings.join(), /older than the data in use/);
 });
