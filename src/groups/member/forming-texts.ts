@@ -23,7 +23,7 @@ export function awaitsAnswersText(group: string, silent: readonly string[], aski
 
 export function peerLostStoreText(group: string, peers: readonly string[]): string {
   const text = `this node forms no empty group \`${group}\`, because ${listOf(peers)} has lost its store: see that node's problems`;
-  return `${text}. If that node is gone for good, restore a backup, or restart this node to start empty`;
+  return `${text}. If that node will not return, restore a backup, or restart this node to start empty`;
 }
 
 export function neverFormsText(group: string, silent: readonly string[], hasBackup: boolean): string {
