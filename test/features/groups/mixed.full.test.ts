@@ -1,9 +1,10 @@
-// The recorded name and codec next to the real code of 0.3.0, and after a rollback to it. It needs the git history.
+// Groups next to the real code of earlier releases, and after a rollback to one. It needs the git history.
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { createNode } from "../../../src/network/index.ts";
 import { SimDisk } from "../../../src/storage/sim/sim-disk.ts";
 import { releaseOf } from "../../compat/builds/builds.ts";
 import { exportOf } from "../../released/stored-nodes.ts";
+import { FileDisk } from "../../sim/disks/file-disk.ts";
 import { counted, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { TwoGroups } from "../../support/groups/two-groups.ts";
 import { type Account, account, BE, balanceOf, deposit, LE, type Settings } from "./account.ts";
@@ -107,4 +108,19 @@ scenario("a young group and an older one of 0.4.0, which reports no age, both st
   await fleet.until(() => fleet.reporting("rival", names).length === 2);
   deepEqual(fleet.ready(names), names);
   await fleet.endAsRivals();
+});
+
+const ON_0_5_0 = { create: (await releaseOf("0.5.0")).createNode };
+
+scenario("nodes of 0.5.0 do not count a member with a lost store towards an empty group", async (nodes) => {
+  const disk = new FileDisk(nodes.world.random.fork("ada"));
+  const [first] = await nodes.join(["ada"], { expect: 1 }, { disk });
+  await first?.execute({ add: 5 });
+  await nodes.network("ada").close();
+  for (const path of disk.files.paths()) if (/\/groups\/.*\/log-/.test(path)) disk.files.flip(path, 0);
+  nodes.invariants.onExtinct();
+  const lost = await nodes.join(["ada"], { expect: 3 }, { disk });
+  const fresh = await nodes.join(["dan", "eve"], { expect: 3 }, ON_0_5_0);
+  await nodes.sleep(90_000);
+  for (const group of [...lost, ...fresh]) deepEqual([group.state, group.voters], ["joining", 0]);
 });

@@ -41,7 +41,7 @@ for (const seed of [1, 2])
 
 for (const [name, recoveries, seeds] of [
   ["a power loss after a recovery keeps the file", 1, 6],
-  ["a second recovery keeps the file", 2, 1],
+  ["a second recovery keeps the file", 2, 6],
 ] as const)
   it(name, async () => {
     const run = async (sim: Sim): Promise<void> => {
