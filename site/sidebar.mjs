@@ -19,6 +19,7 @@ const MANUAL = {
     "operating/disks",
     "operating/shutdown",
     "operating/upgrade",
+    "operating/earlier-releases",
   ],
   Operating: [
     "operating/status",
