@@ -77,6 +77,24 @@ test("a released lock that comes back with an older state is released again", as
   deepEqual(holders(), []);
 });
 
+test("a process releases a claim of its own that it does not know, and no other", async (t) => {
+  const { group, leases, holders } = open(t);
+  const { replicas } = group;
+  const leaseMs = 60_000;
+  await (await leases.acquire(REQUEST, {})).release();
+  await leases.acquire({ ...REQUEST, key: "kept", leaseMs }, {});
+  leases.refresh(replicas.state);
+  for (const client of [1, 2]) replicas.write([{ ...CLAIM, leaseMs } as Acquire], { client });
+  replicas.timeMs += 5_000;
+  replicas.write([]);
+  leases.refresh(replicas.state);
+  deepEqual(
+    holders().map(({ client }) => client),
+    [2],
+  );
+  equal(replicas.state.find("locks")?.size, 2);
+});
+
 test("failed releases of long keys are all sent with the next command, in commands that fit", async (t) => {
   const replicas = new Replicas();
   const { state } = replicas;

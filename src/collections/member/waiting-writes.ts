@@ -365,6 +365,6 @@ function notApplied(text: string, { values = [] }: OrderedRequest): MosaikError 
   return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: values } });
 }
 
-function closedBeforeSending(): MosaikError {
+export function closedBeforeSending(): MosaikError {
   return mosaikError("closed", "the group was closed before the write was sent", { outcome: "not-applied" });
 }

@@ -80,6 +80,26 @@ scenario("a release follows the writes that wait, and a new claim follows the re
   equal((await fenced).result, true);
 });
 
+for (const ending of ["a timeout", "closing"]) {
+  scenario(`a claim that waits behind a release takes no lock after ${ending}`, async (nodes) => {
+    const groups = await three(nodes);
+    const [group, other] = groups.filter(({ isLeader }) => !isLeader) as [CollectionGroup, CollectionGroup];
+    const locks = group.collection(Locks);
+    const lease = await locks.acquire("a");
+    nodes.slownessUs = 50_000;
+    const earlier = [group.collection(Counts).update("n", () => 1), lease.release()];
+    await nodes.sleep(1);
+    if (ending === "closing") {
+      const waiting = rejects(locks.acquire("a"), { code: "closed" });
+      await nodes.sleep(20);
+      await Promise.all([waiting, group.close()]);
+    } else await rejects(locks.acquire("a", { timeoutMs: 20 }), { outcome: "not-applied" });
+    await Promise.all(earlier);
+    await nodes.sleep(200);
+    ok(await other.collection(Locks).tryAcquire("a"), "the lock is still taken");
+  });
+}
+
 scenario("transactions that share only a blind write are pipelined", async (nodes) => {
   const group = (await three(nodes)).find(({ isLeader }) => !isLeader) as CollectionGroup;
   const [counts, log] = [group.collection(Counts), group.collection(defineList<number>("log"))];
