@@ -6,10 +6,21 @@ import { type Sim, simulate } from "../../../src/sim/index.ts";
 import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
 import { commandAt, TestEngine } from "./engine-kit.ts";
 import { type Cluster, column, withDatabase } from "./kit.ts";
-import { COMPACTING, filesOf, insert, readWholeFile, recover, rowCount, simulationOf, told } from "./member-kit.ts";
+import {
+  COMPACTING,
+  filesOf,
+  insert,
+  readWholeFile,
+  recover,
+  rowCount,
+  simulationOf,
+  told,
+  watchingFreezes,
+} from "./member-kit.ts";
 
 const UNCOMPACTED = { ...COMPACTING, tuning: undefined };
 const SOON = { timeoutMs: 3_000 };
+const MISSED_ROWS = 50;
 
 for (const seed of [1, 2])
   it(`recoveries, restores and power losses in any order keep every write (${seed})`, () =>
@@ -114,6 +125,48 @@ for (const writes of [1, 5])
       await db.when.online();
       deepEqual(await column(db, "SELECT n FROM t"), Array(writes).fill(7));
     }));
+
+/** Leaves two of three voters: a restarted one, and one that lacks so much of the log that it needs the other's file. */
+async function returnLagging(cluster: Cluster, surplusRows: number): Promise<[lender: Database, receiver: Database]> {
+  cluster.nodes[2].crash();
+  await insert(cluster.dbs[0], MISSED_ROWS);
+  await crashAhead(cluster, 0, surplusRows);
+  cluster.nodes[1].crash();
+  return [await restart(cluster, 0), await restart(cluster, 2)];
+}
+
+it("a restarted leader lends its file to the voter that it needs for a quorum", () =>
+  withDatabase(COMPACTING, async (cluster) => {
+    const [lender, receiver] = await returnLagging(cluster, 0);
+    await doesNotReject(insert(receiver, 1));
+    for (const db of [lender, receiver]) equal(await rowCount(db), MISSED_ROWS + 1);
+  }));
+
+it("the receiver of a file with writes that the log lacks serves nothing until it gets a sound one", () =>
+  withDatabase(COMPACTING, async (cluster) => {
+    const [lender, receiver] = await returnLagging(cluster, 3);
+    await rejects(insert(receiver, 1), { outcome: "not-applied" });
+    await rejects(receiver.query("SELECT n FROM t", [], SOON));
+    await told(cluster, cluster.nodes[2], "file-damaged", /log lacks/);
+    await restart(cluster, 1);
+    for (const db of [lender, receiver]) {
+      await db.when.online();
+      equal(await rowCount(db), MISSED_ROWS);
+    }
+  }));
+
+it("a leader that has committed does not lend a file that is still ahead", () =>
+  withDatabase({ ...COMPACTING, migrations: [], members: 1 }, async (cluster) => {
+    await cluster.dbs[0].query("CREATE TABLE t (n)");
+    await insert(cluster.dbs[0], MISSED_ROWS);
+    await crashAhead(cluster, 0, 3);
+    await (await restart(cluster, 0)).when.online();
+    const join = async (): Promise<void> => {
+      cluster.open(await cluster.sim.node("bob"));
+      await cluster.sim.sleep(5_000);
+    };
+    equal(await watchingFreezes(async () => {}, join), 0);
+  }));
 
 it("unused databases without migrations that formed apart merge", () =>
   simulate(
