@@ -38,8 +38,11 @@ export function ensureDependencies(root = ROOT) {
   if (isInstalled(root)) return;
   console.error("Installing dependencies (npm ci) ...");
   // No package needs its install script. The esbuild binary is a separate package, and msgpackr, which tests use for comparison, works
-  // without its native part.
-  const { status, error } = npm(["ci", "--ignore-scripts", "--no-audit", "--no-fund"], { cwd: root });
+  // without its native part. Some development tools ask for a newer Node than our use of them needs, so npm prints only errors.
+  const { status, error } = npm(["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], {
+    cwd: root,
+    stdio: ["ignore", "ignore", 2],
+  });
   if (status === 0) return;
   console.error(`npm ci failed${error === undefined ? "" : `: ${error.message}`}`);
   process.exit(3);
