@@ -64,7 +64,7 @@ function librariesIn(folder: string): string {
  * @throws MissingPeer
  */
 export function npmPackage(name: string, version: string, ...peers: readonly string[]): string {
-  const folder = join(CACHE, `${name}-${version}`);
+  const folder = join(CACHE, [name, version, ...peers.map((peer) => peer.split("@").at(-1))].join("-"));
   if (existsSync(join(folder, "node_modules", name, "package.json"))) return folder;
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "private": true }\n');

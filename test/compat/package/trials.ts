@@ -2,6 +2,7 @@ import { BUNDLERS } from "./bundlers.ts";
 import { FRAMEWORKS } from "./frameworks.ts";
 import { KEYV } from "./keyv.ts";
 import { MANAGERS } from "./managers.ts";
+import { NEWEST } from "./newest.ts";
 import { NODES } from "./nodes.ts";
 import { PM2 } from "./pm2.ts";
 import { PROJECTS } from "./projects.ts";
@@ -15,6 +16,7 @@ import type { Trial } from "./trial.ts";
 export const TRIALS: readonly Trial[] = [
   ...PM2,
   ...NODES,
+  NEWEST,
   FRAMEWORKS,
   BUNDLERS,
   ...STORE_RECIPES,

@@ -5,7 +5,6 @@ import { Reader, stepsOf } from "./programs.ts";
 
 describe("programs print what their page says", { concurrency: 1 }, () => {
   for (const page of [
-    "README.md",
     "docs/start/five-minutes.md",
     "docs/start/from-redis.md",
     "docs/start/development.md",

@@ -1,7 +1,7 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -70,14 +70,17 @@ function typedIn(block: string): readonly Typed[] {
 
 /** A shell in an empty folder, where `mosaik` is this repository's. */
 export class Reader implements AsyncDisposable {
-  readonly #folder = mkdtempSync(join(tmpdir(), "mosaik-docs-"));
+  readonly #folder: string;
+  readonly #hasPackage: boolean;
   readonly #shell: ChildProcess;
   /** Resolves when the shell and all that it started have ended. */
   readonly #closed: Promise<unknown>;
   readonly #lines: AsyncIterator<string>;
   readonly #ports: FreePorts;
 
-  private constructor(ports: FreePorts) {
+  private constructor(ports: FreePorts, project: string | undefined) {
+    this.#folder = mkdtempSync(join(project ?? tmpdir(), "mosaik-docs-"));
+    this.#hasPackage = project !== undefined;
     this.#ports = ports;
     // A separate process group, so that its children are stopped with it.
     this.#shell = spawn("bash", ["-c", SHELL], {
@@ -93,12 +96,14 @@ export class Reader implements AsyncDisposable {
     this.#type(`curl() { "${process.execPath}" "${join(ROOT, "test/lint/docs/curl.mjs")}" "$@"; }`);
   }
 
-  static async open(): Promise<Reader> {
-    return new Reader(await freePorts());
+  /** @param project - a folder that has installed the package. Without one, programs are bundled with the source */
+  static async open(project?: string): Promise<Reader> {
+    return new Reader(await freePorts(), project);
   }
 
   /** Saves a program. Its ports are others, which are free here. */
   async save(file: string, program: string): Promise<void> {
+    if (this.#hasPackage) return writeFileSync(join(this.#folder, file), this.#withFreePorts(program));
     await build({
       stdin: { contents: this.#withFreePorts(program), resolveDir: ROOT, sourcefile: file, loader: "ts" },
       outfile: join(this.#folder, file),
