@@ -6,23 +6,29 @@
 // Exit codes: 0 all parts passed; 1 a part failed; 2 wrong usage, or a program that a part needs is not available; 3 a part could not run.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "./ensure-dependencies.mjs";
-import { exitOnSignals } from "./run.mjs";
+import { buildPackage, exitOnSignals } from "./run.mjs";
 import { allParts, limitMinutesOf, seedOfDay, selectParts } from "./test-parts.mjs";
 
 const [tier, ...given] = process.argv.slice(2);
 const { parts, seed, isListing, isJson } = parse();
 if (isListing) {
   for (const part of parts) {
-    const { name, minutes, script, args } = part;
+    const { name, minutes } = part;
     if (isJson) console.log(JSON.stringify({ name, seed, limitMinutes: limitMinutesOf(part) }));
-    else console.log(`${name.padEnd(18)} ${String(minutes).padStart(3)} min  ${[script, ...args].join(" ")}`);
+    else console.log(`${name.padEnd(18)} ${String(minutes).padStart(3)} min  ${describeCommand(part)}`);
   }
 } else {
   exitOnSignals();
   const seeds = `fresh seeds start at ${seed}; to repeat them: npm run test:${tier} -- --seed ${seed}`;
   console.log(seeds);
+  if (process.env.MOSAIK_BUILT === undefined && parts.some(({ script }) => script !== "sim")) {
+    // The parts use this build instead of making their own.
+    buildPackage("--no-check");
+    process.env.MOSAIK_BUILT = join(ROOT, "dist");
+  }
   const results = [];
   for (const part of parts) results.push(await runPart(part));
   console.log(`\n${seeds}`);
@@ -59,11 +65,16 @@ function parse() {
   }
 }
 
+function describeCommand({ script, args }) {
+  const files = args.filter((one) => one.endsWith(".ts"));
+  return files.length > 3 ? `${script} (${files.length} files)` : [script, ...args].join(" ");
+}
+
 async function runPart(part) {
   const { name, script, args, env } = part;
   const startMs = Date.now();
-  console.log(`test:${tier}: ${name}: ${[script, ...args].join(" ")}`);
-  const command = script === "test" ? ["scripts/test.mjs"] : ["scripts/launch.mjs", script];
+  console.log(`test:${tier}: ${name}: ${describeCommand(part)}`);
+  const command = { test: ["scripts/test.mjs"], docs: ["site/main.mjs"] }[script] ?? ["scripts/launch.mjs", script];
   const child = spawn(process.execPath, [...command, ...args], {
     cwd: ROOT,
     stdio: "inherit",

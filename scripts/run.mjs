@@ -68,8 +68,11 @@ export async function compile(sources) {
 }
 
 /** Writes dist/, or exits. The output of the build goes to standard error, since with --json standard output has only rows. */
-export function buildPackage() {
-  const { status } = spawnSync(process.execPath, [join(ROOT, "scripts", "build.mjs")], { stdio: ["ignore", 2, 2] });
+export function buildPackage(...options) {
+  if (process.env.MOSAIK_BUILT === join(ROOT, "dist")) return;
+  const { status } = spawnSync(process.execPath, [join(ROOT, "scripts", "build.mjs"), ...options], {
+    stdio: ["ignore", 2, 2],
+  });
   if (status !== 0) process.exit(3);
 }
 

@@ -1,17 +1,16 @@
 // Which files a call of `npm test` runs, and in which order. The header of test.mjs describes the arguments.
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, statSync } from "node:fs";
-import { dirname, join, relative, resolve, sep } from "node:path";
+import { existsSync, statSync } from "node:fs";
+import { join, relative, resolve, sep } from "node:path";
 import { ROOT } from "./ensure-dependencies.mjs";
 import { filesIn, filesOfTier, tierOf, unsupportedFiles } from "./test-files.mjs";
 import { HEAVY_FILES, SLOW_FILES, UNTIMED_BATCHES } from "./test-schedule.mjs";
 
 const TIER_FLAGS = ["--lint", "--long", "--full"];
-const FLAGS = [...TIER_FLAGS, "--all", "--seeded", "--timed", "--untimed", "--isolate", "--update"];
+const FLAGS = [...TIER_FLAGS, "--all", "--isolate", "--update"];
 const pathsOf = (names) => names.map((name) => join(ROOT, name));
 const HEAVY = pathsOf(HEAVY_FILES);
 const FIRST = [...pathsOf(SLOW_FILES), ...HEAVY];
-const SEEDS_MODULE = join(ROOT, "test/support/seeds.ts");
 export const UNTIMED = UNTIMED_BATCHES.map(pathsOf);
 
 /** The folders of test/features that test a folder of the source with a different name. */
@@ -22,7 +21,9 @@ const FEATURES = {
   "src/collections/state/queue": ["queues"],
   "src/discovery/admission": ["access"],
   "src/matching": ["services", "streams"],
+  "src/raft": ["groups"],
   "src/relay": ["transport"],
+  "src/sqlite-thread": ["sqlite"],
   "src/tickets": ["access"],
 };
 
@@ -61,9 +62,7 @@ export function selectFiles({ flags, paths, commit }) {
     paths.length > 0
       ? paths.flatMap((path) => (statSync(path).isDirectory() ? inFolder(path) : [path]))
       : filesOfTiers(tiers, flags, commit).filter(runsHere);
-  const files = [...new Set(found)]
-    .filter((file) => !flags.has(isUntimed(file) ? "--timed" : "--untimed"))
-    .filter((file) => !flags.has("--seeded") || dependsOnSeed(file));
+  const files = [...new Set(found)];
   if (files.length === 0) throw new Error(`found no test file of the tier ${tiers.join(" or ")}`);
   return [...FIRST.filter((file) => files.includes(file)), ...files.filter((file) => !FIRST.includes(file)).sort()];
 }
@@ -76,17 +75,19 @@ function filesOfTiers(tiers, flags, commit) {
   });
 }
 
+/** Runs Git in this checkout, and returns its output. */
+export function git(...args) {
+  const { status, stdout, stderr, error } = spawnSync("git", args, { cwd: ROOT, encoding: "utf8" });
+  if (status !== 0) throw new Error(`git ${args.join(" ")} failed: ${error?.message ?? stderr.trim()}`);
+  return stdout;
+}
+
 /** The files that differ from a commit, including uncommitted and new ones. */
-function changedFiles(commit) {
-  const git = (...args) => {
-    const { status, stdout, stderr, error } = spawnSync("git", args, { cwd: ROOT, encoding: "utf8" });
-    if (status !== 0) throw new Error(`cannot compare with "${commit}": ${error?.message ?? stderr.trim()}`);
-    return stdout.split("\0");
-  };
+export function changedFiles(commit) {
   return [
-    ...git("diff", "-z", "--name-only", "--no-renames", commit, "--"),
-    ...git("ls-files", "-z", "--others", "--exclude-standard"),
-  ];
+    git("diff", "-z", "--name-only", "--no-renames", commit, "--"),
+    git("ls-files", "-z", "--others", "--exclude-standard"),
+  ].flatMap((names) => names.split("\0"));
 }
 
 /**
@@ -99,17 +100,6 @@ export function testFoldersOf(name) {
   if (area === undefined) return name.match(/^test(?:\/[^/]+){1,2}(?=\/)/g) ?? [];
   const others = Object.entries(FEATURES).flatMap(([folder, names]) => (name.startsWith(`${folder}/`) ? names : []));
   return [`src/${area}`, ...[area, ...others].map((feature) => `test/features/${feature}`)];
-}
-
-/** True if the file, or a helper that it imports from test/, takes its seeds from test/support. */
-function dependsOnSeed(file) {
-  const loaded = new Set([file]);
-  for (const path of loaded)
-    for (const [, name] of readFileSync(path, "utf8").matchAll(/^(?:import|export|\}).* "(\.[^"]+\.ts)";$/gm)) {
-      const imported = resolve(dirname(path), name);
-      if (imported.startsWith(join(ROOT, "test", sep)) && existsSync(imported)) loaded.add(imported);
-    }
-  return loaded.has(SEEDS_MODULE);
 }
 
 function runsHere(file) {

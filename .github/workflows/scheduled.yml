@@ -1,4 +1,4 @@
-# Runs `test:full` every night and `test:release` every Sunday, with one job for each part of scripts/test-parts.mjs.
+# Runs `test:release` every night and `test:full` every Sunday, with one job for each part of scripts/test-parts.mjs.
 name: Scheduled
 
 on:
@@ -16,7 +16,7 @@ permissions:
   contents: read
 
 env:
-  TIER: ${{ inputs.tier || (github.event.schedule == '17 4 * * 0' && 'release') || 'full' }}
+  TIER: ${{ inputs.tier || (github.event.schedule == '17 4 * * 0' && 'full') || 'release' }}
 
 jobs:
   list:

@@ -51,9 +51,6 @@ export const HEAVY_FILES = ["src/raft/heavy.test.ts", "test/features/queues/heav
   "src/raft/log.ts": "",
   "src/collections/queue/worker.ts": "",
   "test/features/queues/heavy.test.ts": "",
-  "test/features/queues/seeded.test.ts": 'import "./kit.ts";\n',
-  "test/features/queues/kit.ts": 'import "../../support/seeds.ts";\n',
-  "test/support/seeds.ts": "",
   "src/quick.long.test.ts": `import { test } from "node:test";
 test("another long test", () => {});
 `,
@@ -186,17 +183,11 @@ test("heavy files run with --all, in their folder, or if their area has changed"
   }
 });
 
-test("--seeded runs the files that import the seeds, even through a helper", async () => {
-  const seeded = "test/features/queues/seeded.test.ts";
-  const files = ["src/passes.test.ts", seeded, "test/features/queues/kit.ts", "test/support/seeds.ts"] as const;
-  deepEqual(ran(await run(files, { args: ["--seeded"] })), [seeded]);
-});
-
-test("the schedule starts slow files first, and divides the long tests into timed ones and batches", async () => {
+test("the schedule starts slow files first, and runs a batch of long tests in one process", async () => {
   const timed = ["src/slow.long.test.ts", "src/quick.long.test.ts"] as const;
   const untimed = ["src/first.long.test.ts", "src/after.long.test.ts"] as const;
-  for (const [flag, wanted] of Object.entries({ "--timed": timed, "--untimed": untimed })) {
-    const outcome = await run([...timed, ...untimed, "scripts/test-schedule.mjs"], { args: ["--long", flag] });
+  for (const wanted of [timed, untimed]) {
+    const outcome = await run([...wanted, "scripts/test-schedule.mjs"], { args: ["--long"] });
     deepEqual([outcome.status, ran(outcome)], [0, wanted]);
   }
 });

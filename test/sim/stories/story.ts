@@ -12,7 +12,7 @@ const told = new Map<string, Story>();
 
 /**
  * Defines a story: certain members, a fault, and what is expected, for a case that is known to be delicate. `npm run test:long` runs each story under
- * two seeds, and `npm run test:full` under two fresh ones. `npm run sim -- --story NAME` runs one under any seed.
+ * two seeds, and `npm run test:release` under two fresh ones. `npm run sim -- --story NAME` runs one under any seed.
  */
 export function story(name: string, scenario: StoryScenario, options: { readonly faults?: Faults } = {}): void {
   if (told.has(name)) throw new Error(`there are two stories "${name}"`);

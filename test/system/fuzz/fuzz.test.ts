@@ -6,7 +6,7 @@ import { fuzzLiveRequests } from "./live-requests.ts";
 import type { FuzzTarget } from "./target.ts";
 import { TARGETS } from "./targets.ts";
 
-/** Enough to show that each target reaches both outcomes. The search for bugs is `npm run fuzz`, in `.ci/run` and `npm run test:full`. */
+/** Enough to show that each target reaches both outcomes. The search for bugs is `npm run fuzz`, in `npm run test:full`. */
 const INPUTS = 20_000;
 
 test("every decoder gives a value or refuses, whatever comes", (t) => {

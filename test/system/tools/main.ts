@@ -1,6 +1,6 @@
-// npm run test:tools [-- --strict]
+// npm run test:tools [-- [--strict] [FILE]...]
 //
-// Runs the tests whose tools are available, and names the missing tools. With --strict, as in CI, a missing tool fails the run before any test starts.
+// Runs the tests whose tools are available, and names the missing tools. With --strict, a missing tool fails the run before any test starts.
 // Exit codes: 0 all tests passed; 1 a test failed; 2 wrong usage, or a tool is missing with --strict; 3 the tests could not run.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -10,14 +10,18 @@ import { TOOLS } from "./programs.ts";
 const ROOT = join(import.meta.dirname, "..", "..", "..");
 
 const args = process.argv.slice(2);
-if (args.some((one) => one !== "--strict")) {
-  console.error("usage: npm run test:tools [-- --strict]");
+const named = args.filter((one) => one !== "--strict");
+if (!named.every((file) => TOOLS.some(({ tests }) => tests === file))) {
+  console.error(
+    "usage: npm run test:tools -- [--strict] [FILE]..., with files that test/system/tools/programs.ts lists",
+  );
   process.exit(2);
 }
 
 const files: string[] = [];
 const leftOut = new Set<string>();
 for (const { name, tests, find } of TOOLS) {
+  if (named.length > 0 && !named.includes(tests)) continue;
   try {
     console.log(`${name} ${find().version}`);
     files.push(join(ROOT, tests));
