@@ -32,6 +32,7 @@ const MANUAL = {
   Reference: [
     "reference/api",
     "reference/options",
+    "reference/behavior",
     "reference/errors",
     "reference/command",
     "reference/gateway",
