@@ -44,8 +44,8 @@ const RETRY_PAGE_JOBS = 100;
 const NOT_READY = "This node has no copy of the queue yet, so its jobs are missing here.";
 
 /**
- * Bull Board has no authentication and shows the values of all jobs, so put it behind your own. Shows a queue in it:
- * `createBullBoard({ queues: [bullBoardAdapter(BaseAdapter, emails)], serverAdapter })`.
+ * Shows a queue in Bull Board: `createBullBoard({ queues: [bullBoardAdapter(BaseAdapter, emails)], serverAdapter })`.
+ * Bull Board has no authentication and shows the values of all jobs, so put it behind your own.
  *
  * `blocked` jobs appear under "Waiting Children". `cancelled` jobs appear at the end of "Completed", so that "Retry all" never runs them.
  * `BullBoardOptions` explains each button.

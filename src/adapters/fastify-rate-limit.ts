@@ -29,11 +29,12 @@ type Settings = Readonly<{
 const BACKOFF_MS_MAX = 2 ** 42;
 
 /**
- * Without a quorum, a request fails after `timeoutMs`, unless the plugin's `skipOnError` lets it through.
+ * Creates a store class for `@fastify/rate-limit`: `app.register(rateLimit, { store, max })`. Counts, `ban`,
+ * `continueExceeding` and `exponentialBackoff` work across all nodes. Each registration needs a unique `name`. A route
+ * with its own limit is counted separately. Limiters from `createRateLimit` or `rateLimit` share their counts if they
+ * have the same `max` and `timeWindow`.
  *
- * Creates a store class for `@fastify/rate-limit`: `app.register(rateLimit, { store, max })`. Counts, `ban`, `continueExceeding` and
- * `exponentialBackoff` work across all nodes. Each registration needs a unique `name`. A route with its own limit is counted separately. Limiters
- * from `createRateLimit` or `rateLimit` share their counts if they have the same `max` and `timeWindow`.
+ * Without a quorum, a request fails after `timeoutMs`, unless the plugin's `skipOnError` lets it through.
  *
  * @param options - `name` defaults to `fastify-rate-limit`
  * @throws `bad-option`

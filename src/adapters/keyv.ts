@@ -21,25 +21,28 @@ export type KeyvOptions = StoreOptions &
 export interface KeyvStorage {
   /** Set by Keyv. Each namespace uses a separate collection. */
   namespace: string | undefined;
-  /** Can be stale, unless `consistency` is `strong`. Resolves with the value, or `undefined` on a miss. */
+  /** Resolves with the value, or `undefined` on a miss. The value can be stale, unless `consistency` is `strong`. */
   get(key: string): Promise<unknown>;
   /** Like `get`, with one result for each key, in the same order. */
   getMany(keys: readonly string[]): Promise<unknown[]>;
-  /** Whether `get` finds a value, so it can be stale too. */
+  /** Resolves with whether `get` finds a value, so it can be stale too. */
   has(key: string): Promise<boolean>;
   /** Like `has`, with one result for each key, in the same order. */
   hasMany(keys: readonly string[]): Promise<boolean[]>;
   /**
-   * Await it before another write to the same key, or a `clear`, because they may otherwise take effect in either order. Keys may have any length,
-   * and values up to 1 MiB. Writes queue up in each process, so a burst does not crowd out other writes. Beyond 65,536 queued entries or 64 MiB, they
-   * fail with `overloaded`.
+   * Stores `value` under `key`. Await it before another write to the same key, or a `clear`, because they may otherwise
+   * take effect in either order. Keys may have any length, and values up to 1 MiB. Writes queue up in each process, so
+   * a burst does not crowd out other writes. Beyond 65,536 queued entries or 64 MiB, they fail with `overloaded`.
    */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean>;
-  /** Not atomic: it reports each entry, and Keyv emits the first error. As with `set`, an entry may still be stored after `outcome-unknown`. */
+  /**
+   * Stores several entries. It is not atomic: it reports each entry, and Keyv emits the first error. As with `set`, an
+   * entry may still be stored after `outcome-unknown`.
+   */
   setMany(entries: readonly KeyvItem[]): Promise<boolean[]>;
-  /** Resolves with whether the key existed. */
+  /** Deletes `key`, and resolves with whether it existed. */
   delete(key: string): Promise<boolean>;
-  /** Whether all keys existed. Keyv 6 gets a result for each key instead. */
+  /** Deletes the keys, and resolves with whether all of them existed. Keyv 6 gets a result for each key instead. */
   deleteMany(keys: readonly string[]): Promise<boolean>;
   /** Deletes only the entries of this store's namespace, on all nodes. */
   clear(): Promise<void>;
@@ -53,11 +56,11 @@ type KeyvItem = Readonly<{ key: string; value: unknown; ttl?: number | undefined
 const EVICT_BYTES_MIN = 1_024;
 
 /**
- * Nothing is evicted by default. Together, the stores of a group leave a quarter of its `maxBytes` free. Beyond that, or without a quorum, a write
- * resolves with `false` and Keyv emits `error`.
+ * Creates a store for Keyv 5 or 6, and for packages built on it, such as cache-manager: `new Keyv({ store })`. Each
+ * `Keyv` needs a separate store, and those with the same namespace share their entries. Reads are `weak` by default.
  *
- * Creates a store for Keyv 5 or 6, and for packages built on it, such as cache-manager: `new Keyv({ store })`. Each `Keyv` needs a separate store,
- * and those with the same namespace share their entries. Reads are `weak` by default.
+ * Nothing is evicted by default. Together, the stores of a group leave a quarter of its `maxBytes` free. Beyond that,
+ * or without a quorum, a write resolves with `false` and Keyv emits `error`.
  *
  * @param group - keeps the entries in memory on every member
  * @param options - `name` defaults to `keyv`

@@ -107,12 +107,13 @@ class SeenCookie {
 }
 
 /**
- * Without a quorum, requests with a session fail after `timeoutMs`, because reads are `strong` by default: the next request may go to a different
- * node.
+ * Creates a store for express-session or `@fastify/session`:
+ * `session({ store: sessionStore(session.Store, group), secret })`. Sessions are stored as JSON data. A destroyed
+ * session stays destroyed: a slower request that started earlier cannot touch or save it. `SessionOptions` lists the
+ * corner cases.
  *
- * Creates a store for express-session or `@fastify/session`: `session({ store: sessionStore(session.Store, group), secret })`. Sessions are stored as
- * JSON data. A destroyed session stays destroyed: a slower request that started earlier cannot touch or save it. `SessionOptions` lists the corner
- * cases.
+ * Without a quorum, requests with a session fail after `timeoutMs`, because reads are `strong` by default: the next
+ * request may go to a different node.
  *
  * @param Store - the `Store` class of express-session, or the `MemoryStore` class of `@fastify/session`
  * @param options - `name` defaults to `sessions`

@@ -21,7 +21,8 @@ export interface Lease extends AsyncDisposable {
   /** How long the lock is guaranteed to stay with this process, even without another renewal. 0 if the lease is lost. */
   readonly expiresInMs: number;
   /**
-   * Never rejects, because a failed release is retried in the background. Ends the lease immediately, and resolves once the group has freed the lock.
+   * Ends the lease immediately, and resolves once the group has freed the lock. It never rejects, because a failed
+   * release is retried in the background.
    */
   release(): Promise<void>;
 }

@@ -71,8 +71,9 @@ export interface Discovery {
    */
   get(id: PeerId): Peer | undefined;
   /**
-   * Returns only the peers that this node has discovered so far, so await `when.found` at startup. They match the rule, are sorted by id, and exclude
-   * this node. `maxRttMs` matches only peers whose round-trip time is already known: `events` and `when.found` measure it.
+   * Returns the peers that match the rule, sorted by id and without this node. It knows only those that this node has
+   * discovered so far, so await `when.found` at startup. `maxRttMs` matches only peers whose round-trip time is already
+   * known: `events` and `when.found` measure it.
    */
   peers(rule?: PeerRule): Peer[];
   /**
@@ -99,7 +100,8 @@ export interface Discovery {
   /** Waits for peers. */
   readonly when: {
     /**
-     * Waits forever without `timeoutMs`. Resolves with the peers that match the rule, once there are at least `minimumOf` of them.
+     * Resolves with the peers that match the rule, once there are at least `minimumOf` of them. Waits forever without
+     * `timeoutMs`.
      *
      * @throws `closed`
      */

@@ -30,9 +30,10 @@ export interface Gateway extends HttpHandler, Handle {
 const ONLY_POST = { allow: "POST", "content-type": "application/json" };
 
 /**
- * Mount it ahead of any body parser, or the limits and rounding of Express's or Fastify's parser apply. Returns a request handler that serves
- * collections to `mosaik/client` and any HTTP client: `createServer(gateway({ group, collections, token }))`. With `databases`, it also serves SQL to
- * libsql's clients. It closes with its group, or without one, with its first database.
+ * Returns a request handler that serves collections to `mosaik/client` and any HTTP client:
+ * `createServer(gateway({ group, collections, token }))`. Mount it ahead of any body parser, or the limits and rounding
+ * of Express's or Fastify's parser apply. With `databases`, it also serves SQL to libsql's clients. It closes with its
+ * group, or without one, with its first database.
  *
  * @throws `bad-option`: neither `token` nor `authorize` is set, or a name occurs twice
  */

@@ -13,7 +13,10 @@ export const ID_BYTES = 32;
 const HEX_64 = /^[0-9a-fA-F]{64}$/;
 
 export const UniqueId = {
-  /** A string of 64 hex digits is used as the id. Any other string is hashed (BLAKE3 of its UTF-8 bytes). */
+  /**
+   * Turns a string into an id. A string of 64 hex digits is used as the id. Any other string is hashed (BLAKE3 of its
+   * UTF-8 bytes).
+   */
   from(text: string): UniqueId {
     return (HEX_64.test(text) ? text.toLowerCase() : bytesToHex(blake3(utf8ToBytes(text)))) as UniqueId;
   },

@@ -14,8 +14,8 @@ export interface ServiceRuntime {
 const RUNTIME = Symbol.for("mosaik.service/1");
 
 /**
- * A schema does not remove fields before sending: the original value is sent, and the receiver gets the schema's output. Defines a function that
- * other nodes can call. Peers that use the same name share the same service.
+ * Defines a function that other nodes can call. A schema does not remove fields before sending: the original value is
+ * sent, and the receiver gets the schema's output. Peers that use the same name share the same service.
  *
  * @param name - at most 256 bytes
  * @param options.request - validates a request at the caller and again at the server, whose handler receives the schema's output. Must be synchronous

@@ -44,8 +44,8 @@ export interface Services {
   ): Handle;
 
   /**
-   * Returns immediately, even if the service has no server. Keep the client for all calls, because it connects to all servers, including one on this
-   * node.
+   * Creates a client for a service. Returns immediately, even if the service has no server. Keep the client for all
+   * calls, because it connects to all servers, including one on this node.
    *
    * @param options.require - the servers to use. Default: all
    * @param options.timeoutMs - the timeout of calls that do not set one. Default 10,000
@@ -84,22 +84,23 @@ export interface ServiceClient<In, Reply> extends Handle {
   readonly servers: readonly Peer[];
   readonly when: {
     /**
-     * Waits forever without `timeoutMs`. Resolves once the client is online, or, with a rule, once `minimumOf` servers (default: one) match it and
-     * take calls.
+     * Resolves once the client is online, or, with a rule, once `minimumOf` servers (default: one) match it and take
+     * calls. Waits forever without `timeoutMs`.
      *
      * @throws `closed`
      */
     online(rule?: PeerCount & Deadline): Promise<void>;
     /**
-     * Resolves immediately on a client that is not online yet, so await `online` first. Otherwise it waits until `isOnline` is false, by default
-     * forever.
+     * Waits until `isOnline` is false, by default forever. Resolves immediately on a client that is not online yet, so
+     * await `online` first.
      */
     offline(options?: Deadline): Promise<void>;
   };
   /**
-   * A call that fails may still have run, so check the error's `outcome` before you retry. It goes to the server with the fewest open calls from this
-   * client, and among those the nearest, and avoids servers that fail or time out. It waits for a server until the deadline. The request is copied at
-   * the call.
+   * Calls the service, and resolves with its response. A call that fails may still have run, so check the error's
+   * `outcome` before you retry. A call goes to the server with the fewest open calls from this client, and among those
+   * the nearest, and avoids servers that fail or time out. It waits for a server until the deadline. The request is
+   * copied at the call.
    *
    * @param options.to - call only this server
    * @throws `no-server`, `closed`, or the reason of `signal`: the call did not start

@@ -79,8 +79,8 @@ export interface Streams {
    */
   produce<In, Out, Criteria>(stream: StreamDefinition<In, Out, Criteria>, options?: ProducerOptions<In>): Producer<In>;
   /**
-   * Returns before any producer has connected, and earlier values are not replayed: await `when.subscribed()` to know that values can arrive. Each
-   * consumer has separate links and a separate queue.
+   * Opens a consumer. Returns before any producer has connected, and earlier values are not replayed: await
+   * `when.subscribed()` to know that values can arrive. Each consumer has separate links and a separate queue.
    *
    * @throws `bad-option`, `not-encodable` (for `criteria`), `overloaded`, `closed`
    */
@@ -109,20 +109,21 @@ export type Channel = Readonly<{
 /** Waits for a state of a producer or consumer. */
 export type StreamWhen = {
   /**
-   * A consumer is online immediately by default, so use `subscribed` to wait for a producer. Resolves once the connected peers meet `onlineWhen`,
-   * which for a producer defaults to one consumer. Waits forever without `timeoutMs`.
+   * Resolves once the connected peers meet `onlineWhen`, which for a producer defaults to one consumer. A consumer is
+   * online immediately by default, so use `subscribed` to wait for a producer. Waits forever without `timeoutMs`.
    *
    * @throws `closed`
    */
   readonly online: (options?: Deadline) => Promise<void>;
   /**
-   * Resolves immediately on a producer that is not online yet, and also when the handle closes. Otherwise it waits until the connected peers no
-   * longer meet `onlineWhen`, by default forever.
+   * Waits until the connected peers no longer meet `onlineWhen`, by default forever. Resolves immediately on a producer
+   * that is not online yet, and also when the handle closes.
    */
   readonly offline: (options?: Deadline) => Promise<void>;
   /**
-   * Waits forever without `timeoutMs`. Resolves once `minimumOf` connected peers (default: one) match the rule. Without a rule, a new consumer also
-   * waits up to a second for the other producers that its node already knows, so that it gets their next values.
+   * Resolves once `minimumOf` connected peers (default: one) match the rule. Waits forever without `timeoutMs`. Without
+   * a rule, a new consumer also waits up to a second for the other producers that its node already knows, so that it
+   * gets their next values.
    *
    * @throws `closed`
    */
@@ -143,9 +144,9 @@ export interface Producer<In> extends Handle {
   readonly consumers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Resolves when the value is queued, not when it has arrived. Waits while the producer is offline or full, by default forever. The value goes to
-   * all consumers that want it, and is copied at the call, so you can reuse the object immediately. If you do not await the call, close, abort and
-   * overload errors are ignored.
+   * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits
+   * while the producer is offline or full, by default forever. The value is copied at the call, so you can reuse the
+   * object immediately. If you do not await the call, close, abort and overload errors are ignored.
    *
    * @throws `schema-rejected`, `not-encodable`, `too-large`: the value is in `details.rejected`
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting
@@ -158,8 +159,8 @@ export interface Producer<In> extends Handle {
    */
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void>;
   /**
-   * Sends nothing unless it returns `queued`, because it never waits. `full` means that other calls are waiting, a queue is full, or this event-loop
-   * tick has already accepted a full queue's worth of values.
+   * Sends a value if that needs no waiting. Nothing is sent unless it returns `queued`. `full` means that other calls
+   * are waiting, a queue is full, or this event-loop tick has already accepted a full queue's worth of values.
    *
    * @throws the same errors as `send`
    */
@@ -178,7 +179,7 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
   readonly producers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Waits forever without `timeoutMs`. Receives one value, and leaves the consumer open. An abort loses no value.
+   * Receives one value, and leaves the consumer open. Waits forever without `timeoutMs`. An abort loses no value.
    *
    * @throws `closed`, or the reason of the signal
    */
@@ -191,8 +192,9 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
    */
   tryReceive(): Message<Out> | undefined;
   /**
-   * `break` closes the consumer, unless you pass `keepOpen`. Iterates over the values, each with its producer and the number of values that were
-   * missed before it. An abort rejects with the reason of the signal, and leaves the consumer open.
+   * Iterates over the values, each with its producer and the number of values that were missed before it. `break`
+   * closes the consumer, unless you pass `keepOpen`. An abort rejects with the reason of the signal, and leaves the
+   * consumer open.
    */
   messages(options?: Wait & Options<{ keepOpen: boolean }>): AsyncIterable<Message<Out>>;
 }

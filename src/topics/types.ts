@@ -54,9 +54,10 @@ export interface Topics {
  */
 export interface Topic<In, Out = In> extends Handle {
   /**
-   * Gets no earlier messages, so await it before you cause the ones that you need. Subscribes to one channel, or to all channels with a prefix, and
-   * resolves when the peers have confirmed, or after a second. Whatever this node or a confirmed peer publishes afterwards is delivered in order, or
-   * counted as missed. A peer that was late or has lost its link is not waited for until it responds again.
+   * Subscribes to one channel, or to all channels with a prefix, and resolves when the peers have confirmed, or after a
+   * second. The subscription gets no earlier messages, so await it before you cause the ones that you need. Whatever
+   * this node or a confirmed peer publishes afterwards is delivered in order, or counted as missed. A peer that was
+   * late or has lost its link is not waited for until it responds again.
    *
    * @throws `bad-option`, `closed`, or the reason of the signal
    * @throws `overloaded`: the topic already has 250,000 subscriptions on this node
@@ -65,13 +66,17 @@ export interface Topic<In, Out = In> extends Handle {
     channel: string | { readonly prefix: string },
     options?: SubscribeOptions & Options<{ lossNotices: false }>,
   ): Subscribing<TopicMessage<Out>>;
-  /** With `lossNotices`, it also yields a `TopicLoss` when messages may have been lost, instead of waiting for the next message to say so. */
+  /**
+   * Subscribes like a plain `subscribe`. With `lossNotices`, it also yields a `TopicLoss` when messages may have been
+   * lost, instead of waiting for the next message to say so.
+   */
   subscribe(
     channel: string | { readonly prefix: string },
     options: SubscribeOptions & { readonly lossNotices: boolean },
   ): Subscribing<TopicMessage<Out> | TopicLoss>;
   /**
-   * Resolves when the value is queued, not when it has arrived, even if the channel has no subscriber. The value is copied at the call.
+   * Publishes a value to the subscribers of a channel. Resolves when the value is queued, not when it has arrived, even
+   * if the channel has no subscriber. The value is copied at the call.
    *
    * The first call waits up to a second for the subscriptions of the known peers. A call also waits while the queue for a receiving node is half
    * full, and later calls wait behind it. `Topic` has the limits.

@@ -11,13 +11,13 @@ export interface Codec<T> {
   /** Peers compare codec names, so two codecs with the same name must use the same format. */
   readonly name: string;
   /**
-   * Must return the same bytes for equal values that were built in the same way.
+   * Encodes a value. It must return the same bytes for equal values that were built in the same way.
    *
    * @throws any error for a value that it cannot encode. The user's call fails with this error
    */
   encode(value: T): Uint8Array;
   /**
-   * Receives bytes from other nodes, so validate them before you return the value.
+   * Decodes a value. The bytes come from other nodes, so validate them before you return the value.
    *
    * @throws DecodeError, or any other error, for bytes that it cannot decode. In a stream, the link to the peer that sent them closes. In a group,
    *   the command fails for its caller

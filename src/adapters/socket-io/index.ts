@@ -52,9 +52,9 @@ const REPLACED = ["serverCount", "serverSideEmit", "persistSession", "restoreSes
 const DURATION_MAX_MS = 30 * 86_400_000;
 
 /**
- * A server that is disconnected or far behind misses messages, and only logs a warning. Connects a socket.io server (4.6 or newer) to those on all
- * other nodes, so that broadcasts, `fetchSockets` and `serverSideEmit` reach every server:
- * `new Server({ adapter: socketAdapter(Adapter, network) })`.
+ * Connects a socket.io server (4.6 or newer) to those on all other nodes, so that broadcasts, `fetchSockets` and
+ * `serverSideEmit` reach every server: `new Server({ adapter: socketAdapter(Adapter, network) })`. A server that is
+ * disconnected or far behind misses messages, and only logs a warning.
  *
  * It needs no quorum: servers that can reach each other form a cluster, and a dead server is dropped immediately. Only `connectionStateRecovery`
  * needs a `group`. `SocketOptions` lists the limits.

@@ -197,9 +197,9 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
   save(progress: Progress, write?: (on: On) => Synchronous<void>): Promise<void>;
 
   /**
-   * Once it has resolved, what the handler returns or throws is ignored. Ends the job with the result of `write`, in one transaction with its writes,
-   * so they take effect exactly once. It waits through elections, and for room to send. Within `write`, the job has not ended yet, so adding its `id`
-   * again needs `replace`.
+   * Ends the job with the result of `write`, in one transaction with its writes, so they take effect exactly once. Once
+   * it has resolved, what the handler returns or throws is ignored. It waits through elections, and for room to send.
+   * Within `write`, the job has not ended yet, so adding its `id` again needs `replace`.
    *
    * @throws what `write` throws
    * @throws `group-full`. If the handler rethrows it unchanged, the job is postponed, and uses up attempts only after ten minutes
@@ -207,7 +207,10 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
    */
   finish(write: (on: On) => Synchronous<Result>): Promise<Result>;
 
-  /** Does nothing unless you throw the error that it returns. The job then runs again after `delayMs`, and this attempt does not count. */
+  /**
+   * Returns an error that postpones the job, and does nothing unless you throw that error. The job then runs again
+   * after `delayMs`, and this attempt does not count.
+   */
   postpone(delayMs: number): Error;
 }
 
@@ -229,8 +232,8 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   readonly workers: readonly Readonly<{ peer: PeerId; concurrency: number; running: number }>[];
   readonly isPaused: boolean;
   /**
-   * Returns `undefined` for an unknown id, and also for an ended job that is no longer kept: by default, a done job after an hour. Otherwise it
-   * returns a copy of the job, which can be stale on a member.
+   * Returns a copy of the job, which can be stale on a member. Returns `undefined` for an unknown id, and also for an
+   * ended job that is no longer kept: by default, a done job after an hour.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
@@ -241,26 +244,29 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   schedules(): readonly ScheduleInfo[];
   /** Like a plain `watch`, and marks the end of the initial jobs. Only that event has a `type`. */
   watch(options: WatchOptions<string> & SyncedOption): Subscription<JobChange<V, Result, Progress> | Synced>;
-  /** A slow reader may get only the last change of a job, as with a map. Subscribes to changes of state and progress. */
+  /**
+   * Subscribes to changes of state and progress. A slow reader may get only the last change of a job, as with a map.
+   */
   watch(options?: WatchOptions<string>): Subscription<JobChange<V, Result, Progress>>;
 
   /**
-   * Resolves when the job is stored, not when it has run. If a job with this `id` has not ended yet, no other is added, and `isNew` is false.
+   * Adds a job. Resolves when the job is stored, not when it has run. If a job with this `id` has not ended yet, no
+   * other is added, and `isNew` is false.
    *
    * @throws `group-full`; the errors of `Group.execute`
    */
   add(value: In, options?: Deadline & JobOptions): Written<JobName & { readonly isNew: boolean }>;
   /**
-   * Not atomic: it adds jobs in order and in batches, so the source may be endless. It waits while there is no room. The result is the number of new
-   * jobs.
+   * Adds jobs in order and in batches, so the source may be endless. It is not atomic, and waits while there is no
+   * room. The result is the number of new jobs.
    */
   addMany(
     jobs: Iterable<{ readonly value: In } & JobOptions> | AsyncIterable<{ readonly value: In } & JobOptions>,
     options?: Deadline,
   ): Written<number>;
   /**
-   * Waits forever without `timeoutMs`, for example if the queue has no worker. Adds a job, or joins the one with this `id`, and resolves with its
-   * result. A timeout or an abort ends the wait, but not the job.
+   * Adds a job, or joins the one with this `id`, and resolves with its result. Waits forever without `timeoutMs`, for
+   * example if the queue has no worker. A timeout or an abort ends the wait, but not the job.
    *
    * @throws `job-failed` if the job fails, is cancelled or is deleted; the errors of `add`
    * @throws `result-unavailable` if the group has lost its state, or this node was disconnected for ten minutes after the job ended
@@ -271,25 +277,30 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   cancel(id: string, options?: Deadline): Written;
   /** Restarts a failed or cancelled job at attempt 1, with its progress, or makes a delayed one due now. The result is `false` for any other job. */
   retry(id: string, options?: Deadline): Written;
-  /** Also aborts the handler of a running job. Unlike `cancel`, it keeps no record of the job. The result is `false` if the job does not exist. */
+  /**
+   * Deletes a job, and aborts its handler if it is running. Unlike `cancel`, it keeps no record of the job. The result
+   * is `false` if the job does not exist.
+   */
   delete(id: string, options?: Deadline): Written;
   /**
-   * Without options, it deletes the jobs in all states, and also resets schedules and followed lists. It works in batches, and resolves with a plain
-   * count. With `olderThanMs`, it deletes only the jobs that ended at least that long ago, or were added that long ago if they have not ended.
-   * If a later batch fails, the error has the outcome `unknown`, and `details.applied` counts the deleted jobs.
+   * Deletes jobs in batches, and resolves with a plain count. Without options, it deletes the jobs in all states, and
+   * also resets schedules and followed lists. With `olderThanMs`, it deletes only the jobs that ended at least that
+   * long ago, or were added that long ago if they have not ended. If a later batch fails, the error has the outcome
+   * `unknown`, and `details.applied` counts the deleted jobs.
    */
   clear(options?: Deadline & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**
-   * Running jobs continue, but no worker on any node takes a new one. With `forMs`, the queue resumes automatically after that time, unless it is
-   * already paused for longer. The result is whether it changed anything.
+   * Pauses the queue. Running jobs continue, but no worker on any node takes a new one. With `forMs`, the queue resumes
+   * automatically after that time, unless it is already paused for longer. The result is whether it changed anything.
    */
   pause(options?: Deadline & Options<{ forMs: number }>): Written;
   /** Lets all workers take jobs again, even before the `forMs` of `pause` has passed. The result is `false` if the queue was not paused. */
   resume(options?: Deadline): Written;
 
   /**
-   * A job can run more than once, so make the handler idempotent, or write through `job.finish`. Returns immediately, and runs jobs on this node, by
-   * default one at a time. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
+   * Starts a worker that runs jobs on this node, by default one at a time, and returns immediately. A job can run more
+   * than once, so make the handler idempotent, or write through `job.finish`. If the handler throws, any worker retries
+   * the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
    *
    * The worker's `close` waits for running jobs, so a handler must not await it.
    *
@@ -300,8 +311,8 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
   work(handler: (job: Job<V, Result, Progress>) => Result | Promise<Result>, options?: WorkOptions<V, Result>): Handle;
 
   /**
-   * Adds jobs only while such a handle is open on some node, and all missed times result in one job, for the latest. The group takes each time once,
-   * however many nodes call this.
+   * Adds a job at each scheduled time, but only while such a handle is open on some node. All missed times result in
+   * one job, for the latest. The group takes each time once, however many nodes call this.
    *
    * Each job has this `id` and replaces the previous one, even if that has failed or waits for a retry, so attempts never overlap or pile up. For a
    * history of runs, let it `add` a separate job.
@@ -318,18 +329,19 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
     options?: Pick<JobOptions, "key" | "priority" | "attempts" | "backoffMs">,
   ): Handle;
   /**
-   * Remove the `schedule` call from your code too, because a node that restarts, or catches up from a snapshot, creates the schedule again. So does a
-   * later call of `schedule`.
+   * Removes a schedule, and closes its handles on all nodes. A job that it has already added stays. The result is
+   * `false` if the group had no such schedule.
    *
-   * Removes a schedule, and closes its handles on all nodes. A job that it has already added stays. The result is `false` if the group had no such
-   * schedule.
+   * Remove the `schedule` call from your code too, because a node that restarts, or catches up from a snapshot, creates
+   * the schedule again. So does a later call of `schedule`.
    */
   unschedule(id: string, options?: Deadline): Written;
 
   /**
-   * From now on, the list keeps the items that this queue has not taken, even beyond `maxLength`. While such a handle is open on any node, each
-   * appended item becomes one job, in order, as in a consumer group. The group remembers how far the queue has come. Items that `splice` inserts
-   * among those already taken do not become jobs. If `where` or `key` throws, the item becomes a failed job.
+   * Turns each item that is appended to a list into one job, in order, as in a consumer group, while such a handle is
+   * open on any node. From now on, the list keeps the items that this queue has not taken, even beyond `maxLength`. The
+   * group remembers how far the queue has come. Items that `splice` inserts among those already taken do not become
+   * jobs. If `where` or `key` throws, the item becomes a failed job.
    *
    * @param list - must be in the same group, and have the same `codec`
    * @param options.since - the position after which to start, which counts only the first time. Default: 0, which takes all that the list holds

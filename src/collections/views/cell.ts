@@ -22,36 +22,37 @@ import { showContents } from "./show.ts";
 /** A single replicated value. */
 export interface Cell<V, In = V> {
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
-   * value, or `undefined` if none is set.
+   * Returns a copy of the value, or `undefined` if none is set. Can be stale on a member, even on the leader, unless
+   * you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   get(): V | undefined;
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns the value with
-   * its `position` and remaining lifetime, or `undefined` if none is set.
+   * Returns the value with its `position` and remaining lifetime, or `undefined` if none is set. Can be stale on a
+   * member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   entry(): MapEntry<V> | undefined;
   /**
-   * Waits forever without `timeoutMs` if no value is set, whereas `get` returns immediately. Resolves with the value as soon as this member has one.
+   * Resolves with the value as soon as this member has one. Waits forever without `timeoutMs` if no value is set,
+   * whereas `get` returns immediately.
    */
   value(options?: Deadline): Promise<V>;
   /**
-   * Removes the value's expiry, unless you pass a new one. Resolves with `{ position, result }`, which is always truthy: `result` is `false` if
-   * `ifPosition` or `lease` did not hold.
+   * Stores the value. Removes the value's expiry, unless you pass a new one. Resolves with `{ position, result }`,
+   * which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold.
    */
   set(value: In, options?: WriteOptions & Lifetime): Written;
   /**
-   * Resolves with `{ position, result }`, which is always truthy. `result` is `false` if no value was set, or if `ifPosition` or `lease` did not
-   * hold.
+   * Deletes the value. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if no value
+   * was set, or if `ifPosition` or `lease` did not hold.
    */
   delete(options?: WriteOptions): Written;
   /**
-   * `next` runs again after a conflict, so it must have no side effects. Atomically replaces the value with what `next` returns, like a map's
-   * `update`, and `undefined` deletes it. The result is the new value.
+   * Atomically replaces the value with what `next` returns, like a map's `update`, and `undefined` deletes it. `next`
+   * runs again after a conflict, so it must have no side effects. The result is the new value.
    */
   update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
   /**
@@ -64,17 +65,21 @@ export interface Cell<V, In = V> {
 /** A write-once value: the first write wins. */
 export interface Once<V, In = V> {
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
-   * value, or `undefined` if none is set.
+   * Returns a copy of the value, or `undefined` if none is set. Can be stale on a member, even on the leader, unless
+   * you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   get(): V | undefined;
   /**
-   * Waits forever without `timeoutMs` if no value is set, whereas `get` returns immediately. Resolves with the value as soon as this member has one.
+   * Resolves with the value as soon as this member has one. Waits forever without `timeoutMs` if no value is set,
+   * whereas `get` returns immediately.
    */
   value(options?: Deadline): Promise<V>;
-  /** Does not throw if a value is already set, except in a transaction: the first value stays, and the result is `false`. */
+  /**
+   * Stores the value if none is set yet. Otherwise the first value stays, and the result is `false`: the call does not
+   * throw, except in a transaction.
+   */
   set(value: In, options?: LeaseOptions): Written;
 }
 

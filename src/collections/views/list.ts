@@ -60,8 +60,9 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    */
   readonly length: number;
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
-   * value at `index`, or `undefined` if there is none. A negative index counts from the end.
+   * Returns a copy of the value at `index`, or `undefined` if there is none. A negative index counts from the end. Can
+   * be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by
+   * default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
@@ -71,26 +72,28 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
   /** Appends a value. The result is the new length. */
   push(value: In, options?: LeaseOptions): Written<number>;
   /**
-   * Not atomic: for that, use `splice` or a `transaction`. Appends values in order and in batches, so the source may be endless. The result is the
-   * new length.
+   * Appends values in order and in batches, so the source may be endless. It is not atomic: for that, use `splice` or a
+   * `transaction`. The result is the new length.
    */
   pushMany(values: Iterable<In> | AsyncIterable<In>, options?: LeaseOptions): Written<number>;
   /**
-   * Does not wait for a value: the result is `undefined` if the list is empty. Otherwise it removes the last value, which only this caller receives.
+   * Removes the last value, which only this caller receives. Does not wait for a value: the result is `undefined` if
+   * the list is empty.
    */
   pop(options?: LeaseOptions): Written<V | undefined>;
   /**
-   * Does not wait for a value: the result is `undefined` if the list is empty. Otherwise it removes the first value, which only this caller receives.
+   * Removes the first value, which only this caller receives. Does not wait for a value: the result is `undefined` if
+   * the list is empty.
    */
   shift(options?: LeaseOptions): Written<V | undefined>;
   /**
-   * Concurrent writes can shift the indexes, so pass `changedAt` as `ifPosition` if you computed them from a read. Removes and inserts values, like
-   * `Array.prototype.splice`. The result is the removed values.
+   * Removes and inserts values, like `Array.prototype.splice`. The result is the removed values. Concurrent writes can
+   * shift the indexes, so pass `changedAt` as `ifPosition` if you computed them from a read.
    */
   splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
   /**
-   * The result is `false`, and nothing changes, if `lease` is lost or `changedAt` no longer equals `ifPosition`. Otherwise it removes and inserts
-   * values, like `Array.prototype.splice`, and the result is the removed values.
+   * Removes and inserts values, like `Array.prototype.splice`, and the result is the removed values. The result is
+   * `false`, and nothing changes, if `lease` is lost or `changedAt` no longer equals `ifPosition`.
    */
   splice(
     start: number,
@@ -99,9 +102,10 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
     options?: WriteOptions,
   ): Written<readonly V[] | false>;
   /**
-   * Yields only later changes, unless you pass `since`. A `reset` event means that you missed something: `maxLength` evicted items that you had not
-   * seen, you read too slowly to get every deletion, or an in-memory group restarted. The items inserted after its position follow, then further
-   * changes. An empty list keeps no history, so you get no `reset` if it was emptied and is still empty.
+   * Subscribes to changes of the list. Yields only later changes, unless you pass `since`. A `reset` event means that
+   * you missed something: `maxLength` evicted items that you had not seen, you read too slowly to get every deletion,
+   * or an in-memory group restarted. The items inserted after its position follow, then further changes. An empty list
+   * keeps no history, so you get no `reset` if it was emptied and is still empty.
    *
    * @param options.since - first yields the remaining items that were inserted after this position, even across a restart of this process. It waits
    *   if the position is ahead of the member, and yields a `reset` if it is from before a restore or a recovery

@@ -31,13 +31,13 @@ import { firstOf, showContents } from "./show.ts";
  */
 export interface Locks<K> {
   /**
-   * Can be stale, so never use it to decide whether you hold a lock. Returns the peers that hold it, in the order in which they acquired it, or an
-   * empty array.
+   * Returns the peers that hold it, in the order in which they acquired it, or an empty array. The result can be stale,
+   * so never use it to decide whether you hold a lock.
    */
   holders(key: K): readonly PeerId[];
   /**
-   * Not reentrant: acquiring a lock that you already hold deadlocks. Waits forever without `timeoutMs`, even while the group has no leader. Resolves
-   * with a lease, which you must release.
+   * Acquires the lock, and resolves with a lease, which you must release. Locks are not reentrant: acquiring one that
+   * you already hold deadlocks. Waits forever without `timeoutMs`, even while the group has no leader.
    *
    * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how
    *   long your work may take. Default: 15,000. Minimum: 5,000
@@ -45,15 +45,17 @@ export interface Locks<K> {
    */
   acquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease>;
   /**
-   * Resolves with `undefined` if the lock is held or other callers are waiting for it, and otherwise with a lease. It does not wait for the lock, so
-   * `timeoutMs` limits only the request to the group.
+   * Acquires the lock if it is available, and resolves with a lease. Resolves with `undefined` if the lock is held or
+   * other callers are waiting for it. It does not wait for the lock, so `timeoutMs` limits only the request to the
+   * group.
    *
    * @throws the errors of `Group.execute`
    */
   tryAcquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
   /**
-   * Not reentrant: a nested `run` for the same key deadlocks. Waits for the lock, by default forever, runs `work`, and releases the lock even if
-   * `work` throws. Losing the lock does not stop `work`, so pass on `lease.signal`, and write with `{ lease }`.
+   * Acquires the lock, runs `work`, and releases the lock even if `work` throws. Locks are not reentrant: a nested
+   * `run` for the same key deadlocks. By default, it waits for the lock forever. Losing the lock does not stop `work`,
+   * so pass on `lease.signal`, and write with `{ lease }`.
    *
    * @throws `lease-lost` if the lock was lost before `work` finished
    */

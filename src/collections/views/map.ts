@@ -54,53 +54,60 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    */
   readonly size: number;
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns a copy of the
-   * value, or `undefined` if the key is absent.
+   * Returns a copy of the value, or `undefined` if the key is absent. Can be stale on a member, even on the leader,
+   * unless you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   get(key: K): V | undefined;
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns whether the key
-   * exists.
+   * Returns whether the key exists. Can be stale on a member, even on the leader, unless you await `group.sync()`
+   * first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   has(key: K): boolean;
-  /** Can be stale, even on the leader, unless you await `group.sync()` first. Calls `each` with a copy of every value, in insertion order. */
+  /**
+   * Calls `each` with a copy of every value, in insertion order. Can be stale, even on the leader, unless you await
+   * `group.sync()` first.
+   */
   forEach(each: (value: V, key: K, map: ReadonlyMap<K, V>) => void, thisArg?: unknown): void;
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns the value with
-   * its `position` and remaining lifetime, or `undefined` if the key is absent.
+   * Returns the value with its `position` and remaining lifetime, or `undefined` if the key is absent. Can be stale on
+   * a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   entry(key: K): MapEntry<V> | undefined;
-  /** Visits all keys even with a `prefix`, so use `scan` on a large map. Iterates in insertion order over this member's copy, which can be stale. */
+  /**
+   * Yields the keys in insertion order from this member's copy, which can be stale. Visits all keys even with a
+   * `prefix`, so use `scan` on a large map.
+   */
   keys(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["keys"]>;
   /**
-   * Copies each value, and visits all keys even with a `prefix`, so use `scan` on a large map. Iterates in insertion order over this member's copy,
-   * which can be stale.
+   * Yields the values in insertion order from this member's copy, which can be stale. Copies each value, and visits all
+   * keys even with a `prefix`, so use `scan` on a large map.
    */
   values(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["values"]>;
   /**
-   * Copies each value, and visits all keys even with a `prefix`, so use `scan` on a large map. Yields `[key, value]` in insertion order from this
-   * member's copy, which can be stale.
+   * Yields `[key, value]` in insertion order from this member's copy, which can be stale. Copies each value, and visits
+   * all keys even with a `prefix`, so use `scan` on a large map.
    */
   entries(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["entries"]>;
   /**
-   * A page can be empty even if more follow, so continue until there is no `cursor`. Pages are in the order of the keys, and together yield every key
-   * that exists throughout exactly once.
+   * Returns one page of entries. A page can be empty even if more follow, so continue until there is no `cursor`. Pages
+   * are in the order of the keys, and together yield every key that exists throughout exactly once.
    */
   scan(options?: ScanOptions): MapPage<K, V>;
   /**
-   * Removes the key's expiry, unless you pass a new one. Resolves with `{ position, result }`, which is always truthy: `result` is `false` if
-   * `ifPosition` or `lease` did not hold. Calls apply in order even if you do not await them, unless one has to wait for other writers of the same
-   * key.
+   * Stores `value` under `key`. Removes the key's expiry, unless you pass a new one. Resolves with
+   * `{ position, result }`, which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold. Calls
+   * apply in order even if you do not await them, unless one has to wait for other writers of the same key.
    */
   set(key: K, value: In, options?: WriteOptions & Lifetime): Written;
   /**
-   * Not atomic: for that, use a `transaction`. Writes entries in order and in batches, so the source may be endless.
+   * Writes entries in order and in batches, so the source may be endless. It is not atomic: for that, use a
+   * `transaction`.
    *
    * A batch has up to 4,096 items or 256 KiB. If the call fails after a batch was applied, the error's `outcome` is `"unknown"`, and
    * `details.applied` is the number of items that are known to be written.
@@ -110,23 +117,28 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
     options?: LeaseOptions & Lifetime,
   ): Written<void>;
   /**
-   * Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was absent, or if `ifPosition` or `lease` did not
-   * hold.
+   * Deletes `key`. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was
+   * absent, or if `ifPosition` or `lease` did not hold.
    */
   delete(key: K, options?: WriteOptions): Written;
-  /** Not atomic, except in a transaction: it deletes in batches, like `setMany`. The result is how many of the keys existed. */
+  /**
+   * Deletes the keys in batches, like `setMany`. It is not atomic, except in a transaction. The result is how many of
+   * the keys existed.
+   */
   deleteMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions): Written<number>;
   /**
-   * Blocks every member while it deletes, so remove more than about 20,000 keys of a prefix with `deleteMany`. Atomically deletes all keys, or those
-   * with a `prefix`. A member finds them in the index of `scan`, which each call builds a little further, and until then visits all keys.
+   * Atomically deletes all keys, or those with a `prefix`. Blocks every member while it deletes, so remove more than
+   * about 20,000 keys of a prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds
+   * a little further, and until then visits all keys.
    *
    * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to
    *   0.5.0
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /**
-   * `next` runs again after a conflict, so it must have no side effects. Atomically replaces the value with what `next` returns, and `undefined`
-   * deletes the key. Callers are queued, so none starves. The result is the new value. The entry keeps its lifetime unless `options` sets a new one.
+   * Atomically replaces the value with what `next` returns, and `undefined` deletes the key. `next` runs again after a
+   * conflict, so it must have no side effects. Callers are queued, so none starves. The result is the new value. The
+   * entry keeps its lifetime unless `options` sets a new one.
    *
    * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed. Nothing is changed
    */
@@ -136,8 +148,8 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
     options?: WriteOptions & Lifetime,
   ): Written<R>;
   /**
-   * The result is `NaN` if a condition fails, and otherwise the sum. Adds atomically, with no retries however many callers compete. An absent key
-   * counts as 0, and a lifetime applies only when the key is created.
+   * Adds `by` to the number at `key` atomically, with no retries however many callers compete. The result is the sum,
+   * or `NaN` if a condition fails. An absent key counts as 0, and a lifetime applies only when the key is created.
    *
    * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a strict limit.
    *
@@ -145,17 +157,18 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    */
   increment(this: ReplicatedMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
   /**
-   * Changes only the lifetime: the position stays the same, `watch` emits no event, and transactions that read the entry do not conflict. So if two
-   * transactions both read `expiresInMs` and extend it, the last one wins: use `set` if both must count. The result is `false` if the key does not
-   * exist.
+   * Changes only the lifetime of an entry: the position stays the same, `watch` emits no event, and transactions that
+   * read the entry do not conflict. So if two transactions both read `expiresInMs` and extend it, the last one wins:
+   * use `set` if both must count. The result is `false` if the key does not exist.
    */
   touch(key: K, lifetime: WriteOptions & Lifetime): Written;
   /** Like a plain `watch`, and marks the end of the initial entries. */
   watch(options: WatchOptions<K> & PrefixOption & SyncedOption): Subscription<MapChange<K, V> | Synced>;
   /**
-   * Yields only later changes, unless you pass `initial: true`. Applying them in order always yields the current state. A watcher that is more than
-   * 32 MiB behind, or whose node catches up from a snapshot, may get only a key's last change, or none for a key that was added and deleted again.
-   * The next event then has `isAfterGap`.
+   * Subscribes to changes of the map. Yields only later changes, unless you pass `initial: true`. Applying them in
+   * order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from a
+   * snapshot, may get only a key's last change, or none for a key that was added and deleted again. The next event then
+   * has `isAfterGap`.
    */
   watch(options?: WatchOptions<K> & PrefixOption): Subscription<MapChange<K, V>>;
 }

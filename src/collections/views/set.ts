@@ -32,36 +32,45 @@ export interface ReplicatedSet<K> extends Iterable<K> {
   /** The number of keys. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. */
   readonly size: number;
   /**
-   * Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. Returns whether the key
-   * exists.
+   * Returns whether the key exists. Can be stale on a member, even on the leader, unless you await `group.sync()`
+   * first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
   has(key: K): boolean;
-  /** Visits all keys even with a `prefix`, so use `scan` on a large set. Iterates in insertion order over this member's copy, which can be stale. */
+  /**
+   * Yields the keys in insertion order from this member's copy, which can be stale. Visits all keys even with a
+   * `prefix`, so use `scan` on a large set.
+   */
   keys(options?: PrefixOption): IterableIterator<K>;
   /**
-   * A page can be empty even if more follow, so continue until there is no `cursor`. Pages are in the order of the keys, and together yield every key
-   * that exists throughout exactly once.
+   * Returns one page of keys. A page can be empty even if more follow, so continue until there is no `cursor`. Pages
+   * are in the order of the keys, and together yield every key that exists throughout exactly once.
    */
   scan(options?: ScanOptions): SetPage<K>;
   /**
-   * Adding an existing key replaces its lifetime, or makes it permanent if you pass none. The result is then `false`, and as with a map's `touch`,
-   * transactions that read the key do not conflict.
+   * Adds `key` to the set. Adding an existing key replaces its lifetime, or makes it permanent if you pass none. The
+   * result is then `false`, and as with a map's `touch`, transactions that read the key do not conflict.
    */
   add(key: K, options?: WriteOptions & Lifetime): Written;
-  /** Not atomic: for that, use a `transaction`. Adds keys in order and in batches, so the source may be endless. */
+  /**
+   * Adds keys in order and in batches, so the source may be endless. It is not atomic: for that, use a `transaction`.
+   */
   addMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions & Lifetime): Written<void>;
   /**
-   * Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was absent, or if `ifPosition` or `lease` did not
-   * hold.
+   * Deletes `key`. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was
+   * absent, or if `ifPosition` or `lease` did not hold.
    */
   delete(key: K, options?: WriteOptions): Written;
-  /** Not atomic, except in a transaction: it deletes in batches, like `addMany`. The result is how many of the keys existed. */
+  /**
+   * Deletes the keys in batches, like `addMany`. It is not atomic, except in a transaction. The result is how many of
+   * the keys existed.
+   */
   deleteMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions): Written<number>;
   /**
-   * Blocks every member while it deletes, so remove more than about 20,000 keys of a prefix with `deleteMany`. Atomically deletes all keys, or those
-   * with a `prefix`. A member finds them in the index of `scan`, which each call builds a little further, and until then visits all keys.
+   * Atomically deletes all keys, or those with a `prefix`. Blocks every member while it deletes, so remove more than
+   * about 20,000 keys of a prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds
+   * a little further, and until then visits all keys.
    *
    * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to
    *   0.5.0
@@ -70,8 +79,8 @@ export interface ReplicatedSet<K> extends Iterable<K> {
   /** Like a plain `watch`, and marks the end of the initial keys. */
   watch(options: WatchOptions<K> & PrefixOption & SyncedOption): Subscription<SetChange<K> | Synced>;
   /**
-   * Yields only later changes, unless you pass `initial: true`. Applying them in order always yields the current state. A slow reader may get a gap,
-   * as with a map.
+   * Subscribes to changes of the set. Yields only later changes, unless you pass `initial: true`. Applying them in
+   * order always yields the current state. A slow reader may get a gap, as with a map.
    */
   watch(options?: WatchOptions<K> & PrefixOption): Subscription<SetChange<K>>;
 }

@@ -28,9 +28,9 @@ import type { Peer, PeerRule } from "./peer-snapshot.ts";
 export interface TicketValidator {
   readonly class: UniqueId;
   /**
-   * Returns when the ticket expires, or `undefined` if it never does. Throw to reject the ticket. Called again when the
-   * ticket expires, when the peer changes what it advertises, and on `network.update`. While a call is pending, a
-   * network or group keeps an admitted peer until its previous ticket expires, and new peers wait.
+   * Validates a ticket, and returns its expiry time, or `undefined` if it never expires. Throw to reject the ticket.
+   * Called again when the ticket expires, when the peer changes what it advertises, and on `network.update`. While a
+   * call is pending, a network or group keeps an admitted peer until its previous ticket expires, and new peers wait.
    *
    * @param ticket - as presented by the peer. Its bytes are untrusted
    */

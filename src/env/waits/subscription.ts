@@ -7,7 +7,10 @@ import { whenAborted } from "./abort.ts";
  * first `next()`. It ends on `break`, on `close`, or when its source closes.
  */
 export interface Subscription<T> extends AsyncIterable<T>, AsyncDisposable {
-  /** Drops the events that you have not read yet, and ends the loop without an error. You can call it more than once. */
+  /**
+   * Ends the subscription and its loop without an error, and drops the events that you have not read yet. You can call
+   * it more than once.
+   */
   close(): Promise<void>;
 }
 

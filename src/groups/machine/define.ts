@@ -82,9 +82,9 @@ export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandle
 }
 
 /**
- * A command must depend only on its arguments, because every member runs the same commands in the same order. Defines a replicated state machine,
- * whose `state` returns the initial state. Commands and queries are synchronous. A command may modify its state and its input, because both are
- * private copies.
+ * Defines a replicated state machine, whose `state` returns the initial state. A command must depend only on its
+ * arguments, because every member runs the same commands in the same order. Commands and queries are synchronous. A
+ * command may modify its state and its input, because both are private copies.
  *
  * @param name - at most 256 bytes, the same on all members
  * @throws `bad-option`, naming the field: an invalid name or version, an asynchronous command, an unknown field

@@ -13,10 +13,11 @@ import { launchScript } from "./launch-script.ts";
 import { addNode, readExecutable } from "./shared-libraries.ts";
 
 /**
- * The host can read the image, so it must not contain secrets: `.git` and `.npmrc` are left out, and files such as `.env` are rejected.
+ * Packs a Node.js service as a TDX guest, and calculates its measurements. It runs on Linux, reads only local files,
+ * and produces identical bytes from identical files. It blocks the event loop, so call it from a build script.
  *
- * Packs a Node.js service as a TDX guest, and calculates its measurements. It runs on Linux, reads only local files, and produces identical bytes
- * from identical files. It blocks the event loop, so call it from a build script.
+ * The host can read the image, so it must not contain secrets: `.git` and `.npmrc` are left out, and files such as
+ * `.env` are rejected.
  *
  * @returns `accept` for `tdxValidator`, as in `measurements.json`
  * @throws `bad-option` if a file is missing or unsuitable, such as a kernel without the TDX driver

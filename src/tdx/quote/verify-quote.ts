@@ -17,8 +17,8 @@ export type RootOptions = Options<{
 let shared: RecentValues<CollateralSource, RecentValues<string | undefined, QuoteVerifier>> | undefined;
 
 /**
- * Does not check the status, the measurements or the report data, so you must. Verifies a quote up to Intel's root, including revocations. `at` is
- * the time of the check, by default now. Needs the package `@phala/dcap-qvl`.
+ * Verifies a quote up to Intel's root, including revocations. Does not check the status, the measurements or the report
+ * data, so you must. `at` is the time of the check, by default now. Needs the package `@phala/dcap-qvl`.
  *
  * @throws `TicketObjection` of `mosaik/tickets`, with the reason. It is undecided if the collateral is at fault
  * @throws `bad-option`

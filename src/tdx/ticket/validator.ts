@@ -62,8 +62,9 @@ interface TdxPolicy {
 }
 
 /**
- * Needs the package `@phala/dcap-qvl`. Accepts a ticket from `tdxTicket` if its quote passes `verifyQuote`, is bound to the peer that presents it,
- * and matches one rule in `accept`. Share one validator between rules, because it caches collateral and results.
+ * Accepts a ticket from `tdxTicket` if its quote passes `verifyQuote`, is bound to the peer that presents it, and
+ * matches one rule in `accept`. Needs the package `@phala/dcap-qvl`. Share one validator between rules, because it
+ * caches collateral and results.
  *
  * Ticket times come from the guest's clock, which its host controls. So `maxAgeMs` and `notBefore` catch stale tickets, but do not prove freshness.
  *

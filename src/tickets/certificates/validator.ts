@@ -11,9 +11,9 @@ import { rootReader, type TrustedRoots } from "./roots.ts";
 import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./ticket-codec.ts";
 
 /**
- * Checks neither revocation lists nor OCSP, so use short-lived certificates. Accepts a ticket from `certificateTicket` if its certificate chains to
- * one of the roots. Checks the validity periods, CA flags, key usages and path lengths of the whole chain. `roots` lists the supported keys and
- * extensions.
+ * Accepts a ticket from `certificateTicket` if its certificate chains to one of the roots. Checks neither revocation
+ * lists nor OCSP, so use short-lived certificates. Checks the validity periods, CA flags, key usages and path lengths
+ * of the whole chain. `roots` lists the supported keys and extensions.
  *
  * @throws `bad-option`
  */

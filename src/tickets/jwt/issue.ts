@@ -11,8 +11,9 @@ import { decodeJwt, encodeJwt } from "./token.ts";
 const OWN_CLAIMS = { iss: "issuer", sub: "subject", aud: "audience", exp: "expiresInMs", iat: "expiresInMs" };
 
 /**
- * Every member sees the token, so it must not grant access to anything else. Wraps a token from your issuer in a ticket. The token must have `exp`
- * and be bound to a peer, with either the peer's id as its subject or `mosaik:<peer-id>` as an audience.
+ * Wraps a token from your issuer in a ticket. Every member sees the token, so it must not grant access to anything
+ * else. The token must have `exp` and be bound to a peer, with either the peer's id as its subject or
+ * `mosaik:<peer-id>` as an audience.
  *
  * @throws `bad-option`
  */
