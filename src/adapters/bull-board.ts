@@ -178,7 +178,7 @@ function actions(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): 
       const { id, isNew } = (await queue.add(fromBoardValue(data), fromBoardOptions(options))).result;
       if (!isNew) throw badOption("jobId", `must be unused, but job \`${id}\` has not ended yet`);
       const job = queue.get(id);
-      // It may have ended and been dropped already.
+      // The job may have ended and been dropped already.
       return job === undefined ? placeholderRow(queue.name) : new BoardJob(queue, job, nameOf);
     },
   };

@@ -60,7 +60,7 @@ interface Repeatable {
   readonly id: string;
   /** A later write that makes the retry obsolete. This write then shares its outcome. */
   supersededBy?: Promise<unknown>;
-  /** It creates the session, so a later write that only replaces one cannot supersede it. */
+  /** This write creates the session, so a later write that only replaces one cannot supersede it. */
   readonly isNew: boolean;
   /** Stores the data of such a later write in place of the retry. */
   retry?: () => Promise<unknown>;

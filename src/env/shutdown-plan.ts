@@ -31,11 +31,14 @@ export const SHUTDOWN = {
     flushMs: 5_000,
     /** A collection group sends the writes that still wait. */
     writesMs: 1_000,
-    /** It then releases its locks and leased keys. */
+    /** A collection group then releases its locks and leased keys. */
     leasesMs: 1_000,
     /** A member on disk stores the group's progress and time. */
     recordMs: 500,
-    /** It stays for votes to move. This and the next three count from the start of `close`, as do those of the other closing nodes. */
+    /**
+     * A member on disk stays for votes to move. This and the next three count from the start of `close`, as do those of
+     * the other closing nodes.
+     */
     votesMs: 5_000,
     /** On slow hosts or links, it stays longer while the voters keep changing at least this often, because it might take the quorum with it. */
     votesStillMoving: { everyMs: 2_500, atMostMs: 9_000 },
@@ -43,7 +46,10 @@ export const SHUTDOWN = {
     get othersWorkMs(): number {
       return SHUTDOWN.drain.limitMs + SHUTDOWN.handBack.limitMs;
     },
-    /** It also stays for nodes with work that may be about to close. Closes that start within this time count as together. */
+    /**
+     * Such a voter also stays for nodes with work that may be about to close. Closes that start within this time count
+     * as together.
+     */
     togetherMs: 1_000,
     /** A leader then transfers leadership. */
     handOverMs: 1_000,

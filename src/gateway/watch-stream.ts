@@ -19,7 +19,7 @@ export class WatchStream {
   readonly #caller: Caller;
   readonly #watch: RemoteWatch;
   readonly #timers: { keepAlive?: Timer; grant?: Timer } = {};
-  /** It waits for the client to read. */
+  /** The stream waits for the client to read. */
   #isBlocked = false;
   /** Until then it may be further behind, or a slow reader would get its initial entries again and again. */
   #hasCaughtUp = false;

@@ -61,7 +61,7 @@ const collectionsReport = object({
   bytes: number,
   bytesMax: number,
   count: number,
-  /** Those with most entries, of `count`. */
+  /** The collections with the most entries, out of `count`. */
   listed: list(collectionReport),
   lockCount: number,
   /** Some of the `lockCount` held locks: most waiters first, then longest held. */

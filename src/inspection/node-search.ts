@@ -154,7 +154,7 @@ export interface SearchTarget extends Pick<NodeSearchOptions, "bootstrap" | "tim
 export function openSearch({ network, secret, bootstrap, timeoutMs, onBug }: SearchTarget): NodeSearch {
   const env = realEnv();
   const secrets = secretsOf(secret);
-  // It only resolves the names of DHT routers, and opens no socket.
+  // This transport only resolves the names of DHT routers, and opens no socket.
   const transport = tlsTransport({ env, identity: Identity.fromSeed(env.random.bytes(32)), listen: "127.0.0.1:0" });
   const searcher: Searcher = {
     ...{ env, logger: silentLogger, network: UniqueId.from(network), onBug },

@@ -15,7 +15,7 @@ export const MEASURE_MS_MAX = 5_000;
 export class RuleCheck {
   readonly #rule: PeerRule;
   readonly #prefer: ((peer: Peer) => number) | undefined;
-  /** That of the call that passed the functions. */
+  /** The async context of the call that passed the functions. */
   readonly #context = new CapturedContext();
   #problem: { readonly cause: unknown } | undefined;
   #isTaken = false;

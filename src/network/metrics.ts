@@ -156,7 +156,7 @@ export class NetworkMetrics {
 
   #addDatabaseMetrics(group: string, member: object, file: StateFile): readonly (() => void)[] {
     const sizes = (): DatabaseSizes | undefined => Reflect.get(member, DATABASE_SIZES);
-    // It starts at 0, because `rate` misses the first value of a new series.
+    // The count of conflicts starts at 0, because `rate` misses the first value of a new series.
     const rejections = new Map([["conflict", 0]]);
     this.#rejections.set(group, rejections);
     const byReason = () => [...rejections].map(([reason, count]) => [{ reason }, count] as const);

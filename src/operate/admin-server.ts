@@ -77,7 +77,7 @@ export class AdminServer {
       // The directory is re-created on each start, because remounting a volume may change its mode.
       rmdirSync(this.#folder);
     } catch {
-      // It is missing or not empty.
+      // The directory is missing or not empty.
     }
   }
 

@@ -20,7 +20,7 @@ interface OpenCircuit {
  * responding, so no circuit outlives any of these.
  */
 export class RelayServer {
-  /** They only grow. */
+  /** The counters only grow. */
   readonly counters = { opened: 0, overLimit: 0 };
   readonly #selfId: PeerId;
   readonly #transport: Pick<Transport, "splice">;

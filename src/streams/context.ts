@@ -10,7 +10,7 @@ export interface StreamContext {
   readonly logger: Logger;
   readonly endpoint: Endpoint;
   readonly directory: PeerDirectory;
-  /** Those of the stream that this producer or consumer belongs to. */
+  /** The counters of the stream that this producer or consumer belongs to. */
   readonly counters: StreamCounters;
   readonly connectionCap: ConnectionCap;
   /** Reports an error that neither a user function nor a peer caused. */

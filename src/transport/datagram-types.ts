@@ -5,7 +5,7 @@ export interface HostInterface {
   readonly address: string;
   /** The length of its network's prefix, in bits. */
   readonly prefixBits: number;
-  /** It looks like a tunnel, or like a bridge for containers or virtual machines. */
+  /** The interface looks like a tunnel, or like a bridge for containers or virtual machines. */
   readonly isVirtual?: boolean;
 }
 

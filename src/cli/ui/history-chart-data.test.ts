@@ -30,7 +30,7 @@ function historyOf(...nodes: readonly (readonly Point[])[]): PageHistory | undef
 describe("the history on the page", () => {
   it("has the writes of the member that is furthest, and the delay of all calls", () => {
     const leader = points([[50, 10, 20], [100], [0]]);
-    // It missed commands, and catches up at the end.
+    // The follower missed commands, and catches up at the end.
     const follower = points([[0, 30, 180], [0], [150]]);
     const history = historyOf(follower, leader);
     equal(history?.fromMs, NOW_MS - 3 * STEP_MS);

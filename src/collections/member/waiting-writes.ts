@@ -44,17 +44,17 @@ export interface WriteQueueOptions {
 
 interface Call extends OrderedCall {
   readonly request: OrderedRequest;
-  /** It was computed from reads, so any attempt may have to be repeated. */
+  /** The call was computed from reads, so any attempt may have to be repeated. */
   readonly canConflict: boolean;
   /** What it counts toward the limit. */
   bytes: number;
   /** An attempt is in flight. */
   isSent: boolean;
-  /** It has waited for another call to the same keys. */
+  /** The call has waited for another call to the same keys. */
   wasBlocked: boolean;
   /** An attempt was rejected, so its keys are contended. */
   wasRejected: boolean;
-  /** It has given up its place in the line, although the replica may still show it. */
+  /** The call has given up its place in the line, although the replica may still show it. */
   hasLeftLine: boolean;
   /** A later write to one of its keys may have been applied. */
   isOvertaken: boolean;

@@ -21,7 +21,7 @@ export function explainWriteError(
   request: Pick<Request<unknown>, "operations" | "preconditions"> | undefined,
   signal: AbortSignal | undefined,
 ): void {
-  // These concern the whole member, and many calls share one object.
+  // Errors with these codes concern the whole member, and many calls share one object.
   if (!MosaikError.is(error) || MosaikError.is(error, "closed", "machine-failed", "storage-failed")) return;
   const own = error as MosaikError;
   if (own === signal?.reason || explained.has(own)) return;

@@ -26,7 +26,10 @@ export interface CallKeys {
   readonly reads: Footprint;
   /** What later calls wait for. That leaves out the blind writes of a call that reads, because independent transactions often share one, such as a log. */
   readonly claims: Footprint;
-  /** It reads what it writes and writes what it reads, as `update` does. So its place in the line delays only calls that compete with it. */
+  /**
+   * The call reads what it writes and writes what it reads, as `update` does. So its place in the line delays only
+   * calls that compete with it.
+   */
   readonly isRewrite: boolean;
 }
 

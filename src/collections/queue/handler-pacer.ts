@@ -79,7 +79,7 @@ export class HandlerPacer {
     for (const starter of slow) starter.quickStarts = 0;
     this.#endSlice();
     this.#isCatchingUp = true;
-    // They send their reports meanwhile.
+    // The waiting workers send their reports meanwhile.
     for (const starter of this.#waiting) starter.wake();
     await this.#options.catchUp();
     this.#isCatchingUp = false;

@@ -20,7 +20,7 @@ export interface JobItem extends ContentItem {
 export interface JobPage {
   /** Empty: each state. See also `SCHEDULES`. */
   readonly state: string;
-  /** These two apply to each state separately. */
+  /** `offset` and `limit` apply to each state separately. */
   readonly offset: number;
   readonly limit: number;
 }

@@ -15,7 +15,7 @@ export interface FeedPlace {
 
 export interface FeedReader {
   readonly behindBytes: number;
-  /** It cannot get all changes, because it is too far behind or a snapshot has replaced the state. */
+  /** The reader cannot get all changes, because it is too far behind or a snapshot has replaced the state. */
   onLost(): void;
 }
 

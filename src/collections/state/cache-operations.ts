@@ -71,7 +71,10 @@ function putAsUsed(store: Store, { collection, kind, key, value, lifetime }: Cac
   store.onUsed(map);
 }
 
-/** It changes no position, and is no event for watchers. Members send it only once version 4 is agreed. */
+/**
+ * Marking keys as used changes no position, and is no event for watchers. Members send it only once version 4 is
+ * agreed.
+ */
 const used = operationType<MarkUsed>({
   code: 90,
   command: "write",

@@ -35,7 +35,7 @@ export interface Collection {
   /** The position of the last change of an item, or of the order. */
   changedAt: number;
   readonly size: number;
-  /** It stays in the store even without items. */
+  /** The collection stays in the store even without items. */
   readonly isKept?: boolean;
   /** The position at which the key was last written; 0 if it is absent. */
   positionOf(key: Key): number;

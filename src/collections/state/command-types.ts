@@ -56,7 +56,7 @@ export interface Write {
 /** A command of a remote client. Its `call` is 0 for a renewal. See `applySessionWrite`. */
 export interface SessionWrite extends Write {
   readonly session: {
-    /** That of the `RemoteSession`. */
+    /** The hash of the `RemoteSession`. */
     readonly hash: string;
     /** The command is skipped after this group time. */
     readonly notAfterMs: number;

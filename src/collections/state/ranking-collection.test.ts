@@ -107,7 +107,7 @@ test("a write counts only if the key was last written where its caller says", ()
   const at = (position: number) => ({ preconditions: [replicas.precondition("scores", "a", position)] });
   equal(replicas.write([rank("a", 2, 2)], at(2)), "refused: conflict");
   equal(replicas.write([rank("a", 2, 2)], at(1)), undefined);
-  // It had to go for another one.
+  // Adding "c" evicts "a".
   replicas.write([rank("c", 3, 3, 1)]);
   equal(replicas.write([rank("a", 2, 2)], at(4)), "refused: conflict");
   equal(replicas.write([rank("a", 2, 2)], at(0)), undefined);

@@ -25,7 +25,7 @@ export class RankingChangeBuffer<T> implements ChangeBuffer<T | Reset> {
   #reset: Reset | undefined;
   /** The unread items of the state that the watcher starts from. They precede `#waiting`. */
   #items: Iterator<RankedItem, void> | undefined;
-  /** That state includes all changes up to this position. */
+  /** The state that the watcher starts from includes all changes up to this position. */
   #itemsAt = 0;
   #marksSynced = false;
   /** Follows `#items`. */

@@ -85,7 +85,7 @@ export class VerdictCache {
   /** The oldest comes first. */
   readonly #cases = new Map<PeerId, Case>();
   #rule: AdmissionRule;
-  /** That of the call that passed the rule, for its functions. */
+  /** The async context of the call that passed the rule, for its functions. */
   #context = new CapturedContext();
   #preparation: ValidatorSetup;
   #isClosed = false;

@@ -52,7 +52,7 @@ export interface BootstrapItem {
   sources: ReadonlyMap<string, BootstrapSource>;
   /** The search of `mdns` or `dht`, once it has started. */
   rendezvous: Rendezvous | undefined;
-  /** That of the call that passed the item, in which a function runs. */
+  /** The async context of the call that passed the item, in which a function runs. */
   readonly context: CapturedContext;
   isLookingUp: boolean;
   /** When the last lookup ended. `-Infinity` before the first one. */

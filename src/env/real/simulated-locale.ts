@@ -59,7 +59,10 @@ function replaceLocale(replace: Replace): void {
   }
 }
 
-/** These read the host's clock without `Date`. Waiting would not reveal them, because a command may keep only the day. */
+/**
+ * Replaces the functions that read the host's clock without `Date`. Waiting would not reveal them, because a command
+ * may keep only the day.
+ */
 function replaceClocks(replace: Replace): void {
   const now = (globalThis as { Temporal?: { Now: object } }).Temporal?.Now ?? {};
   for (const name of Object.getOwnPropertyNames(now)) {

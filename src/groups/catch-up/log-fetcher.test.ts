@@ -296,7 +296,7 @@ describe("who follows", () => {
       equal(bench.lies.length, 1);
       ok(bench.lies[0] instanceof DecodeError);
       equal(bench.commit, 10, "nothing of it is taken");
-      // It comes back.
+      // The liar comes back.
       const again = bench.add("liar", { index: 30 });
       const honest = bench.add("bob", { index: 20 });
       await bench.sleep(3_000);
@@ -403,7 +403,7 @@ describe("who is followed", () => {
     server.onFetch(bob.connection, question(3));
     equal(bob.got[1], "entries", "the place of one that asked no more");
 
-    // It leads now, and has less room.
+    // The server leads now, and has less room.
     fetchersMax = 1;
     server.onFetch(bob.connection, question(3));
     server.onFetch(dan.connection, question(3));

@@ -10,7 +10,7 @@ export interface VoteClaim {
   /** See `JoinOrder.rankOf`. */
   readonly rank: number;
   readonly neverLeads: boolean;
-  /** It is as good a leader as any. */
+  /** The member is as good a leader as any. */
   readonly isWilling: boolean;
 }
 

@@ -11,7 +11,7 @@ const TIMEOUT_TICKS = 5_000 / TICK_MS;
 export interface SwapperView extends MembershipView, SwapView {
   /** The learners that have caught up. */
   readonly learners: readonly MemberId[];
-  /** Those of them that have waited long enough. */
+  /** The `learners` that have waited long enough. */
   readonly claimants: readonly MemberId[];
   /** The voters that answered just now and have nearly the whole log, the leader included. */
   readonly healthy: ReadonlySet<MemberId>;

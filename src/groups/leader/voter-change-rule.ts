@@ -42,7 +42,7 @@ export interface MembershipView {
 export interface Closes {
   /** Voters that are closing or have closed. The leader may be one of them. */
   readonly closing: ReadonlySet<MemberId>;
-  /** Those of them that started so long ago that all members which close together with them are known. */
+  /** The `closing` voters that started so long ago that all members which close together with them are known. */
   readonly due: ReadonlySet<MemberId>;
   /** Learners that stay and have caught up, best first. Unlike `promotable`, they need not have been connected for long. */
   readonly successors: readonly MemberId[];

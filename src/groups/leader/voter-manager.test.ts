@@ -128,7 +128,7 @@ describe("a leader looks after its voters", () => {
       if (ticks % 40 === 0) told = seen("dan", { index: commit });
     }
     ok(changes > 100, "it stayed ready");
-    // It is stuck now.
+    // The learner is stuck now.
     for (let ticks = 0; ticks < 150; ticks++) tick();
     changes = 0;
     tick();

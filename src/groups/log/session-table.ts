@@ -25,11 +25,11 @@ export interface SessionRecord {
 
 /** The outcome of a batch, as far as a replica knows it. */
 export type BatchOutcome =
-  /** It was applied. `position` is undefined if that was too long ago. */
+  /** The batch was applied. `position` is undefined if that was too long ago. */
   | { readonly type: "applied"; readonly position: number | undefined; readonly isRejected: boolean }
   /** Its session ended before it, so it never will be applied. */
   | { readonly type: "never" }
-  /** It may still be applied. */
+  /** The batch may still be applied. */
   | { readonly type: "pending" }
   /** The session is unknown, or has been forgotten. */
   | { readonly type: "forgotten" };

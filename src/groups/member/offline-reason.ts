@@ -12,7 +12,7 @@ export interface MissingVoter {
 export interface ServingRival {
   /** One of its members, as messages name it. */
   readonly who: string;
-  /** It was restored or recovered. Otherwise it started empty. */
+  /** The other incarnation was restored or recovered. Otherwise it started empty. */
   readonly hasState: boolean;
   /** This member's incarnation. */
   readonly own: string;

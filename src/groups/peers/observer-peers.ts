@@ -6,7 +6,7 @@ import { DISTANCE_MAX, type MemberStatus } from "./member-status-codec.ts";
 
 /** An observer dials peers until it has this many outgoing connections. */
 const WANTED = 4;
-/** It continues up to this many while none of them leads to a voter. */
+/** An observer keeps dialling up to this many while none of them leads to a voter. */
 const WANTED_MAX = 8;
 /** At that maximum, and still without a path to a voter, it replaces one connection this often. */
 const EXCHANGE_US = 2_000_000;

@@ -13,7 +13,7 @@ const FIRST_INTERVAL_MS = 1_000;
 
 /** A hibernating member. */
 export interface Sleeper {
-  /** It needs a beat at least this often. */
+  /** The member needs a beat at least this often. */
   readonly intervalMs: number;
   /** Must end all of the member's seats before it returns. */
   wake(): void;

@@ -15,9 +15,9 @@ export interface PrecedenceStatus {
   readonly ageMs: number;
   /** Members have counted that age since the group formed. */
   readonly isAgeExact: boolean;
-  /** It may have answered strong reads as a leader. A change alone causes no status, but the next term does. */
+  /** The member may have answered strong reads as a leader. A change alone causes no status, but the next term does. */
   readonly hasAnswered: boolean;
-  /** It is about to join an incarnation that was recovered from its own. */
+  /** The member is about to join an incarnation that was recovered from its own. */
   readonly isYielding: boolean;
   /** The older incarnation to which its own defers. See `Seniority`. */
   readonly senior: IncarnationId | undefined;

@@ -37,7 +37,7 @@ export interface WritingTurns {
 /** A snapshot that is being taken. */
 interface Build {
   isCancelled: boolean;
-  /** It must neither wait nor pause any more, because a member needs it or memory is growing. */
+  /** The snapshot must neither wait nor pause any more, because a member needs it or memory is growing. */
   isUrgent: boolean;
   /** Resolves when this member's turn starts. Undefined if it needs none. */
   turn: Promise<void> | undefined;

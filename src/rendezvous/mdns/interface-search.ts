@@ -215,7 +215,7 @@ export class InterfaceSearch {
     const { env, via, service, own, isInAnySubnet, isOwnAddress } = this.#init;
     const isNear = isInSubnet(from.host, via);
     // Linux passes the packets of other interfaces to every socket. A sender in none of our subnets may be on a point-to-point link.
-    // It gets no unicast response, because it may also be beyond the link (RFC 6762, section 11).
+    // Such a sender gets no unicast response, because it may also be beyond the link (RFC 6762, section 11).
     if (!isNear && (from.port !== GROUP.port || isLoopback(via.address) || isInAnySubnet(from.host))) return;
     const packet = decodePacket(bytes);
     if (packet === undefined) return;

@@ -41,7 +41,12 @@ export function rebuildComputedIndexes(db: PlainConnection): void {
     db.run(`REINDEX main.${quoted(name)}`, `has the index ${name}, which this build of SQLite cannot rebuild`);
 }
 
-/** It can change rows, so it is not for backups. The indexes must match the old values. @throws UnusableFile */
+/**
+ * Computes indexed generated columns again. That can change rows, so it is not for backups. The indexes must match the
+ * old values.
+ *
+ * @throws UnusableFile
+ */
 export function recomputeIndexedColumns(db: PlainConnection): void {
   const updates = db.run(RECOMPUTING_UPDATES);
   for (const sql of updates) db.run(sql, "has a generated column that this build of SQLite cannot compute again");

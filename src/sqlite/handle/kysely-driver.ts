@@ -32,7 +32,7 @@ const NESTED = "kysely";
 /** Kysely modifies a connection to log its queries, so each use gets a new one. */
 export class DriverConnection {
   target: Target;
-  /** It outlasts a transaction, because it is that of `connection()`. */
+  /** This connection outlasts a transaction, because it belongs to `connection()`. */
   isShared = false;
   /** Defined while `Migrator` or `startTransaction` uses it. */
   connection: DatabaseConnection | undefined;

@@ -57,7 +57,7 @@ export class Stream implements StepRunner {
     return this.#connection.isInTransaction;
   }
 
-  /** It holds nothing that other streams could be waiting for. */
+  /** This stream holds nothing that other streams could be waiting for. */
   get isIdle(): boolean {
     return !this.isInTransaction && this.#texts.size === 0;
   }

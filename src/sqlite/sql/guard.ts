@@ -18,7 +18,7 @@ export class Traits {
   triggers: Set<string> | undefined;
   /** Why the guard denied it. */
   denial: string | undefined;
-  /** It is no read, although it changes nothing. */
+  /** The statement does not count as a read, although it changes nothing. */
   needsCommand = false;
 }
 
@@ -34,13 +34,13 @@ const SCHEMA_ACTIONS = namesOf(/^(create|drop|alter|analyze)/);
 const ROW_ACTIONS = namesOf(/^(insert|update|delete)$/);
 /** Their second argument is the table. For other actions it is the first. */
 const TABLE_IS_SECOND = namesOf(/Index|Trigger|alter/);
-/** They create or drop a temporary index, table, trigger or view. */
+/** The actions that create or drop a temporary index, table, trigger or view. */
 const TEMPORARY_ACTIONS: ReadonlySet<number> = new Set([3, 4, 5, 6, 12, 13, 14, 15]);
 const [ALLOW, DENY, IGNORE] = [0, 1, 2];
 
 const INSPECTING_PRAGMAS =
   /^(table_(x?info|list)|index_(list|x?info)|foreign_key_(list|check)|(quick|integrity)_check)$/;
-/** These may be read, but not set. */
+/** The pragmas that may be read, but not set. */
 const SETTING_PRAGMAS = /^(page_size|page_count|freelist_count|user_version|application_id|foreign_keys|encoding)$/;
 /** Their results depend on the connection's past. */
 const LOCAL_FUNCTIONS = /^(changes|total_changes|sqlite_offset)$/;

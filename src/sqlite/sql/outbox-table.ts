@@ -35,7 +35,7 @@ export const FIRST_MESSAGES = `SELECT id, key, origin, value, options FROM mosai
     FROM (SELECT id, octet_length(value) + octet_length(options) AS bytes FROM mosaik_outbox WHERE queue = ? ORDER BY id LIMIT ?)
   ) WHERE earlier < ?
 ) ORDER BY id`;
-/** It names the keys, because it may arrive after a restore. */
+/** The statement names the keys, because it may arrive after a restore. */
 export const DELETE =
   "DELETE FROM mosaik_outbox WHERE queue = ? AND id <= ? AND key IN (SELECT value FROM json_each(?))";
 /** Runs when a backup is restored. The messages in it may have been delivered since. */

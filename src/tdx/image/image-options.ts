@@ -17,7 +17,7 @@ export type ImageOptions = {
   readonly entry: string;
   /** A Linux kernel for x86-64, version 6.9 or newer. */
   readonly kernel: string;
-  /** That kernel's folder in `lib/modules`. The image gets only the modules for quotes, the network and `hostEnv`. */
+  /** The kernel's folder in `lib/modules`. The image gets only the modules for quotes, the network and `hostEnv`. */
   readonly modules: string;
   /** An `OVMF.fd` that supports TDX. */
   readonly firmware: string;

@@ -9,7 +9,7 @@ export interface GuestFiles {
   write(path: string, bytes: Uint8Array): Promise<void>;
 }
 
-/** These are asynchronous because the kernel blocks a read until the host has answered. */
+/** The file operations are asynchronous because the kernel blocks a read until the host has answered. */
 export const REAL_GUEST_FILES: GuestFiles = {
   mkdir: (path) => mkdir(path),
   rmdir: (path) => rmdir(path),

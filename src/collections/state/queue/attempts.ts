@@ -25,11 +25,11 @@ export const WORKER_LOST: StoredFailure = { reason: "worker-lost", detail: "" };
 
 export type AttemptOutcome =
   | { readonly type: "done"; readonly result: string }
-  /** It is tried again after `delayMs` if it has attempts left, unless it `isFinal`. */
+  /** The job is tried again after `delayMs` if it has attempts left, unless the failure `isFinal`. */
   | { readonly type: "failed"; readonly failure: StoredFailure; readonly delayMs: number; readonly isFinal: boolean }
   /** The attempt does not count. */
   | { readonly type: "postponed"; readonly delayMs: number }
-  /** It does not count either, and the job keeps its place. */
+  /** The attempt does not count, and the job keeps its place. */
   | { readonly type: "returned" };
 
 /** The size of an outcome's result or failure. */

@@ -152,15 +152,18 @@ export interface LaneRecord {
   readonly open: number;
   /** Its slots. */
   readonly running: number;
-  /** That of its first job. */
+  /** The priority of the lane's first job. */
   readonly priority: number;
   /** Its turn among the other lanes and the jobs without a key. 0 while it has no job that can start. */
   readonly order: number;
-  /** It takes no turns until the older jobs without a key have started, and `order` is the `dueOrder` of its first job. Since version 3. */
+  /**
+   * The lane takes no turns until the older jobs without a key have started, and `order` is the `dueOrder` of its first
+   * job. Since version 3.
+   */
   readonly isParked: boolean;
-  /** It has reached its limit of running jobs. */
+  /** The lane has reached its limit of running jobs. */
   readonly isFull: boolean;
-  /** It has used up its rate until this time. Otherwise 0. */
+  /** The lane has used up its rate until this time. Otherwise 0. */
   readonly restsUntilMs: number;
   readonly starts: RateWindow;
 }
