@@ -23,7 +23,7 @@ export type WatchType = "entries" | "list" | "value";
 export interface PageMethod<C> {
   /** The number of arguments before its options. Default: 0. */
   readonly arity?: number;
-  /** Its options besides `offset` and `limit`. With `prefix`, each row has a `key`. */
+  /** The method's options besides `offset` and `limit`. With `prefix`, each row has a `key`. */
   readonly options?: readonly string[];
   /** The rows as they are when the iteration starts, because it may take several event-loop ticks. */
   rows(source: { readonly view: C; readonly access: Access }, ...input: never[]): Iterable<unknown>;

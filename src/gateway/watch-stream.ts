@@ -21,7 +21,10 @@ export class WatchStream {
   readonly #timers: { keepAlive?: Timer; grant?: Timer } = {};
   /** The stream waits for the client to read. */
   #isBlocked = false;
-  /** Until then it may be further behind, or a slow reader would get its initial entries again and again. */
+  /**
+   * The stream has sent all available events at least once. Until then the client may be further behind, or a slow
+   * reader would get its initial entries again and again.
+   */
   #hasCaughtUp = false;
   #isEnded = false;
 

@@ -32,7 +32,7 @@ export type PeerLink = Pick<
 export interface LocalLinkOptions {
   /** The id of this node, which is at both ends. */
   readonly peerId: PeerId;
-  /** Its timers deliver the frames, each time in a later tick. */
+  /** The scope's timers deliver the frames, each time in a later tick. */
   readonly scope: Scope;
   /** Reports an error of a handler that is not a `DecodeError`. */
   readonly onBug: (cause: unknown) => void;

@@ -19,7 +19,7 @@ interface Waiter {
   reservedBytes: number;
   /** Runs while `reserved` is above 0. */
   timer: Timer | undefined;
-  /** Its reservation expired, so it gets no slots until it sends a call. */
+  /** The waiter's reservation expired, so it gets no slots until it sends a call. */
   isStalled: boolean;
 }
 

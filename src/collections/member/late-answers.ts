@@ -5,7 +5,7 @@ import type { CallOutcome, CollectionsState, WriteAnswer } from "../state/index.
 export interface LateCall {
   readonly call: number;
   readonly resultOf: (answer: WriteAnswer, position: number) => unknown;
-  /** Its answer is the only copy of what it removed, and the application has not asked for it yet. */
+  /** The call's answer is the only copy of what it removed, and the application has not asked for it yet. */
   isTake: boolean;
   /** Undefined until the replica has it, and if the call was never applied. */
   outcome?: CallOutcome | undefined;

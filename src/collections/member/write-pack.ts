@@ -35,7 +35,7 @@ export interface PackEvents {
 export class WritePack implements PackedCallers {
   readonly beginUs: number;
   readonly timeoutMs: number;
-  /** Its place among the open writes, once it has a call. */
+  /** The pack's place among the open writes, once it has a call. */
   open: OpenWrite | undefined;
   readonly #events: PackEvents;
   readonly #first: number;

@@ -36,7 +36,7 @@ export abstract class QueueTask implements HostedTask {
   readonly closed: Promise<MosaikError | undefined>;
   readonly warnings: Warnings;
   protected readonly host: QueueTaskHost;
-  /** Its name in logs. */
+  /** The task's name in logs. */
   protected abstract readonly role: string;
   #onClosed: (failure: MosaikError | undefined) => void = () => {};
   /** Withdraws the commands of a history that has ended. */

@@ -103,7 +103,7 @@ export class Exposed {
     if (!isListed(writes, method))
       throw wrongCall("method", `${quoted(method)} is not a write of ${quoted(this.name)}`);
     const arity = writes?.[method] as number;
-    // Its bounds are optional fields too.
+    // The range's bounds are optional fields too.
     if (method === "deleteRange" && isPlainObject(input[0])) input[0] = withoutNulls(input[0]);
     if (input.length <= arity) return { request: this.#requestOf(method, input, scope), lease: undefined };
     checkArity(call, arity + 1);

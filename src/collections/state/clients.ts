@@ -15,7 +15,7 @@ export interface Client {
   readonly id: number;
   /** The group's time of its last command. */
   heardMs: number;
-  /** Its longest lease. The client is remembered for at least that long. */
+  /** The client's longest lease. The client is remembered for at least that long. */
   leaseMsMax: number;
   /** The outcomes of its latest calls. */
   readonly answers: CallResults;

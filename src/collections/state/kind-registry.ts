@@ -23,9 +23,9 @@ import { RankingCollection } from "./ranking-collection.ts";
 import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 
 export interface KindType extends CollectionFactory {
-  /** Its name in status reports and in the CLI. */
+  /** The kind's name in status reports and in the CLI. */
   readonly name: string;
-  /** Its name in error messages, with an article. */
+  /** The kind's name in error messages, with an article. */
   readonly text: string;
   readonly operations: readonly OperationType[];
 }

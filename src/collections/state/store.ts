@@ -23,7 +23,7 @@ export interface ItemChange {
   readonly before: object | undefined;
   /** The item as it is now. Undefined: it is gone. */
   readonly after: object | undefined;
-  /** Its lifetime was over. */
+  /** The item's lifetime was over. */
   readonly isExpired: boolean;
   /** Only the `expiresAt` of an entry was replaced. That matters just to watchers that skipped the entry as expired. */
   readonly isRenewal?: true;

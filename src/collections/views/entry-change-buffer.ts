@@ -19,7 +19,7 @@ export interface EntryChange {
 interface QueuedChange extends EntryChange {
   /** The reader knows the key, so it has to learn of its deletion. */
   readonly isKnown: boolean;
-  /** Its size, as counted toward the memory limit. */
+  /** The change's size, as counted toward the memory limit. */
   readonly bytes: number;
   readonly isAfterGap: boolean;
 }

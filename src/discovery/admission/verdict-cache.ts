@@ -61,7 +61,7 @@ interface Case {
   askedAtEndMs: number | undefined;
   /** The rule that admitted the peer last. */
   admittedBy: AdmissionRule | undefined;
-  /** Its admission expired, as opposed to being revoked. */
+  /** The peer's admission expired, as opposed to being revoked. */
   hasLapsed: boolean;
   neededMs: number;
   /** Called at the next answer. */

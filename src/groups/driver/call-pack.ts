@@ -29,7 +29,7 @@ export class CallPack {
   readonly callers: PackedCallers;
   /** The batch number of the first call that is not applied yet. 0 until the pack is sent. */
   number = 0;
-  /** Its place in the queue of unsent batches. */
+  /** The pack's place in the queue of unsent batches. */
   place: ListNode<Proposed> | undefined;
   /** Set by `close`. */
   deadlineUs = Number.POSITIVE_INFINITY;

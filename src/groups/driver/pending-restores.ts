@@ -5,7 +5,7 @@ export interface PendingRestores {
 }
 
 export interface PendingRestore {
-  /** Its location, for messages. */
+  /** The backup's location, for messages. */
   readonly path: string;
   /** Changes when the file is replaced. */
   readonly version: string;

@@ -63,7 +63,7 @@ export interface ProposedBatch {
   readonly bytes: number;
   /** The number of the batch in its session. 0 until it is sent. */
   number: number;
-  /** Its place in the queue of unsent batches. */
+  /** The batch's place in the queue of unsent batches. */
   place: ListNode<Proposed> | undefined;
   /** The call has already settled. The batch is still resent, because a session's numbers must have no gaps. */
   isAbandoned: boolean;

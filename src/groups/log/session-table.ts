@@ -27,7 +27,7 @@ export interface SessionRecord {
 export type BatchOutcome =
   /** The batch was applied. `position` is undefined if that was too long ago. */
   | { readonly type: "applied"; readonly position: number | undefined; readonly isRejected: boolean }
-  /** Its session ended before it, so it never will be applied. */
+  /** The batch's session ended before it, so it never will be applied. */
   | { readonly type: "never" }
   /** The batch may still be applied. */
   | { readonly type: "pending" }

@@ -16,7 +16,7 @@ const now: {
   position: number;
   timeMs: number;
   groupId: UniqueId;
-  /** Its random numbers. Undefined until it draws one. */
+  /** The command's random numbers. Undefined until it draws one. */
   random: SeededRandom | undefined;
   /** `whileCommandsRun` keeps the functions in place between commands. */
   isHeld: boolean;

@@ -27,7 +27,7 @@ const FOUND_PEERS_MAX = 16;
 /** This node's last write. */
 interface Claim {
   readonly entry: SlotEntry;
-  /** Their tokens let `close` write without a lookup. */
+  /** The holders' tokens let `close` write without a lookup. */
   holders: readonly Holder[];
   /** No read has checked it yet. */
   isNew: boolean;

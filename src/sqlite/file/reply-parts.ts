@@ -9,7 +9,7 @@ import type { EngineReply } from "./messages.ts";
 export const PART_VALUES_MAX = 16_384;
 
 export interface PackedReplies {
-  /** Their tables have no rows if there are parts. */
+  /** The replies' tables have no rows if there are parts. */
   readonly replies: readonly EngineReply[];
   readonly parts: Uint8Array[];
 }

@@ -36,7 +36,7 @@ export class DriverConnection {
   isShared = false;
   /** Defined while `Migrator` or `startTransaction` uses it. */
   connection: DatabaseConnection | undefined;
-  /** Its transaction is a savepoint in that of `Migrator`. */
+  /** The connection's transaction is a savepoint in that of `Migrator`. */
   #isNested = false;
   /** Whether a statement since the start of the migrations may have changed something. */
   #mayHaveWritten = false;

@@ -41,7 +41,7 @@ export interface RelayOptions {
 export class Relay {
   readonly #options: RelayOptions;
   readonly #env: Env;
-  /** Its key in `Deliveries`. */
+  /** The relay's key in `Deliveries`. */
   readonly #record: string;
   /** The first message, while its delivery fails. */
   #failing: number | undefined;

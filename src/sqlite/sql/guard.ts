@@ -32,7 +32,7 @@ const namesOf = (pattern: RegExp): ReadonlySet<number> =>
   new Set(Object.entries(ACTION).flatMap(([name, action]) => (pattern.test(name) ? [action] : [])));
 const SCHEMA_ACTIONS = namesOf(/^(create|drop|alter|analyze)/);
 const ROW_ACTIONS = namesOf(/^(insert|update|delete)$/);
-/** Their second argument is the table. For other actions it is the first. */
+/** The actions whose second argument is the table. For other actions it is the first. */
 const TABLE_IS_SECOND = namesOf(/Index|Trigger|alter/);
 /** The actions that create or drop a temporary index, table, trigger or view. */
 const TEMPORARY_ACTIONS: ReadonlySet<number> = new Set([3, 4, 5, 6, 12, 13, 14, 15]);
@@ -42,7 +42,7 @@ const INSPECTING_PRAGMAS =
   /^(table_(x?info|list)|index_(list|x?info)|foreign_key_(list|check)|(quick|integrity)_check)$/;
 /** The pragmas that may be read, but not set. */
 const SETTING_PRAGMAS = /^(page_size|page_count|freelist_count|user_version|application_id|foreign_keys|encoding)$/;
-/** Their results depend on the connection's past. */
+/** The functions whose results depend on the connection's past. */
 const LOCAL_FUNCTIONS = /^(changes|total_changes|sqlite_offset)$/;
 const OWN_TABLE = /^_mosaik/i;
 

@@ -148,13 +148,13 @@ export type JobRecord = Readonly<JobDraft>;
 export interface LaneRecord {
   readonly type: "lane";
   readonly key: string;
-  /** Its jobs that have not ended. */
+  /** The lane's jobs that have not ended. */
   readonly open: number;
-  /** Its slots. */
+  /** The lane's slots. */
   readonly running: number;
   /** The priority of the lane's first job. */
   readonly priority: number;
-  /** Its turn among the other lanes and the jobs without a key. 0 while it has no job that can start. */
+  /** The lane's turn among the other lanes and the jobs without a key. 0 while it has no job that can start. */
   readonly order: number;
   /**
    * The lane takes no turns until the older jobs without a key have started, and `order` is the `dueOrder` of its first
@@ -203,7 +203,7 @@ export interface Registration extends Retention {
 export interface WorkerRecord {
   readonly type: "worker";
   readonly enlistment: Registration;
-  /** Its slots. */
+  /** The worker's slots. */
   readonly running: number;
   /** How many slots it wants at most. 0 while it closes. */
   readonly slotsMax: number;
@@ -218,7 +218,7 @@ export interface SlotRecord {
   readonly type: "slot";
   readonly worker: number;
   readonly token: number;
-  /** Its place among the slots with this token. */
+  /** The slot's place among the slots with this token. */
   readonly index: number;
   readonly id: string;
   readonly lane: string | undefined;
