@@ -12,7 +12,19 @@ const MEMORY_SHARE = 1 / 2;
 /** Events that are ready together are written together, up to this length. */
 const CHUNK_LENGTH = 8_192;
 
-/** Sends a collection's events to one client, one per line. On any trouble it closes the response, and the client starts over. */
+/**
+ * Sends a collection's events to one client, one per line. On any trouble it closes the response, and the client starts
+ * over.
+ *
+ * The stream is in one of three states, and never returns to an earlier one:
+ *
+ * - Catching up: it sends its backlog, and the initial entries count toward the gateway's memory.
+ * - Caught up: it sends changes as they happen, and ends if a client that is not reading falls too far behind.
+ * - Ended: its timers are cancelled, and its watch is closed.
+ *
+ * In the first two states, it is blocked while a chunk waits for the client to read. A blocked stream writes nothing
+ * more, and ending it destroys the response.
+ */
 export class WatchStream {
   readonly #options: GatewayParts;
   readonly #open: OpenRequest;

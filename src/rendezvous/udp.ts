@@ -69,6 +69,11 @@ async function bindSocket({ multicast }: DatagramOptions): Promise<Socket> {
   return socket;
 }
 
+/**
+ * A datagram socket that replaces its underlying socket if that breaks. It is normally `reading`. Once it is `broken`,
+ * the next `send` starts `replacing` it, which leads back to `reading`, or to `broken` if the bind fails. The old
+ * socket stays open until the new one is bound, and nothing is sent after `close`.
+ */
 class UdpSocket implements DatagramSocket {
   readonly #options: DatagramOptions;
   #socket: Socket;

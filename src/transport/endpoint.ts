@@ -108,6 +108,18 @@ export function createEndpoint(options: EndpointOptions): CountingEndpoint {
   return new LinkEndpoint(options);
 }
 
+/**
+ * Dials and accepts connections, and turns them into links. It goes through three states, and never returns to an
+ * earlier one:
+ *
+ * - Setup: protocols and the gate can be registered only now.
+ * - Listening: after `listen`, it accepts connections for those protocols.
+ * - Closing: `close` ends the handshakes in flight, then the links, then the transport. A handshake that still
+ *   completes yields no link.
+ *
+ * A link is in `#links` and `#linksByPeer` from the end of its hellos until it has closed. The gate is checked again
+ * after the hellos, because a peer can lose its admission meanwhile. A peer's carriers close after its other links.
+ */
 class LinkEndpoint implements CountingEndpoint {
   readonly counters: EndpointCounters = { linksOpened: 0, linksClosed: 0, refused: new Map(), closed: new Map() };
   readonly #options: EndpointOptions;

@@ -94,11 +94,17 @@ export interface BootstrapAddressesInit {
 /**
  * Finds and dials the bootstrap addresses. A host name is looked up, and each address behind it is a separate source.
  *
- * A source is dialled immediately, and then with back-off until it has answered. It is dialled again when its peer has left the
- * catalog, or when this node has no neighbours. So the parts of a network that was split find each other again.
+ * A source is dialled immediately, and then with back-off until it has answered. It is dialled again when its peer has
+ * left the catalog, or when this node has no neighbours. So the parts of a network that was split find each other
+ * again.
  *
- * A load balancer leads to many peers at one address, and a name can lead to new addresses. So this node periodically resolves
- * all names, and dials one source although it has enough links. Both ends then compare their catalogs.
+ * A load balancer leads to many peers at one address, and a name can lead to new addresses. So this node periodically
+ * resolves all names, and dials one source although it has enough links. Both ends then compare their catalogs.
+ *
+ * A source is dialling (`isDialling`), backing off (`timer`), or idle if neither is set. Only an inquiry dials a source
+ * that is not idle, and the failure of a dial that it has replaced is ignored. `hasAnswered` never resets, whereas
+ * `failures` resets with each answer. A source keeps its state for as long as its item's lookups return it, and each
+ * item has at most one lookup in flight.
  */
 export class BootstrapAddresses {
   readonly #init: BootstrapAddressesInit;

@@ -70,7 +70,18 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "conne
   readonly rivals: () => readonly IncarnationId[];
 }
 
-/** Reports a group's problems as one member sees them: missing voters, and what this member is waiting for. */
+/**
+ * Reports a group's problems as one member sees them: missing voters, and what this member is waiting for.
+ *
+ * `refresh` derives the problems from the member's current state. A missing voter is in one of three states:
+ *
+ * - Unreported: it is not in `#lost`.
+ * - Reported: `voter-lost` is open. Only a member that reaches a majority, and is not an observer, reports it.
+ * - Withdrawn: this member can no longer confirm the loss, so the problem is hidden without being logged as over.
+ *
+ * A voter leaves `#lost` only once it is reachable beyond doubt, or no longer votes. So a member that loses its own
+ * quorum does not report that the others are back.
+ */
 export class Health {
   readonly lastVoters: LastVoters;
   readonly lagging: LaggingVoters;

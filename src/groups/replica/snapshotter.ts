@@ -62,9 +62,13 @@ export interface SnapshotterOptions extends SnapshotScheduleOptions, LogCompacto
 }
 
 /**
- * Takes snapshots of the replica, and compacts the log before them.
- * The state is read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one
- * step. The bytes are written to disk in the background, by one voter after the other.
+ * Takes snapshots of the replica, and compacts the log before them. The state is read in slices to keep the event loop
+ * responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes are
+ * written to disk in the background, by one voter after the other.
+ *
+ * A snapshot may first wait for its turn. It is then written, waits until the outcomes of its commands are settled, and
+ * is saved. Only then is the log compacted. `#isSaving` covers all of these steps, and no other snapshot becomes due
+ * meanwhile, even after `cancel`. A snapshot that has become urgent or was cancelled stays so.
  */
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
