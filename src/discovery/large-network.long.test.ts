@@ -95,7 +95,7 @@ function watchLonely(bench: Bench, nodes: readonly TestNode[]): () => number {
   return () => longestMs;
 }
 
-test("who was cut off from all others is known to them as soon as it is back, and knows them", async () => {
+test("an isolated node and its peers rediscover each other as soon as it reconnects", async () => {
   const bench = new Bench(4);
   await bench.world.run(async () => {
     const count = 100;

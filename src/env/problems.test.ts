@@ -38,7 +38,7 @@ test("a problem is in the list while it lasts, and in the log once", () => {
   deepEqual(lines, ["warn 1 of 3 is here", "warn the clock of ada is off", "info resolved: 2 of 3 are here"]);
 });
 
-test("the log hears nothing of a problem that is over soon", () => {
+test("a brief problem is not logged", () => {
   const { problems, lines, pass } = bench();
   const begin = (): void => problems.begin("waiting", "", "it starts", { quietMs: 10_000 });
   begin();
@@ -51,7 +51,7 @@ test("the log hears nothing of a problem that is over soon", () => {
   deepEqual(lines, ["warn it starts"]);
 });
 
-test("a problem that is not heard of again ends by itself", () => {
+test("a problem that is not reported again expires", () => {
   const { problems, lines, pass } = bench();
   const begin = (): void => problems.begin("refused", "eve", "eve was refused", { lastsMs: 5_000 });
   begin();

@@ -146,7 +146,7 @@ describe("the socket of a data directory", () => {
     });
   }
 
-  it("ends operators that say nothing, and those that go on after their request", async () => {
+  it("disconnects operators that send nothing, or keep sending after their request", async () => {
     let begin: (value?: unknown) => void = () => {};
     const isAsked = new Promise((resolve) => {
       begin = resolve;

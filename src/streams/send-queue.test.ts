@@ -16,7 +16,7 @@ describe("sends that wait", () => {
     await Promise.all([refused, taken]);
   });
 
-  it("are bounded by their bytes, which those that are taken or given up give back", async () => {
+  it("are limited by their bytes, which are freed when one is taken or abandoned", async () => {
     const sends = new SendQueue<{ readonly bytes: number }>();
     const controller = new AbortController();
     const waiting: Promise<void>[] = [];

@@ -98,7 +98,7 @@ test("a command that uses Temporal.Now is found", (t) => {
   throws(() => run(wrong), /Temporal\.Now\.plainDateISO\(\) differs between members/);
 });
 
-test("a state that a snapshot does not give back is found", () => {
+test("detects a state that its snapshot does not restore", () => {
   // Two ways to one object: after a snapshot they are two objects.
   const wrong = (shop: Shop, amount: number): void => {
     if (shop.last === undefined) {
@@ -122,7 +122,7 @@ test("a state that a snapshot does not give back is found", () => {
   });
 });
 
-test("a rejection after a change, and a throw that is none, are found", () => {
+test("detects a rejection after a change, and an error that is not a rejection", () => {
   const late = (shop: Shop, amount: number): void => {
     shop.ids.push(amount);
     throw new Rejection("late");

@@ -25,7 +25,7 @@ test("a machine in two lines", () => {
   deepEqual(tasks.query("titles"), ["write"]);
 });
 
-test("a command that throws says so, and leaves the state as it was", () => {
+test("a command that throws reports the error, and leaves the state unchanged", () => {
   const tasks = localMachine(Tasks);
   tasks.execute({ add: "write" });
   throws(() => tasks.execute({ add: "" }), { name: "Rejection", reason: "no-title" });

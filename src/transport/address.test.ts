@@ -45,7 +45,7 @@ test("addresses with a peer's id", () => {
   }
 });
 
-test("any text gives an address or undefined", () => {
+test("parsing any text returns an address or undefined", () => {
   fc.assert(
     fc.property(fc.string({ unit: codePoint, maxLength: 300 }), (text) => {
       parsePeerAddress(text);
@@ -68,7 +68,7 @@ test("one party's addresses count together", () => {
   for (const [host, bucket] of rows) assert.equal(addressBucket(host), bucket, host);
 });
 
-test("admission gives back exactly what it lent", () => {
+test("connection limits release exactly the slots that were taken", () => {
   const limits = transportLimits({
     handshakesInProgressMax: 4,
     handshakesPerAddressMax: 2,

@@ -42,7 +42,7 @@ function inVirtualTime(story: (bench: Bench) => Promise<void>): () => Promise<vo
 const names = (count: number, prefix = "peer"): string[] => Array.from({ length: count }, (_, i) => `${prefix} ${i}`);
 
 test(
-  "a few dials are under way at once; each that is quick makes room for two",
+  "limits concurrent dials, and starts two more after each fast one",
   inVirtualTime(async (bench) => {
     const all = names(20);
     for (const peer of all) void bench.dial(peer);
@@ -54,7 +54,7 @@ test(
 );
 
 test(
-  "slow ones give their turn on, and make no room",
+  "a slow dial frees its slot, but does not raise the limit",
   inVirtualTime(async (bench) => {
     for (const peer of names(40)) void bench.dial(peer);
     await bench.pass(999);
@@ -65,7 +65,7 @@ test(
 );
 
 test(
-  "peers that are silent hold up no other for long",
+  "unresponsive peers delay other dials only briefly",
   inVirtualTime(async (bench) => {
     for (const peer of names(2 * LIMITS.dialsAtOnceMin, "dead")) void bench.dial(peer, { isAnswered: false });
     void bench.dial("alive");
@@ -75,7 +75,7 @@ test(
 );
 
 test(
-  "of those that the peer dials too, few are under way, and none waits behind them",
+  "dials that the peer also makes have a lower limit, and block no others",
   inVirtualTime(async (bench) => {
     for (const peer of names(10, "second")) void bench.dial(peer, { isSecond: true });
     for (const peer of names(3, "first")) void bench.dial(peer);
@@ -85,7 +85,7 @@ test(
 );
 
 test(
-  "a dial that the peer makes too has its turn, however many others wait",
+  "a dial that the peer also makes starts however many others wait",
   inVirtualTime(async (bench) => {
     for (const peer of names(200, "silent")) void bench.dial(peer);
     void bench.dial("one that cannot reach us", { isSecond: true });
@@ -95,7 +95,7 @@ test(
 );
 
 test(
-  "who waits leaves with its signal, and the next one comes",
+  "an aborted dial leaves the queue, and the next one starts",
   inVirtualTime(async (bench) => {
     for (const peer of names(LIMITS.dialsAtOnceMin)) void bench.dial(peer);
     const controller = new AbortController();

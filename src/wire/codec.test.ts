@@ -350,7 +350,7 @@ describe("readNamed", () => {
     );
   });
 
-  it("refuses what is none, and reads what is one in spite of damage", () => {
+  it("rejects invalid bytes, and decodes damaged bytes that are still valid", () => {
     const damagedPair = fc.tuple(pair, fc.nat(), fc.nat(255)).map(([good, at, byte]) => {
       const bytes = Uint8Array.from(encode(good));
       bytes[at % bytes.length] = byte;

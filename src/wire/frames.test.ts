@@ -70,7 +70,7 @@ describe("FrameDecoder", () => {
     );
   });
 
-  it("finds them in chunks that are lent, whenever they are looked at, and keeps nothing of those", () => {
+  it("finds frames in borrowed chunks whenever they are read, and retains none of the chunks", () => {
     fc.assert(
       fc.property(fc.array(frame), cuts, fc.infiniteStream(fc.boolean()), (frames, sizes, areRead) => {
         const bytes = Buffer.concat(frames.map(({ kind, payload }) => encodeFrame(kind, payload)));

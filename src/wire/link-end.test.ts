@@ -74,7 +74,7 @@ describe("closing a link", () => {
     deepEqual(bob.log, ["a", "b", "closed 200 by us"]);
   });
 
-  it("while paused reads on, and so hears the peer's end", async () => {
+  it("while paused keeps reading, and so sees the peer close", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     bob.link.pause();
@@ -339,7 +339,7 @@ describe("backpressure", () => {
     equal(ada.link.send(DATA, text("x")), true);
   });
 
-  it("says so too if the stream takes more at once than the link thought good", async () => {
+  it("also emits `drain` if the stream accepts more than the link's high-water mark", async () => {
     const bench = new Bench();
     const [ada] = await bench.open();
     bench.ada.highWaterBytes = Number.POSITIVE_INFINITY;

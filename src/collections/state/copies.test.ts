@@ -32,7 +32,7 @@ function operationOf(code: number, key: string, number: number): object {
   return { ...MAP, code, key, value, by: number, lifetime };
 }
 
-test("a copy that began with a snapshot goes on as one that applied every command", () => {
+test("a replica restored from a snapshot behaves like one that applied every command", () => {
   const operation = fc
     .tuple(
       fc.constantFrom(1, 1, 2, 3, 4, 4, 5, 10, 11, 20, 30, 30, 31, 32, 33, 60, 60, 61, 62),

@@ -113,7 +113,7 @@ test("a reader begins behind a position, and learns that items are gone that it 
   deepEqual(from(5), []);
 });
 
-test("a reader that goes on from its last position misses no item, wherever it stopped", () => {
+test("a reader that continues from its last position misses no item, wherever it stopped", () => {
   const step = fc.record({
     values: fc.integer({ min: 0, max: 3 }),
     start: fc.integer({ min: -6, max: 6 }),

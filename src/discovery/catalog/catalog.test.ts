@@ -190,7 +190,7 @@ test("tombstones are bounded, the oldest go first", () => {
   assert.equal(merge(catalog, signedAt(2, 10, 10)), "departed");
 });
 
-test("what will be refused is told apart before a signature is verified", () => {
+test("an entry that will be rejected is detected before its signature is verified", () => {
   const catalog = open({ expireAfterMs: 100 });
   const known = signedAt(1, 10, 20);
   merge(catalog, known);

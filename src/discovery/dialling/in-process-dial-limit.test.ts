@@ -52,7 +52,7 @@ test("a process on another host may advertise the same loopback address", async 
   assert.equal(begun, 40);
 });
 
-test("who gives up while it waits never dials, and takes no place", async () => {
+test("a caller that aborts while waiting never dials, and takes no slot", async () => {
   const { gate, controller, ends, dials } = busyGate(17, HERE);
   controller.abort(new Error("closed"));
   await assert.rejects(dials[16] as Promise<void>, /closed/);

@@ -50,7 +50,7 @@ test("two nodes with one key do not outbid each other forever: each bid waits lo
   assert.deepEqual(key.conflict(3_600_000), { addresses: ["n2:1"], hasYielded: true });
 });
 
-test("who has yielded bids again when the other is silent for long, or says goodbye", () => {
+test("a node that has yielded bids again when the other is long unresponsive, or leaves", () => {
   const key = new DuplicateIdentity(SILENCE_MS);
   bidAgainst(key, 600_000);
   assert.equal(key.hasYielded, true);

@@ -75,7 +75,7 @@ test("in a large network refreshes are further apart, so that they are at most 4
   assert.ok(probes > 2_000 && probes < 4_400, `${probes} in 100 s`);
 });
 
-test("a peer that is dropped is not probed; wanted again while its probe goes on, it waits for that one's end", () => {
+test("a dropped peer is not probed, and if it is wanted again, waits for its running probe", () => {
   const plan = newPlan();
   plan.want(ADA, 0);
   plan.want(BOB, 0);

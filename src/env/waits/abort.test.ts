@@ -133,7 +133,7 @@ describe("withAnySignal", () => {
 });
 
 describe("orAborted", () => {
-  it("hears what fails after an abort, so that it does not end the process", async () => {
+  it("handles a failure after an abort, so that it does not crash the process", async () => {
     const unheard: unknown[] = [];
     const note = (cause: unknown): void => void unheard.push(cause);
     process.on("unhandledRejection", note);

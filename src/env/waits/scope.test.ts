@@ -67,7 +67,7 @@ describe("a scope", () => {
       await scope.close();
     }));
 
-  it("waits for what a caller waits for, who alone hears how it ended", () =>
+  it("waits for work that a caller awaits, and reports its outcome only to that caller", () =>
     withScope(async (scope, failures, sleep) => {
       equal(await scope.run(async () => 5), 5);
       await rejects(

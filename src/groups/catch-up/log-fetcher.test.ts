@@ -139,7 +139,7 @@ function play(title: string, run: (bench: Bench) => Promise<void>): void {
   });
 }
 
-describe("who follows", () => {
+describe("a member that fetches the log", () => {
   play("asks a voter, and not the leader", async (bench) => {
     const reader = bench.add("reader", { role: "non-voter", distance: 1 });
     const leader = bench.add("leader");
@@ -328,7 +328,7 @@ describe("who follows", () => {
   });
 });
 
-describe("who is followed", () => {
+describe("a member that serves the log", () => {
   const question = (commit: Index): Fetch => ({
     type: "fetch",
     incarnation: BOUND,

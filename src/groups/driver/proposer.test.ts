@@ -277,7 +277,7 @@ describe("a node's commands on their way", () => {
     deepEqual(leader.numbers, [1, 2, 2]);
   });
 
-  it("stops at a leader without room, and goes on when there is some", () => {
+  it("pauses while the leader has no capacity, and resumes when it has", () => {
     const bench = new Bench();
     const leader = bench.lead();
     leader.hasRoom = false;

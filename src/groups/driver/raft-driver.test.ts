@@ -128,7 +128,7 @@ test("a disk without room keeps one answer for each who asks, however often, and
   ]);
 });
 
-test("nor do elections that come and go meanwhile; a vote for which there was no room in its term is never told", async () => {
+test("nor do elections that come and go meanwhile; a vote for which there was no room in its term is never sent", async () => {
   let hasRoom = false;
   const written: StorageWrite[] = [];
   const bench = new Bench(async (change) => {

@@ -126,7 +126,7 @@ describe("strong reads", () => {
     await done;
   });
 
-  it("ends at its deadline, wherever it waits, and the others go on", async () => {
+  it("ends at its deadline, wherever it waits, and the others continue", async () => {
     const bench = new Bench();
     const gathering = bench.read(100);
     await bench.turn();

@@ -306,7 +306,7 @@ test("nor before one that came, and found no room, while they waited for another
   deepEqual(bench.news, ["full", "room", "later votes", "later"]);
 });
 
-test("a term that comes with the news of room is not told to be on disk with what found it", async () => {
+test("a term written when disk space returns is not reported as durable with the earlier writes", async () => {
   const bench = new Bench();
   bench.room = "terms";
   bench.write({ entries: entries(1, 1) }, "entry");

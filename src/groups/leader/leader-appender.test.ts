@@ -321,7 +321,7 @@ describe("an overloaded leader", () => {
     equal(leader.takeBatches(quiet, OWNER, batches(1, 2)), 2);
   });
 
-  it("appends no more than followers may lag behind, and goes on as they catch up", () => {
+  it("appends no more than followers may lag behind, and continues as they catch up", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -412,7 +412,7 @@ describe("a leader appends batches", () => {
     deepEqual(bench.numbers(ada), [1, 2, 3, 4, 5, 6]);
   });
 
-  it("the next leader goes on after the last number of a run that it has not applied", () => {
+  it("the next leader continues after the last number of a run that it has not applied", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -444,7 +444,7 @@ describe("a leader appends batches", () => {
     equal(bench.take(next).length, 0, "the next leader knows it too");
   });
 
-  it("takes no more than it can hold, and says where to go on", () => {
+  it("accepts no more than it can hold, and reports where to resume", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -459,7 +459,7 @@ describe("a leader appends batches", () => {
     equal(leader.takeBatches(session, OWNER, many), undefined);
   });
 
-  it("goes on where the last leader stopped: no gap and no number twice, whatever its owner sends again", () => {
+  it("continues where the last leader stopped: no gap and no number twice, whatever its owner sends again", () => {
     const send = fc.record({
       elect: fc.boolean(),
       applied: fc.nat(40),

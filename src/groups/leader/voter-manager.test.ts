@@ -231,7 +231,7 @@ describe("a leader knows for whom a vote is vacant", () => {
     equal(isVacant("eve", given), true);
   });
 
-  it("for all until a new leader had the time to hear each voter", () => {
+  it("for all until a new leader had time to hear from each voter", () => {
     equal(isVacant("dan", { others: [...voters, seen("dan")] }, 4 * TIMING.heartbeatTicks), true);
   });
 
@@ -326,7 +326,7 @@ describe("a leader removes a voter that an operator gave up", () => {
     equal(leading().writeOff(ada, view({}))?.answer, "answers");
   });
 
-  it("not before it had the time to hear each voter", () => {
+  it("not before it had time to hear from each voter", () => {
     const voterManager = new VoterManager(timing, new Map());
     equal(voterManager.writeOff(cyd, view({}))?.answer, "heard-lately");
   });

@@ -123,7 +123,7 @@ describe("the end of a session", () => {
     deepEqual(table.outcomeOf(6, key("ada"), 1), { type: "forgotten" });
   });
 
-  it("a halted machine places nothing, and sessions go on all the same", () => {
+  it("a halted state machine assigns no positions, but sessions continue", () => {
     const table = new SessionTable();
     table.begin(5, key("ada"), peer("ada"));
     for (let number = 1; number <= 33; number++) table.admit(5, number);

@@ -309,7 +309,7 @@ describe("a definition", () => {
   test("refuses a state that is no object, when the first is made", () => {
     throws(() => runtimeOf(define("m", { ...good, state: () => 5 })).create(), codeOf("bad-option", "state"));
   });
-  test("refuses a schema that is none", () => {
+  test("rejects an invalid schema", () => {
     throws(() => command({} as never, () => 1), codeOf("bad-option", "schema"));
   });
   test("is frozen, and only a definition will do", () => {

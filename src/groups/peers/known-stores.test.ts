@@ -63,7 +63,7 @@ describe("the memory of openings", () => {
     match(knownStores.refusalOfSuccessor(ADA, STORE) ?? "", /switched back/);
   });
 
-  it("a store that is not open yet is none", () => {
+  it("ignores a store that is not open yet", () => {
     const knownStores = having(opened("ab"));
     knownStores.remember(ADA, NO_STORE);
     knownStores.remember(ADA, NO_STORE, opened("x"));

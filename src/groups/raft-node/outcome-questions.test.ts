@@ -54,7 +54,7 @@ it("one yes ends it. What was not asked for counts for nothing", () => {
   deepEqual(bench.heard, ["applied 6"]);
 });
 
-it("an answer to an earlier question is none to the next", () => {
+it("an answer to an earlier question does not count for the next", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5)], [ada]);
   bench.inquiries.clear();

@@ -36,7 +36,7 @@ describe("the digest of what a command came to", () => {
     equal(new Set(values.map(of)).size, values.length);
   });
 
-  it("tells what a command rejected from what it returned, and reasons from each other", () => {
+  it("distinguishes a rejection from a result, and reasons from each other", () => {
     const rejected = (reason: string): number | undefined =>
       digestOf({ type: "rejected", rejection: new Rejection(reason) } as Parameters<typeof digestOf>[0]);
     notEqual(rejected("full"), rejected("gone"));
@@ -48,7 +48,7 @@ describe("the digest of what a command came to", () => {
     equal(of(-0), of(0));
   });
 
-  it("is none of a result that cannot be looked at, and one of a rejection without a reason", () => {
+  it("is absent for a result that cannot be inspected, and present for a rejection without a reason", () => {
     const broken = {
       get a(): never {
         throw new Error("no");

@@ -215,7 +215,7 @@ describe("taking snapshots", () => {
     equal(reader?.head.index, 8);
   });
 
-  it("lets entries go on where the machine captures its state, and holds the state of its place", async () => {
+  it("keeps applying entries if the state machine captures its state, and saves the state at the snapshot's index", async () => {
     const machine = runtimeOf(Numbers);
     const bench = new Bench(8, undefined, machine);
     await bench.world.run(async () => {

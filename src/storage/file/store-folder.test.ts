@@ -49,7 +49,7 @@ test("a store that newer code wrote is refused as it is: not damaged, not touche
   });
 });
 
-test("a bit that flipped before the last record: the store is set aside whole, and a new one says so", async () => {
+test("a flipped bit before the last record quarantines the whole store, and the new store reports it", async () => {
   await withStore(async ({ factory, segment, storeId }) => {
     const bytes = readFileSync(segment);
     const at = bytes.indexOf(Buffer.alloc(BYTES, 2));
@@ -65,7 +65,7 @@ test("a bit that flipped before the last record: the store is set aside whole, a
   });
 });
 
-test("a last record that was torn is cut, and the store goes on as itself", async () => {
+test("a torn last record is truncated, and the store keeps its identity", async () => {
   await withStore(async ({ factory, segment, storeId }) => {
     const bytes = readFileSync(segment);
     const at = bytes.indexOf(Buffer.alloc(BYTES, 3));

@@ -71,7 +71,7 @@ describe("an offer while another one is made", () => {
   });
 });
 
-describe("who comes and goes while a value is written", () => {
+describe("consumers that join or leave while a value is written", () => {
   const wordsOf = (port: FakePort): string[] =>
     port.read().flatMap(
       (frame) =>

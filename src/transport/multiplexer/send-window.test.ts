@@ -75,7 +75,7 @@ test("room for what was never sent is refused", () => {
   throws(() => window.onRead(1), DecodeError);
 });
 
-test("what was read before a message, and not told, does not make a slow line look quick", () => {
+test("unreported reads from before a message do not make a slow link look fast", () => {
   let nowUs = 0;
   const window = new SendWindow({ monotonicUs: () => nowUs } as Clock);
   window.begin();

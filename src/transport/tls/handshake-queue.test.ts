@@ -45,7 +45,7 @@ test("a few begin each turn, none in the turn that it came, and then there is no
   deepEqual(begun, ["a", "b", "c", "d"]);
 });
 
-test("who comes from another address does not wait for all of the first; a /64 is one address", () => {
+test("a handshake does not wait for all those of another address; a /64 counts as one address", () => {
   const { turns, begun, add } = open();
   for (let number = 0; number < 100; number++) add(`2001:db8::${number.toString(16)}`, "many");
   add("10.0.0.2", "one");
@@ -55,7 +55,7 @@ test("who comes from another address does not wait for all of the first; a /64 i
   deepEqual(begun, ["many", "one", "another", "many"]);
 });
 
-test("who leaves is not begun, and its address is forgotten with the last", () => {
+test("a handshake that leaves the queue never starts, and an address is forgotten with its last one", () => {
   const { turns, begun, add } = open();
   const leave = [add("10.0.0.1", "a"), add("10.0.0.1", "b"), add("10.0.0.2", "c")];
   leave[0]?.();

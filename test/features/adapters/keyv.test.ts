@@ -67,7 +67,7 @@ describe("keyv", () => {
     await cache.disconnect();
   });
 
-  it("without a majority reads go on, and writes say that they failed", async () => {
+  it("without a majority reads continue, and writes say that they failed", async () => {
     await using pair = await Pair.open();
     const cache = new Keyv({ store: keyvStore(pair.first.group, { timeoutMs: 200 }) });
     const errors: unknown[] = [];

@@ -161,7 +161,7 @@ describe("sessions", () => {
     }
   });
 
-  it("without a majority a request fails, and with `weak` reads go on", async () => {
+  it("without a majority a request fails, and with `weak` reads continue", async () => {
     await using pair = await Pair.open();
     const [strong, weak] = [
       await pair.serve(shop(pair.first, { timeoutMs: 200 })),

@@ -121,7 +121,7 @@ describe("mosaik get", () => {
 });
 
 describe("mosaik get --watch", () => {
-  it("goes on with each change, until it is ended", async () => {
+  it("prints each change until it is stopped", async () => {
     const states = group.collection(defineMap<string, number>("states"));
     await states.set("a", 1);
     const child = startMosaik(["get", "shop/states", "--watch"], { env });

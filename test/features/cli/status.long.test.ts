@@ -83,7 +83,7 @@ describe("mosaik status", () => {
     match(stderr, /is in a different network/);
   });
 
-  it("shows one group alone, and says if there is none of that name", async () => {
+  it("shows a single group, and reports an unknown name", async () => {
     const { exitCode, groups } = await clusterStatus("jobs");
     deepEqual([exitCode, groups.map(({ name }) => name)], [0, ["jobs"]]);
     const unknown = await status(["job"]);

@@ -93,7 +93,7 @@ describe("the page's server", () => {
 });
 
 describe("pages that are open", () => {
-  it("share one look at a time, and without them there is none", async () => {
+  it("share one poll at a time, and polling stops without them", async () => {
     const server = await PageServer.listen(PAGE, 0);
     const ended = new AbortController();
     const looks: ((clusterStatus: DashboardData) => void)[] = [];

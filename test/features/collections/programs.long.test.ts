@@ -62,7 +62,7 @@ describe("programs on collections do what they say", { concurrency: 2 }, () => {
     deepEqual(await Promise.all(answers), Array(3).fill({ on: false, percent: 0 }));
   });
 
-  it("the chat says who comes and goes, and goes on where a reader was", async () => {
+  it("the chat reports joins and leaves, and resumes from a reader's position", async () => {
     await using programs = new RunningPrograms();
     await using root = await seed("chat/lobby", programs.secret);
     const join = (nick: string) => programs.start("02-chat", { folder: nick, args: [nick, "lobby", root.address] });

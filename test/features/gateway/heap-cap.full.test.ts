@@ -75,7 +75,7 @@ test("bodies that grow twentyfold when parsed do not exhaust the heap", async (c
   await server.checkServes();
 });
 
-test("replies and watches that nobody reads do not exhaust the heap", async (context) => {
+test("unread replies and watches do not exhaust the heap", async (context) => {
   const server = await startServer(context);
   await server.checkServes(8);
   const reads = JSON.stringify({ calls: times(8, (at) => ["orders", "get", `large-${at}`]) });

@@ -16,7 +16,7 @@ describe("mosaik remove", () => {
   const remove = (args: readonly string[], on = ada) =>
     mosaik(["remove", "orders", ...args], { MOSAIK_DATA_DIR: on?.dataDir ?? "" });
 
-  it("refuses who answers, who is no voter, and who is none at all", async () => {
+  it("rejects a reachable voter, and a name that belongs to no voter", async () => {
     const alive = await remove(["dan", "--yes", "orders"]);
     deepEqual([alive.exitCode, alive.stdout], [1, ""]);
     match(alive.stderr, /^mosaik: dan is still reachable, and only a dead voter can be removed: stop it first/);

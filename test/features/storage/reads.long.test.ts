@@ -100,7 +100,7 @@ test("reads while a store is reopened after a rejected write either wait or are 
   }
 });
 
-test("a store whose disk stays read-only refuses reads of its log, and goes on once the disk does", async () => {
+test("a store whose disk stays read-only refuses reads of its log, and continues once the disk does", async () => {
   const files = simFiles(1);
   const store = await longStore(files);
   files.refuse("read-only");
@@ -119,7 +119,7 @@ test("a store whose disk stays read-only refuses reads of its log, and goes on o
   await checkWhole(files, store);
 });
 
-test("a snapshot whose file the disk refuses to read may be read again, and the store goes on", async () => {
+test("a snapshot whose file the disk refuses to read may be read again, and the store continues", async () => {
   const files = simFiles(1);
   const store = await longStore(files);
   const reader = await store.openSnapshot();

@@ -75,7 +75,7 @@ class Stage {
 }
 
 describe("two nodes that lose each other's entry while their stream's link lives", () => {
-  it("go on as if nothing had happened, and so after they find each other again", () =>
+  it("continue as if nothing had happened, and so after they find each other again", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       const { producer, consumer } = stage;
@@ -108,7 +108,7 @@ describe("two nodes that lose each other's entry while their stream's link lives
       equal(lastCodeAt(stage.bob.network), CLOSE.streamNotAllowed);
     }));
 
-  it("and then the link, do not look for each other until one is heard of again, and tell what was missed", () =>
+  it("and then the link, do not look for each other until one is heard of again, and report what was missed", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       const { ada, bob, producer, consumer } = stage;

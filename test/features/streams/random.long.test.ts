@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { runStreams } from "../../sim/random/streams/index.ts";
 
-test("random runs of streams keep every promise while links fail and nodes die, and go on once all heals", async () => {
+test("random runs of streams keep every promise while links fail and nodes die, and continue once all heals", async () => {
   let missed = 0;
   for (let seed = 1; seed <= 4; seed++) {
     const { verdict, invariant, reason, operations, values } = await runStreams(seed);

@@ -36,7 +36,7 @@ describe("a handle that is closed, while another one of its producer is open", (
       equal(await consumer.receive(), "real");
     }, SEEDS));
 
-  it("ends its waits, now and later, and is offline; the other's go on", () =>
+  it("ends its waits, now and later, and is offline; the other's continue", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const [one, two] = [network.streams.produce(Words), network.streams.produce(Words)];
@@ -53,7 +53,7 @@ describe("a handle that is closed, while another one of its producer is open", (
       await consumer.close();
     }, SEEDS));
 
-  it("still hears the caller's signal", () =>
+  it("still honours the caller's signal", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const producer = network.streams.produce(Words);
@@ -165,7 +165,7 @@ describe("a value whose encoding sends on its own producer", () => {
     }, SEEDS));
 });
 
-describe("a value whose encoding changes who hears its producer", () => {
+describe("a value whose encoding changes its producer's consumers", () => {
   /** A value that calls `what` in the middle of its encoding. It is the second value of a turn. */
   const doing = (what: () => void): { readonly before: string; readonly middle: number; readonly after: string } => ({
     before: "b".repeat(100),

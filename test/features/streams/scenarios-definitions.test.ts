@@ -182,7 +182,7 @@ describe("definitions", () => {
       notEqual((await sendOne(sim, lookalike, 30, lookalike)).ids[0], expected);
     }, SEEDS));
 
-  it("a consumer that was written by hand hears a producer that has more to its definition", () =>
+  it("a hand-written consumer receives from a producer with a fuller definition", () =>
     simulate(async (sim) => {
       const schema = z.object({ name: z.string(), price: z.number() });
       const produced = defineStream("prices", { schema, matches: () => true });

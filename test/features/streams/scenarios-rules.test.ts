@@ -193,7 +193,7 @@ describe("a consumer's rule", () => {
       await within(3_000, sim, consumer.when.subscribed({ minimumOf: 2 }));
     }, SEEDS));
 
-  it("hears those that are near enough, and none that is too far", () =>
+  it("receives only from producers that are near enough", () =>
     simulate(async (sim) => {
       const producer = await producerOn(sim, "p");
       const { network } = await sim.node("c");

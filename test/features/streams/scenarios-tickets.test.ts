@@ -65,7 +65,7 @@ describe("a producer that wants tickets", () => {
 });
 
 describe("a consumer that wants tickets", () => {
-  it("hears those that show a good one", () =>
+  it("receives from producers with a valid ticket", () =>
     underSeeds(async (simulation) => {
       const consumer = (await simulation.addNode("host")).network.streams.consume(Words, { require: { ticket } });
       const producers: Producer<string>[] = [];

@@ -80,7 +80,7 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
       equal(missed + messages.length, FLOOD.length);
     }, SEEDS));
 
-  it("W1: is put out where the producer says so, hears why after what it has, and comes back", () =>
+  it("W1: is disconnected if the producer is set to, gets the reason after its queued values, and reconnects", () =>
     simulate(async (sim) => {
       const { b, producer, consumer } = await connect(sim, "disconnect");
       let sent = 0;
@@ -100,7 +100,7 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
 });
 
 describe("W2, conditions that poll", () => {
-  it("W2: a wait hears of a link that is let in, though no entry changed", () =>
+  it("W2: a wait notices an admitted link, although no entry changed", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       let open: () => void = () => {};
@@ -149,7 +149,7 @@ describe("W2, conditions that poll", () => {
 });
 
 describe("W3, a `send` that is never resumed", () => {
-  it("W3: goes on at each edge to online, in order; one that is aborted ends with its reason, and is not sent", () =>
+  it("W3: resumes in order whenever it comes online; an aborted call rejects with its reason, and is not sent", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words);
@@ -191,7 +191,7 @@ describe("W4, a queue of one that is always full", () => {
 });
 
 describe("W5, a sender that is blocked", () => {
-  it("W5: is put out as too slow at once, though nothing can be written to it; the others go on", () =>
+  it("W5: is disconnected as too slow immediately, although nothing can be written to it; the others continue", () =>
     simulate(async (sim) => {
       const { a, b, producer, consumer } = await connect(sim, "disconnect");
       const near = (await sim.node("c")).network.streams.consume(Words);

@@ -108,7 +108,7 @@ describe("W8, probes that pile up", () => {
       deepEqual([roundTripsOf(b).probes, roundTripsOf(b).needs], [2, 0]);
     }, SEEDS));
 
-  it("W8: one that fails is tried again by itself, and what it finds is acted upon", () =>
+  it("W8: one that fails is retried automatically, and its result is applied", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       await sim.node("c");

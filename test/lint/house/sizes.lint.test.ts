@@ -24,7 +24,7 @@ test("functions can be read at once", () => {
   deepEqual(show(readSources("src", "scripts", "demo", "test").flatMap(sizeFindings)), []);
 });
 
-test("finds what is too long, and lets be what just fits", () => {
+test("reports a function above the limit, and accepts one at the limit", () => {
   const lines = (count: number): string => "x();\n".repeat(count);
   const count = (path: string, text: string): number => sizeFindings(parse(path, text)).length;
   const functions = [

@@ -141,7 +141,7 @@ describe("members with a data directory", () => {
     await Promise.all(processes.map((process) => process.end("SIGKILL")));
   });
 
-  it("go on through requests that lack a field, and each is back after it was killed", async () => {
+  it("continue through requests that lack a field, and each is back after it was killed", async () => {
     const places = directories("nameless");
     const ledger = new Ledger();
     const processes = await startAll(places);
@@ -280,7 +280,7 @@ describe("a data directory", () => {
     await other.close();
   });
 
-  it("keeps the identity for its owner alone, and says so when it is damaged", async () => {
+  it("makes the identity readable only by its owner, and reports when it is damaged", async () => {
     const dataDir = join(root, "identity");
     const network = await Network.create("e2e durable", { dataDir, logger: false });
     await network.close();

@@ -42,7 +42,7 @@ async function members(count: number, options: NetworkOptions = {}): Promise<{ n
 }
 
 describe("groups over TLS", () => {
-  it("goes on beside a test that mocks timers and microtasks, as Jest does", async ({ mock }) => {
+  it("keeps running next to a test that mocks timers and microtasks, as Jest does", async ({ mock }) => {
     const { nodes, groups } = await members(2);
     mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"] });
     mock.method(globalThis, "queueMicrotask", () => {});
@@ -55,7 +55,7 @@ describe("groups over TLS", () => {
     await Promise.all([late, ...nodes].map((node) => node.close()));
   });
 
-  it("three members form a group, and each executes and reads; the leader closes, and the others go on", async () => {
+  it("three members form a group, and each executes and reads; the leader closes, and the others continue", async () => {
     const { nodes, groups } = await members(3, { secret: "a secret for the end-to-end tests" });
     for (const [i, group] of groups.entries()) {
       deepEqual(await group.execute({ add: 1 }, within()), { position: i + 1, result: i + 1 });

@@ -106,7 +106,7 @@ describe("streams over TLS, between processes", () => {
     await producer.close();
   });
 
-  it("one consumer hears 50 producers on 50 nodes, and no value of any is lost while they wait for it", async () => {
+  it("one consumer receives from 50 producers on 50 nodes, and no value is lost while they wait for it", async () => {
     const ada = await start();
     const consumer = ada.streams.consume(Parcels, { maxQueued: 16 });
     const network = bootstrapOf(ada);
@@ -127,7 +127,7 @@ describe("streams over TLS, between processes", () => {
     await Promise.all(spawned.map(close));
   });
 
-  it("a consumer that is stopped costs the others nothing where its producer drops values, and hears how many", async () => {
+  it("a stopped consumer does not slow the others if its producer drops values, and learns how many it missed", async () => {
     const { producer, stopped, other } = await withStopped("drop-oldest");
     // More values than all buffers between the two hold. The consumer that reads gets the time to do so.
     const count = 600;

@@ -89,7 +89,7 @@ describe("the net between members", () => {
     equal(net.size, 0);
   });
 
-  it("cuts one way: the other way goes on, and what was held comes when it is healed", async () => {
+  it("partitions one direction: the other continues, and held data arrives after healing", async () => {
     const { dial, accepted, net } = await stage();
     const near = dial();
     const far = await accepted();

@@ -53,7 +53,7 @@ describe("the updates of an open page", () => {
     Object.assign(globalThis, { document: undefined, sessionStorage: undefined, fetch });
   });
 
-  it("stop while the tab is hidden, and go on when it is shown again", async () => {
+  it("stop while the tab is hidden, and continue when it is shown again", async () => {
     const ended = new AbortController();
     let looks = 0;
     const look = async (): Promise<DashboardData> => ({ ...WELL, ...NOTHING, atMs: ++looks });

@@ -8,7 +8,7 @@ test("a line has a gap where nothing is known, and an isolated value gets a shor
   equal(area.match(/M/g)?.length, 3);
 });
 
-test("a line of zeros is at the bottom, and one without values is none", () => {
+test("a line of zeros is at the bottom, and a line without values is not drawn", () => {
   equal(pathsOf([0, 0], { from: 0, to: 0.5 }).line, "M125.0 100.0L375.0 100.0");
   deepEqual(pathsOf([null], { from: 0, to: 1 }), { line: "", area: "" });
 });

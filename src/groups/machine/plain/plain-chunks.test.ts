@@ -71,7 +71,7 @@ describe("a plain state in pieces", () => {
     equal(String((kept as { when: Date }).when), "Invalid Date");
   });
 
-  it("is made as its pieces come, and is itself what an intake gives back", () => {
+  it("is made as its pieces come, and is itself what an intake returns", () => {
     const intake = new PlainStateBuilder();
     for (const piece of plainChunks({ list: [1, 2], table: new Map([["a", { b: null }]]) })) {
       throws(() => intake.take(), DecodeError);
@@ -146,7 +146,7 @@ describe("a plain state in pieces", () => {
     equal(refusal({ shop: { orders } }, 1), "none");
   });
 
-  it("that is none is refused by name", () => {
+  it("that is not plain data is rejected with its path", () => {
     class Buyer {}
     const orders = Array.from({ length: 400 }, (_, id) => ({ id, buyer: id === 3 ? new Buyer() : "bob" }));
     const rows: readonly (readonly [object, RegExp])[] = [
