@@ -70,9 +70,9 @@ async function bindSocket({ multicast }: DatagramOptions): Promise<Socket> {
 }
 
 /**
- * A datagram socket that replaces its underlying socket if that breaks. It is normally `reading`. Once it is `broken`,
- * the next `send` starts `replacing` it, which leads back to `reading`, or to `broken` if the bind fails. The old
- * socket stays open until the new one is bound, and nothing is sent after `close`.
+ * A datagram socket that is normally `reading`. On Windows, an error starts `replacing` the underlying socket, which
+ * leads back to `reading`, or to `broken` if the bind fails. The next `send` then tries again. The old socket stays
+ * open until the new one is bound, and `send` does nothing after `close`.
  */
 class UdpSocket implements DatagramSocket {
   readonly #options: DatagramOptions;
