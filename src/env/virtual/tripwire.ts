@@ -155,6 +155,15 @@ function clearedTimer(): NodeJS.Timeout {
   return timer;
 }
 
+/** Allows small powers of two, which are exact on every host. Node's `Response` computes them to check its status. */
+function watchPow(original: Callable): unknown {
+  const watched = watch("Math.pow")(original) as Callable;
+  return (base: number, exponent: number) => {
+    const isExact = (base === 2 || base === -2) && Number.isInteger(exponent) && exponent >= 0 && exponent <= 64;
+    return (isExact ? original : watched)(base, exponent);
+  };
+}
+
 function watchDate(original: Callable): unknown {
   return new Proxy(original, {
     construct(target, args, newTarget) {
@@ -187,7 +196,7 @@ const POISONS: readonly Poison[] = [
   // The last bits of their results differ between hosts and V8 versions.
   poison(globalThis.Math, "log", watch("Math.log")),
   poison(globalThis.Math, "exp", watch("Math.exp")),
-  poison(globalThis.Math, "pow", watch("Math.pow")),
+  poison(globalThis.Math, "pow", watchPow),
   poison(globalThis, "setTimeout", watchTimer("setTimeout")),
   poison(globalThis, "setInterval", watchTimer("setInterval")),
   poison(globalThis, "setImmediate", watchTimer("setImmediate")),

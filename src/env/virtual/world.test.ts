@@ -256,7 +256,7 @@ const LEAKS: Record<string, (world: VirtualWorld) => unknown> = {
   "Math.random": () => Math.random(),
   "Math.log": () => Math.log(2),
   "Math.exp": () => Math.exp(2),
-  "Math.pow": () => Reflect.get(Math, "pow")(2, 3),
+  "Math.pow": () => Reflect.get(Math, "pow")(2, 0.3),
   setTimeout: () => setTimeout(() => {}, 1),
   setInterval: () => setInterval(() => {}, 1),
   setImmediate: () => setImmediate(() => {}),

@@ -1,6 +1,6 @@
 // libsql's protocol, as plain JSON. `test:tools` runs its real clients.
 // biome-ignore-all lint/suspicious/noExplicitAny: replies are JSON
-import { deepEqual, doesNotMatch, equal, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, doesNotReject, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
 import { SeededRandom } from "../../../src/env/index.ts";
 import { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest } from "../../../src/operate/index.ts";
@@ -35,6 +35,17 @@ function batchOf(statements: readonly string[]) {
   const fallback = { stmt: { sql: "ROLLBACK" }, condition: { type: "not", cond: after(steps.length - 1) } };
   return { type: "batch", batch: { steps: [...steps, fallback] } };
 }
+
+it("`fetch` works in a simulation", () =>
+  doesNotReject(
+    withDatabase(alone, async ({ dbs: [db] }) => {
+      const libsql = libsqlOf(db);
+      const body = JSON.stringify({ requests: [execute(add(1)), CLOSE] });
+      const response = await libsql.fetch(`${libsql.url}/v3/pipeline`, { method: "POST", body });
+      const { results }: any = await response.json();
+      equal(results[0].response.result.affected_row_count, 1);
+    }),
+  ));
 
 it("each kind of value comes back as it was sent", () =>
   withDatabase(alone, async ({ dbs: [db] }) => {
