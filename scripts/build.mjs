@@ -19,6 +19,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { COMPRESS, TREESHAKE } from "./build-options.mjs";
 import { buildPage } from "./build-page.mjs";
 import { embedSqlite, SQLITE_PACKAGE } from "./build-sqlite.mjs";
 import { licenceOf, packagesOf } from "./bundled-packages.mjs";
@@ -147,7 +148,7 @@ async function writeClient() {
       cache,
       // Other folders import Node's modules and packages, but only for code that the client does not use.
       external: /^(node:|@)/,
-      treeshake: { moduleSideEffects: false, propertyReadSideEffects: false },
+      treeshake: TREESHAKE,
       plugins: [
         { name: "esbuild", transform: withoutTypes, renderChunk },
         minify && { name: "terser", renderChunk: minifyFurther },
@@ -173,8 +174,7 @@ function minifyFurther(code, _chunk, { format }) {
     ecma: 2022,
     module: format === "es",
     toplevel: true,
-    // An inlined function would be allocated again for each call.
-    compress: { passes: 2, reduce_funcs: false, hoist_funs: true },
+    compress: COMPRESS,
     mangle: { properties: { regex: new RegExp(`^(${internal.join("|")})$`) } },
     sourceMap: true,
   });
@@ -184,8 +184,7 @@ function minifyFurther(code, _chunk, { format }) {
 function bundleOf(input, ...plugins) {
   return rollup({
     input,
-    // Modules of this package only define what they export, as package.json says.
-    treeshake: { moduleSideEffects: false, propertyReadSideEffects: false },
+    treeshake: TREESHAKE,
     plugins: [
       ...plugins,
       { name: "packages", resolveId: packageFile, load: builtin },
@@ -252,7 +251,7 @@ function packageFile(name, importer) {
 
 /**
  * Generates a module that reads only the used exports of a module of Node. An `import` reads all of them, which for `node:crypto` loads all of
- * WebCrypto, too.
+ * WebCrypto, too. Each read is marked as pure, so that the bundler drops the unused ones.
  */
 async function builtin(id) {
   if (id === LOADER) {
@@ -267,7 +266,8 @@ export const load = process.getBuiltinModule ?? createRequire(process.execPath);
   return `import { load } from "${LOADER}";
 const ${variable} = load("${name}");
 export default ${variable};
-${names.map((key) => `const ${key}_ = ${variable}.${key}; export { ${key}_ as ${key} };`).join("\n")}`;
+const read = (key) => ${variable}[key];
+${names.map((key) => `const ${key}_ = /* @__PURE__ */ read("${key}"); export { ${key}_ as ${key} };`).join("\n")}`;
 }
 
 /** Converts `dns-packet` and its dependency to one ES module, because Rollup reads no CommonJS. */
