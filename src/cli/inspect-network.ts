@@ -21,7 +21,9 @@ export async function inspectNetwork(
   graceMs: number,
   { hasTickets = true } = {},
 ): Promise<CommandSurvey> {
-  const { network, secret, knownBootstrap: addresses, timeoutMs, hasTimeout: isPatient } = settings;
+  const network = settings.requireNetwork();
+  const addresses = settings.requireBootstrap();
+  const { secret, timeoutMs, hasTimeout: isPatient } = settings;
   const sources = hasTickets ? await ticketSources(settings) : [];
   const tags = tagsOf(settings);
   const { openSurvey } = await import("../inspection/index.ts");

@@ -37,7 +37,7 @@ export async function asPeer<R>(
   { listen, needsPeers = true, isBeacon = !needsPeers, dataDir, relay }: JoinOptions,
   work: (network: Network, admitsAnyone: boolean) => Promise<R>,
 ): Promise<R> {
-  const bootstrap = needsPeers ? settings.knownBootstrap : settings.bootstrap;
+  const bootstrap = needsPeers ? settings.requireBootstrap() : settings.bootstrap;
   const access = await accessOf(settings, { isBeacon });
   const { addresses } = await sourcesOf(settings);
   const search = needsPeers ? await searchNodes({ settings, output }) : undefined;
@@ -50,14 +50,14 @@ export async function asPeer<R>(
   const warn = (_fields: object, message: string): void => {
     if (isLogging) output.note(`mosaik: ${message}`);
   };
-  const network = await Network.create(settings.network, {
+  const network = await Network.create(settings.requireNetwork(), {
     ...access,
     listen: listen ?? (isLocal(bootstrap) ? "127.0.0.1:0" : undefined),
     advertise,
     bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
     relay,
-    formation: settings.formation,
+    formation: settings.parseFormation(),
     // MOSAIK_LISTEN may name the port of a service on this host, which will not release it.
     takeoverTimeoutMs: 0,
     ...(settings.hasLog ? {} : { logger: { ...console, debug() {}, info() {}, warn, error: warn } }),

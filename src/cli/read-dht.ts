@@ -19,7 +19,7 @@ export async function readDht(
   settings: Settings,
   signal: AbortSignal,
 ): Promise<DhtListing<ListedRecord & { readonly answers: boolean }>> {
-  const network = UniqueId.from(settings.network);
+  const network = UniqueId.from(settings.requireNetwork());
   const item = routersOf(settings);
   const secrets = secretsOf(settings.secret);
   if (secrets.length === 0)

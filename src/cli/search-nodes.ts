@@ -28,7 +28,9 @@ export async function searchNodes({
   settings,
   output,
 }: Pick<CliCall, "settings" | "output">): Promise<NodeSearch | undefined> {
-  const { network, secret, knownBootstrap: bootstrap } = settings;
+  const network = settings.requireNetwork();
+  const bootstrap = settings.requireBootstrap();
+  const { secret } = settings;
   const { kinds } = await sourcesOf(settings);
   if (kinds.length === 0) return undefined;
   const { openSearch } = await import("../inspection/index.ts");

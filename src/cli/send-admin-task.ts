@@ -22,7 +22,7 @@ export async function* operateNode(
   { settings, signals }: Pick<CliCall, "settings" | "signals">,
   request: OperatorRequest,
 ): AsyncGenerator<Uint8Array, unknown, void> {
-  const { dataDir } = settings;
+  const dataDir = settings.requireDataDir();
   const { askNode, OperatorError } = await import("../operate/index.ts");
   try {
     const timeoutMs = settings.hasTimeout ? settings.timeoutMs : undefined;

@@ -44,7 +44,7 @@ export class Settings extends NodeSettings {
   }
 
   /** @throws `CliFailure` if no network is named */
-  get network(): string {
+  requireNetwork(): string {
     const name = this.given("MOSAIK_NETWORK", "network")?.text;
     if (name === undefined) throw wrongUsage("no network specified: pass `--network NAME`, or set MOSAIK_NETWORK");
     return name;
@@ -77,7 +77,7 @@ export class Settings extends NodeSettings {
   }
 
   /** @throws `CliFailure` if no node is named */
-  get knownBootstrap(): string {
+  requireBootstrap(): string {
     const { bootstrap } = this;
     if (bootstrap === undefined)
       throw wrongUsage("no node address specified: pass `--at HOST:PORT`, or set MOSAIK_BOOTSTRAP");
@@ -85,7 +85,7 @@ export class Settings extends NodeSettings {
   }
 
   /** The data directory of the node to operate. @throws `CliFailure` if none is named */
-  get dataDir(): string {
+  requireDataDir(): string {
     const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
     if (path !== undefined) return path;
     const need =

@@ -51,18 +51,20 @@ const WAIT_MS = 20_000;
 /** @throws the reason of `signal`; `not-ready` if the member does not know its state */
 export async function readContent(
   env: Env,
-  member: Pick<CollectionsMember, "applied" | "history" | "opened" | "until">,
+  member: Pick<CollectionsMember, "requireState" | "history" | "opened" | "until">,
   { collection, key, known, page }: ContentRequest,
   signal: AbortSignal,
 ): Promise<Content> {
-  if (collection === "") return listOf(member.applied);
+  if (collection === "") return listOf(member.requireState());
   if (known !== undefined) {
-    const hasChanged = (): true | undefined => positionOf(member.applied, collection, key) !== known || undefined;
+    const hasChanged = (): true | undefined =>
+      positionOf(member.requireState(), collection, key) !== known || undefined;
     await tryWithin(env, { timeoutMs: WAIT_MS, signal }, (either) => member.until(hasChanged, { signal: either }));
   }
   const own = member.opened.get(collection);
   const opened = own === undefined ? {} : { ...own, kind: KINDS[own.kind].name };
-  const { applied: state, history } = member;
+  const state = member.requireState();
+  const { history } = member;
   const queue = state.queues.get(collection);
   if (queue === undefined && page === undefined) return { ...contentOf(state, collection, key), history, opened };
   return {

@@ -122,7 +122,7 @@ export class GatewayCore {
       return this.#refuse(exchange, mosaikError("not-allowed", text), 401);
     }
     if (exchange.sql !== undefined) return this.#serveSql(open, exchange.sql, grant);
-    const { host } = this.#options;
+    const { host } = this.#requireParts();
     const request = parseRequest(await this.#readBody(open));
     if (host.isStarting) await host.untilStarted();
     const caller = this.#callerOf(request, grant, open);
@@ -134,7 +134,7 @@ export class GatewayCore {
     }
     const reply = new ReplyBuilder(open, request);
     host.stats.calls += request.calls.length;
-    if (expiry === undefined) await new CallRunner(this.#options, request, caller, reply).run();
+    if (expiry === undefined) await new CallRunner(this.#requireParts(), request, caller, reply).run();
     else reply.failRest(expiry);
     this.#send(exchange, 200, reply.text(history, this.env.clock.wallMs()));
   }
@@ -155,7 +155,7 @@ export class GatewayCore {
     this.#send(exchange, status, text, contentType);
   }
 
-  get #options(): GatewayParts {
+  #requireParts(): GatewayParts {
     if (this.#parts !== undefined) return this.#parts;
     throw wrongCall(
       "path",
@@ -196,7 +196,7 @@ export class GatewayCore {
     grant: Grant,
     open: OpenRequest,
   ): Caller {
-    const { host } = this.#options;
+    const { host } = this.#requireParts();
     const { state } = host.group;
     // A member that is not online cannot tell whose history is the older one.
     if (!host.member.readsReplica || !(state === "online" || (isWeak && (history ?? host.history) === host.history)))
@@ -218,7 +218,7 @@ export class GatewayCore {
   /** The error of a request that is too old to run. */
   #expiryOf({ history, seq, executeSeq, sentAt }: RemoteRequest): MosaikError | undefined {
     const expired = (text: string) => mosaikError("session-expired", text, { outcome: "not-applied" });
-    if (history !== undefined && history !== this.#options.host.history)
+    if (history !== undefined && history !== this.#requireParts().host.history)
       return expired("the group was restored or has restarted, so earlier sessions, leases and positions are void");
     const ageMs = (seq ?? executeSeq) === 1 && sentAt !== undefined ? this.env.clock.wallMs() - sentAt : 0;
     if (ageMs <= SENT_AT_MS.behindMax && -ageMs <= SENT_AT_MS.aheadMax) return undefined;
@@ -234,11 +234,11 @@ export class GatewayCore {
     watch: NonNullable<RemoteRequest["watch"]>,
   ): Promise<void> {
     // Only the leader knows whether a `since` that this replica lacks is still to come.
-    const isAhead = Number(Object(watch.options).since) > this.#options.host.group.position;
-    await this.#options.host.catchUp(caller, isWeak && !isAhead ? atLeast : undefined);
-    await this.#options.pacer.pause();
+    const isAhead = Number(Object(watch.options).since) > this.#requireParts().host.group.position;
+    await this.#requireParts().host.catchUp(caller, isWeak && !isAhead ? atLeast : undefined);
+    await this.#requireParts().pacer.pause();
     caller.history.throwIfAborted();
-    const stream = new WatchStream(this.#options, open, caller, watch);
+    const stream = new WatchStream(this.#requireParts(), open, caller, watch);
     this.#start(open.exchange, 200, stream.headers);
     await stream.run(async () =>
       checkAllowed((await this.#grantOf(open.exchange)) ?? { id: "" }, "read", watch.collection, true),

@@ -78,14 +78,14 @@ export class NodeSettings {
     return given && isOn(given);
   }
 
-  get workers(): number | undefined {
+  parseWorkers(): number | undefined {
     const text = this.given("MOSAIK_WORKERS")?.text;
     if (text === undefined || /^\d+$/.test(text)) return text === undefined ? undefined : Number(text);
     throw wrongSetting("MOSAIK_WORKERS must be the number of worker processes on this host, such as 3");
   }
 
   /** The name of a StatefulSet's pod ends with its ordinal. */
-  get formation(): "allowed" | "never" | number | undefined {
+  parseFormation(): "allowed" | "never" | number | undefined {
     const text = this.given("MOSAIK_FORMATION")?.text;
     if (text === undefined || text === "allowed" || text === "never") return text;
     const ordinal = /^(?:[a-z\d][a-z\d.-]*-)?(\d{1,9})$/.exec(text)?.[1];

@@ -26,15 +26,15 @@ Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--ye
     if (values.yes !== undefined && values.yes !== group)
       throw wrongUsage("`--yes` does not match GROUP: nothing was changed");
     const { discardGroup, findGroupFolders } = await import("../discard-group.ts");
-    const dataDir = resolve(settings.dataDir);
+    const dataDir = resolve(settings.requireDataDir());
     if (values.yes === undefined) {
-      const { folders } = findGroupFolders(dataDir, settings.network, group);
+      const { folders } = findGroupFolders(dataDir, settings.requireNetwork(), group);
       output.print({ group, folders }, folders.join("\n") || `${group} has already been discarded`);
       if (!output.isJson) output.note("mosaik: nothing was changed, because `--yes GROUP` is missing");
       // A script that omits the option must not mistake the list for success.
       return process.stdin.isTTY ? EXIT.done : EXIT.usage;
     }
-    const { folders, aside } = await discardGroup(dataDir, settings.network, group);
+    const { folders, aside } = await discardGroup(dataDir, settings.requireNetwork(), group);
     if (folders.length === 0) output.print({ group, folders }, `${group} has already been discarded`);
     else output.print({ group, folders, aside }, `${group} was moved to ${aside}`);
     return EXIT.done;

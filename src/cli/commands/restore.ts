@@ -45,7 +45,7 @@ Exit codes: 0 done, 1 rejected.`,
     const acceptsLoss = accepted !== undefined;
     const { checkBackup, checkKind, checkRoomFor, RestoreFolder, readPieces } = await import("../../operate/index.ts");
     const { realFileSystem } = await import("../../storage/file/index.ts");
-    const dataDir = resolve(settings.dataDir);
+    const dataDir = resolve(settings.requireDataDir());
     await checkNotShared(dataDir);
     const real = realFileSystem();
     const read = (doing: string): AsyncGenerator<Uint8Array, void, void> =>
@@ -58,7 +58,7 @@ Exit codes: 0 done, 1 rejected.`,
     const checkRoom = async (backup: CheckedBackup | undefined): Promise<FoundGroup | undefined> => {
       const found = await findGroup(call, group);
       if (backup !== undefined) checkKind(group, backup, found);
-      await checkRoomFor(group, dataDir, found, () => settings.network);
+      await checkRoomFor(group, dataDir, found, () => settings.requireNetwork());
       return found;
     };
     // A pipe can be read only once, so it is verified only while it is copied.

@@ -49,7 +49,7 @@ async function check(
     const survey = await surveyor.poll({ hasEvents: group !== undefined, leftMs });
     const mayRepeat = checks < ELECTION.polls && leftMs !== 0;
     const clusterStatus = withAdvice(clusterStatusOf(survey, only), survey, adviceIfRefused);
-    const text = statusText(settings.network, clusterStatus, survey.atMs);
+    const text = statusText(settings.requireNetwork(), clusterStatus, survey.atMs);
     if (values.watch) {
       if (!output.isJson && process.stdout.isTTY) output.line(CLEAR_SCREEN);
       output.print(clusterStatus, text);

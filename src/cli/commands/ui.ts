@@ -22,7 +22,8 @@ the URL can view it until you stop this command.`,
     port: { type: "string", value: "PORT", help: "port on 127.0.0.1 (default: a free port)" },
   },
   async run({ settings, values, output, signals }) {
-    const { network, networkOptions: statusOptions } = settings;
+    const network = settings.requireNetwork();
+    const statusOptions = settings.networkOptions;
     const port = values.port === undefined ? 0 : countOf("port", values.port, PORT_MAX);
     const [{ PageServer }, { readPage }, { NetworkPoller }] = await Promise.all([
       import("../ui/page-server.ts"),

@@ -23,7 +23,7 @@ service has one. It runs until you stop it.`,
   async run(call) {
     const { settings, output, signals } = call;
     // With neither `listen` nor `bootstrap` it could never meet the service, so this getter throws.
-    if (settings.listen === undefined) void settings.knownBootstrap;
+    if (settings.listen === undefined) settings.requireBootstrap();
     return asMember(call, async (network, join) => {
       const groups = call.arguments.map((name) => join(name, VOTER_OPTIONS));
       const { addresses } = network.status();

@@ -35,22 +35,22 @@ function memberOf(state: CollectionsState | undefined) {
     },
     group: { isLeader: false, position: 0 } as never,
   });
-  if (state !== undefined) equal(member.applied, state);
+  if (state !== undefined) equal(member.requireState(), state);
   return { member, replica };
 }
 
 test("a member shows the state of a snapshot immediately, even without a leader", () => {
   const { member, replica } = memberOf(stateOf(3));
   Object.assign(replica, { state: stateOf(5), isOnline: false });
-  equal(member.applied.position, 5);
+  equal(member.requireState().position, 5);
 });
 
 test("a member that restarts from scratch shows what it had until it has caught up", () => {
   const { member, replica } = memberOf(stateOf(3));
   Object.assign(replica, { state: stateOf(5), isOnline: false, incarnation: hash("two") });
-  equal(member.applied.position, 3);
+  equal(member.requireState().position, 3);
   replica.isOnline = true;
-  equal(member.applied.position, 5);
+  equal(member.requireState().position, 5);
 });
 
 test("calls that wait for locks are unknown until the member knows the collections", () => {
@@ -67,5 +67,5 @@ test("calls that wait for locks are unknown until the member knows the collectio
 test("a member whose state is repaired never goes back", () => {
   const { member, replica } = memberOf(stateOf(3));
   Object.assign(replica, { state: stateOf(2), isOnline: false });
-  equal(member.applied.position, 3);
+  equal(member.requireState().position, 3);
 });

@@ -142,7 +142,7 @@ export class StoreSlot {
   /** Replaces a restored state that never ran with a free store. @returns that store, on which `useFree` must follow */
   async discardRestored(): Promise<Storage> {
     const { context, restore, openStorage, onReplaced } = this.#options;
-    const old = this.#current;
+    const old = this.#requireStorage();
     await context.diskSpace.until(() => old.setAside(QUARANTINE_REASONS.restoreUnused));
     restore.reportDiscarded();
     this.#storage = await context.diskSpace.until(openStorage);
@@ -156,7 +156,7 @@ export class StoreSlot {
     const { context, restore } = this.#options;
     const isRestored = this.hasRestoredState;
     if (!isRestored) this.#state = "loading";
-    const stored = await loadStore(this.#current, context);
+    const stored = await loadStore(this.#requireStorage(), context);
     if (restore.isWaiting) await this.#handleLeftoverBackup(stored);
     this.#state = isRestored ? "restoring" : "free";
     this.#startRaftNode(incarnation, stored, false);
@@ -165,7 +165,7 @@ export class StoreSlot {
   /** Binds a free store to its incarnation, on disk first. */
   bind({ incarnation, entries, termMax = Number.POSITIVE_INFINITY, forms, mayNeverServe }: Binding): void {
     const { context, restore } = this.#options;
-    const storage = this.#current;
+    const storage = this.#requireStorage();
     assert(storage.incarnation === undefined, "only an unbound store can be bound");
     this.#termBefore = Math.max(this.#termBefore, storage.hardState.term);
     const term = Math.min(this.#termBefore, termMax);
@@ -195,7 +195,7 @@ export class StoreSlot {
     onLoaded: () => void,
   ): void {
     const { context, restore } = this.#options;
-    const storage = this.#current;
+    const storage = this.#requireStorage();
     const bind = async (): Promise<boolean> => {
       this.#state = (await mayForm()) ? "restoring" : "free";
       context.onChange();
@@ -234,7 +234,7 @@ export class StoreSlot {
   quarantineAsStale(by: PeerId): void {
     if (!this.isLoaded || this.#isLocked) return;
     const { logger, groupId } = this.#options.context;
-    const storage = this.#current;
+    const storage = this.#requireStorage();
     const peer = UniqueId.short(by);
     logger.warn(
       { group: UniqueId.short(groupId), peer, storeId: UniqueId.short(storage.storeId) },
@@ -259,14 +259,14 @@ export class StoreSlot {
     });
   }
 
-  get #current(): Storage {
+  #requireStorage(): Storage {
     assert(this.#storage !== undefined, "the store must be open");
     return this.#storage;
   }
 
   #watchPendingBackup(): void {
     const { context, restore, onReady } = this.#options;
-    const storage = this.#current;
+    const storage = this.#requireStorage();
     const onBackup = (): void => {
       context.onChange();
       onReady();
@@ -277,7 +277,7 @@ export class StoreSlot {
   /** Deals with a backup that the process finds next to a bound store. */
   async #handleLeftoverBackup({ snapshot }: StoreContent): Promise<void> {
     const { context, restore } = this.#options;
-    const storage = this.#current;
+    const storage = this.#requireStorage();
     const self = memberId(context.selfId, storage.storeId);
     if (isImported(storage) && snapshot?.mark.voters.includes(self) === true) await restore.end("restored");
     else if (startsWithState(storage.incarnation)) restore.keep(false);
@@ -346,7 +346,7 @@ export class StoreSlot {
   #startRaftNode(incarnation: IncarnationId, stored: StoreContent, isFormedHere: boolean): void {
     const { context, onStarting, onStarted } = this.#options;
     if (context.scope.isClosed) return;
-    const storage = this.#current;
+    const storage = this.#requireStorage();
     onStarting(isFormedHere);
     this.#raftNode = new RaftNode(context, { storage, incarnation, hardState: storage.hardState, stored });
     this.#state = "running";

@@ -137,7 +137,7 @@ withClient("few attempts stay open at frozen gateways", async (client, shop) => 
 });
 
 withClient("closing frees the answers that the group keeps for a client", async (client, shop) => {
-  const sessions = () => internalsOf(shop.group)?.member.applied.clients.sessions;
+  const sessions = () => internalsOf(shop.group)?.member.requireState().clients.sessions;
   await shop.group.collection(Log).push("x".repeat(100_000));
   await client.collection(Log).shift();
   ok(Number(sessions()?.bytes) > 100_000);

@@ -46,7 +46,7 @@ function checkMember(nodes: Nodes, { group }: Served, withSnapshot: boolean): vo
   const errors = nodes.log.filter(({ level, fields }) => level === "error" && fields["group"] !== "counter");
   deepEqual(errors, []);
   if (!withSnapshot) return;
-  const parts = [...captureState(new RemoteHost(group).member.applied)];
+  const parts = [...captureState(new RemoteHost(group).member.requireState())];
   const again = [...captureState(restoreState(parts, OPERATION_TYPES))];
   ok(Buffer.concat(again).equals(Buffer.concat(parts)), "a snapshot restores the same state");
 }
