@@ -17,6 +17,7 @@ const COMMANDS = {
   soak: (args) => runWithPackage("bench/soak.ts", args),
   "test:namespaces": (args) => runCompiled("test/system/namespaces/main.ts", args),
   "test:package": (args) => runTypeScript("test/compat/package/main.ts", args),
+  "test:sql": testSql,
   "test:tools": (args) => runTypeScript("test/system/tools/main.ts", args),
   torture: (args) => runTypeScript("test/system/torture/main.ts", args),
   upgrade: (args) => runTypeScript("test/compat/upgrade/main.ts", args),
@@ -40,6 +41,11 @@ async function sim(args) {
   ensureDependencies();
   exitOnSignals();
   process.exit(await runMutations(args));
+}
+
+function testSql(args) {
+  if (!process.env.MOSAIK_BUILT) buildPackage();
+  return runCompiled("test/system/sql-generator/main.ts", args, BUSY_V8_OPTIONS);
 }
 
 /** For a program that uses dist/, as an application or an operator would. */

@@ -1,0 +1,74 @@
+/** Every known difference from SQLite. Any other fails the run. Delete an entry once it is fixed. */
+import { isDeepStrictEqual } from "node:util";
+import type { Observation, Table } from "./types.ts";
+
+/** Differences that the reference imitates, so that the rest of the session can still be compared. */
+export const DEPARTURES = {
+  failedCommit: "a failed COMMIT ends the transaction, and blocks the connection until ROLLBACK",
+  orRollback: "OR ROLLBACK and RAISE(ROLLBACK) block the connection until ROLLBACK",
+  busy: "a conflict or 30 seconds end the transaction",
+  orFail: "OR FAIL and RAISE(FAIL) keep no rows outside of a transaction",
+  changes: "changes() is rejected",
+  earlierRowid: "last_insert_rowid() forgets earlier calls",
+  loneRowid: "SELECT last_insert_rowid() is rejected outside of a transaction",
+  cascadingDrop: "a connection rejects a DROP TABLE that cascades",
+  tuning: "tuning pragmas and defer_foreign_keys do nothing",
+  settings: "only a connection accepts settings",
+};
+
+interface KnownDifference {
+  readonly name: string;
+  /** @param earlier - what the session has seen of mosaik before */
+  matches(expected: Observation, actual: Observation, earlier: Observation[]): boolean;
+  /** The two sides may be in different states afterwards, so the comparison of the session stops. */
+  readonly isFinal?: boolean;
+}
+
+const CONNECTION_PRAGMA = /PRAGMA (foreign_keys\b|busy|synch|cache|defer)/;
+
+function resultsWithoutPragmas({ what, value }: Observation): unknown[] {
+  const statements = what.split(" | ");
+  return [value].flat().filter((_, at) => !CONNECTION_PRAGMA.test(statements[at] ?? ""));
+}
+
+/** Differences that the reference does not imitate. */
+export const KNOWN: readonly KnownDifference[] = [
+  {
+    name: "a connection's pragmas give a column NULL and no row in a batch",
+    matches: (expected, actual) =>
+      expected.value !== undefined &&
+      JSON.stringify(actual).includes('["NULL"]') &&
+      isDeepStrictEqual(resultsWithoutPragmas(expected), resultsWithoutPragmas(actual)),
+  },
+  {
+    name: "describe knows neither the open transaction nor a connection's pragmas",
+    matches: ({ what }) => what.startsWith("describe"),
+  },
+  {
+    name: "a libsql batch that fails has no results for its earlier statements",
+    matches: (expected, { isInFailedBatch = false, value }) => {
+      const table = value as Table | undefined;
+      return isInFailedBatch && expected.value !== undefined && table?.columns.length === 0 && table.changes === 0;
+    },
+  },
+  {
+    name: "a libsql batch of one statement blames that statement for a deferred key, instead of COMMIT",
+    matches: ({ isInFailedBatch = false, value }, { error }) =>
+      isInFailedBatch && value !== undefined && /^FOREIGN KEY/.test(error?.message ?? ""),
+    isFinal: true,
+  },
+  {
+    name: "a DROP or CREATE that changes nothing counts as a write",
+    matches: ({ what }, { error }) => /TABLE IF (NOT )?EXISTS/.test(what) && error?.code === "SQLITE_READONLY",
+  },
+  {
+    name: "calls that wait behind a script that fails before its BEGIN fail too",
+    matches: (_, { error }, earlier) =>
+      error !== undefined &&
+      earlier.some(
+        (script) =>
+          /^(exec|sequence) .*\| [^|]*\bbegin\b/is.test(script.what) && script.error?.message.includes(error.message),
+      ),
+    isFinal: true,
+  },
+];
