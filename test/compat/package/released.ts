@@ -12,6 +12,7 @@ const FOLDERS: Readonly<Record<string, string>> = {
   "0.3.0": "test/released/0.3.0/programs",
   "0.4.0": "test/released/0.4.0/programs",
   "0.5.0": "test/released/0.5.0/programs",
+  "0.6.0": "test/released/0.6.0/programs",
   types: "test/compat/types/programs",
 };
 /** The output of the programs that run without a second process. */
@@ -37,6 +38,10 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   "0.5.0/database": /^check, 1 left, 1 order, restored tea\n$/,
   "0.5.0/topics": /^hello in room:7, 0 missed\n$/,
   "0.5.0/cache": /^1200 1200, 1 computed\n2025\/1 2025\/2, 1 left, rank 1\n$/,
+  "0.6.0/connections": /^SQLITE_CONSTRAINT_CHECK, 1 left as INT\n200 tea\n$/,
+  "0.6.0/outbox": /^shipped 1 2\n$/,
+  "0.6.0/timeouts": /^timeout after 20 ms\nhello, 0 missed\n$/,
+  "0.6.0/simulation": /^2 starts, 2 visits\n$/,
 };
 
 export const RELEASED: Trial = {

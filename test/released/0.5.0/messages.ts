@@ -27,7 +27,7 @@ const PRECEDENCE = {
   ...{ senior: undefined, gaveWay: undefined },
 };
 const STAYING = { isWritingSnapshot: false, isClosing: false, work: "none", expect: 3, votersExpect: 3 } as const;
-const status = (more: Partial<MemberStatus>): group.MemberFrame => ({
+export const status = (more: Partial<MemberStatus>): group.MemberFrame => ({
   type: "status",
   status: { ...HELLO.status, ...STAYING, precedence: PRECEDENCE, ...more },
 });

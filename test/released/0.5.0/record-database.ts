@@ -19,7 +19,7 @@ type Sql = string | readonly [sql: string, ...params: Value[]];
 const statementOf = (one: Sql): Statement =>
   typeof one === "string" ? { sql: one, params: [] } : { sql: one[0], params: one.slice(1) };
 
-class LogWriter {
+export class LogWriter {
   readonly files = new FragileFiles();
   readonly engine = new TestEngine(this.files).expect();
   readonly log: Logged[] = [];
@@ -64,7 +64,7 @@ class LogWriter {
   }
 }
 
-const SCHEMA = `
+export const SCHEMA = `
   CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, age INT CHECK (age >= 0), data);
   CREATE TABLE orders (id INTEGER PRIMARY KEY, user INT REFERENCES users ON DELETE RESTRICT, luck DEFAULT (random()), at DEFAULT CURRENT_TIMESTAMP);
   CREATE TABLE lines (parent INT REFERENCES orders ON DELETE CASCADE, item TEXT, PRIMARY KEY (parent, item)) WITHOUT ROWID;
@@ -73,10 +73,11 @@ const SCHEMA = `
   CREATE TABLE notes (value);
   CREATE TRIGGER audit AFTER INSERT ON orders BEGIN INSERT INTO notes VALUES (last_insert_rowid()); END;
   CREATE TRIGGER no_root BEFORE INSERT ON users WHEN new.name = 'root' BEGIN SELECT RAISE(ABORT, 'reserved name'); END`;
-const SEARCH = "CREATE VIRTUAL TABLE search USING fts5(text); CREATE VIRTUAL TABLE places USING rtree(id, low, high)";
-const TEMPORARY = "CREATE TEMP TABLE old AS SELECT * FROM users; INSERT INTO notes SELECT name FROM old";
+export const SEARCH =
+  "CREATE VIRTUAL TABLE search USING fts5(text); CREATE VIRTUAL TABLE places USING rtree(id, low, high)";
+export const TEMPORARY = "CREATE TEMP TABLE old AS SELECT * FROM users; INSERT INTO notes SELECT name FROM old";
 const ADD_USER = "INSERT INTO users (name, age, data) VALUES (?, ?, ?)";
-const numbers = (count: number): string =>
+export const numbers = (count: number): string =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
 
 function writeMigrations(writer: LogWriter): void {
@@ -218,10 +219,11 @@ function writeLimits(writer: LogWriter): void {
   writer.write("an insert into free pages", ["INSERT INTO large VALUES (length(zeroblob(9)))"], { maxBytes: 65_536 });
 }
 
-export function recordDatabase() {
+/** A later release passes its own first and last commands, and records those between them at its version. */
+export function recordDatabase(writeFirst = writeMigrations, writeLast?: (writer: LogWriter) => void) {
   const writer = new LogWriter();
   const { engine, log, files } = writer;
-  writeMigrations(writer);
+  writeFirst(writer);
   writeValues(writer);
   engine.call("flush");
   const checkpointed = log.length;
@@ -230,8 +232,9 @@ export function recordDatabase() {
   const stored = { checkpointed, position: log.length, files: copyOfFiles(files) };
   writeSearches(writer);
   writeLimits(writer);
+  writeLast?.(writer);
   const [results, content] = [resultsOf(engine), contentOf(engine)];
-  // Only what 0.5.0 does on every member can bind later versions.
+  // Only what the release does on every member can bind later versions.
   for (const replay of Object.values(REPLAYS)) deepEqual(replay(log).results, results);
   return { log, results, content, stored, backup: Uint8Array.from(engine.backup()) };
 }

@@ -20,7 +20,7 @@ import { runSqlite } from "./sqlite/index.ts";
 import { runStreams } from "./streams/index.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
-/** Every so many mixed runs use 0.3.0, which keeps collections at version 2. */
+/** Every so many mixed runs use 0.3.0, which keeps collections at version 2, or 0.5.0, which keeps a database at version 1. */
 const SEEDS_PER_OLDER_RELEASE = 4;
 const SEEDS_PER_OUTAGE_RUN = 20;
 const SEEDS_PER_SCALING_RUN = 3;
@@ -104,9 +104,10 @@ export const runSeedSqlite: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runSqlite(seed, { keepTrace })), core: undefined };
 };
 
-/** A database run in which members switch between today's code and the latest release. It needs the git history. */
+/** A database run in which members switch between today's code and a release, mostly the latest. It needs the git history. */
 export const runSeedSqliteMixed: SeedRunner = async (seed, keepTrace) => {
-  return { ...(await runSqlite(seed, { keepTrace, release: await latestRelease() })), core: undefined };
+  const release = await (seed % SEEDS_PER_OLDER_RELEASE === 0 ? releaseOf("0.5.0") : latestRelease());
+  return { ...(await runSqlite(seed, { keepTrace, release })), core: undefined };
 };
 
 export const runSeedJobs: SeedRunner = async (seed, keepTrace) => {
