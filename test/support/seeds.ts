@@ -4,7 +4,7 @@ function wholeNumber(name: string): number {
   return value;
 }
 
-/** `npm run test:full` sets this from the date. */
+/** It is 1 in `npm test`. The longer tiers set a fresh one. */
 export const FIRST_SEED = wholeNumber("MOSAIK_TEST_SEED");
 
 /** The seeds of a scenario that names none. Expensive property tests multiply their number of runs by the length. */
@@ -13,8 +13,8 @@ export const SEEDS: readonly number[] = Array.from(
   (_, at) => FIRST_SEED + at,
 );
 
-/** Of the seeds that a scenario names, `npm test` runs the first, a run with fresh seeds the others, and a run with several seeds all. */
+/** Shifts the seeds that a scenario names, so that 1 becomes `FIRST_SEED`. Only a run with several seeds uses more than the first of them. */
 export function seedsToRun(named: readonly number[] = SEEDS): readonly number[] {
-  if (named === SEEDS || SEEDS.length > 1) return named;
-  return FIRST_SEED === 1 ? named.slice(0, 1) : named.slice(1);
+  if (named === SEEDS) return named;
+  return (SEEDS.length > 1 ? named : named.slice(0, 1)).map((seed) => FIRST_SEED - 1 + seed);
 }

@@ -1,8 +1,8 @@
 // It needs the git history.
 import { deepEqual, notEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "../../../src/sim/index.ts";
 import type { Director } from "../../../src/sim/simulate.ts";
+import { simulate } from "../../support/simulate.ts";
 import { CURRENT, openDatabase, releaseOf } from "./builds.ts";
 
 const release = await releaseOf("0.5.0");

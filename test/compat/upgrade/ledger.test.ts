@@ -2,13 +2,14 @@ import { deepEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
 import * as mosaik from "../../../src/index.ts";
 import { Nodes } from "../../support/groups/nodes.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 import { Tally } from "./counters.ts";
 import { ledgerOf, type Page } from "./ledger.ts";
 import { differences } from "./rolling.ts";
 
 /** Returns the pages of a group that got these numbers of one client. */
 function pagesOf(numbers: readonly number[]): Promise<Record<string, Page>> {
-  const nodes = new Nodes(1);
+  const nodes = new Nodes(FIRST_SEED);
   return nodes.world.run(async () => {
     await using network = await nodes.start("ada");
     const group = network.groups.join("ledger", { expect: 1, machine: ledgerOf(mosaik, false) });

@@ -2,8 +2,8 @@ import { deepEqual, equal } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import type { PeerId } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
+import { simulate } from "../../support/simulate.ts";
 
 const key = randomBytes(32);
 const issue = (peer: PeerId) => issueJwt({ key, peer, expiresInMs: 60_000 });

@@ -3,9 +3,10 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { connect } from "../../../src/client/index.ts";
 import { openClient } from "../../../src/client/internal/index.ts";
-import { type Director, simulate } from "../../../src/sim/simulate.ts";
+import type { Director } from "../../../src/sim/simulate.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import type { Counter } from "../../support/groups/nodes.ts";
+import { simulate } from "../../support/simulate.ts";
 import { codeOf, outcomeOf, times } from "../queues/setup.ts";
 import {
   delivered,

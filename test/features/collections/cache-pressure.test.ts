@@ -2,8 +2,9 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineCache, type ReplicatedCache } from "../../../src/index.ts";
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import type { NodeDisk } from "../../../src/storage/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { SEEDS } from "../streams/scenario-kit.ts";
 
 const Reports = defineCache<string, unknown>("reports", { maxBytes: 4_096 });

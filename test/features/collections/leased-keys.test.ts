@@ -1,7 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { type CollectionGroup, defineLocks, defineMap } from "../../../src/collections/index.ts";
-import { type Sim, simulate } from "../../../src/sim/index.ts";
+import type { Sim } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 
 const Load = defineMap<string, number>("load");
 const Locks = defineLocks("locks");
@@ -48,7 +49,7 @@ function story(title: string, run: (story: Story) => Promise<void>): void {
       partition,
     });
   };
-  test(title, async () => void (await simulate(play, { seeds: 1, seed: 1 })));
+  test(title, async () => void (await simulate(play, { seeds: 1 })));
 }
 
 story("a leased key returns with its last value, whichever write the owner missed", async (s) => {

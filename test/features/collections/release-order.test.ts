@@ -2,7 +2,8 @@
 import { equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineLocks, defineMap } from "../../../src/index.ts";
-import { type Sim, simulate } from "../../../src/sim/index.ts";
+import type { Sim } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { SEEDS } from "../streams/scenario-kit.ts";
 
 const Stats = defineMap<string, { count: number }>("stats");

@@ -1,7 +1,7 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "../../../src/sim/simulate.ts";
 import { asStorySim } from "../../sim/stories/story-sim.ts";
+import { simulate } from "../../support/simulate.ts";
 
 test("a node keeps dialing a load balancer that has led to the node itself several times", () =>
   simulate(

@@ -1,7 +1,7 @@
 // Whole nodes measure round trips in a network with delays, also to a peer that was killed and restarted.
 import { deepEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 
 test("a peer that was killed is measured again in its next life, whatever the network does", async () => {
   await simulate(

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { checkBootstrap, isRendezvous } from "../../../src/discovery/index.ts";
 import { LIMITS, silentLogger } from "../../../src/env/index.ts";
 import { checkNetworkOptions, type NetworkOptions } from "../../../src/network/options.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 
 const secret = "a secret that is long enough";
 const check = (options: NetworkOptions) => checkNetworkOptions("options", options, silentLogger);

@@ -9,6 +9,7 @@ import { SimDisk } from "../../../src/storage/index.ts";
 import { DecodeError } from "../../../src/wire/index.ts";
 import { recording } from "../../released/recordings.ts";
 import { Counter, type Counters, expectErrors, Nodes, scenario } from "../../support/groups/nodes.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 
 async function bytesOf(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
@@ -214,7 +215,7 @@ scenario("a group that exists is not imported again: not in its sight, and not o
 
 test("an export is whole, however it is cut, or it is refused", async () => {
   let bytes = new Uint8Array(0);
-  const nodes = new Nodes(1);
+  const nodes = new Nodes(FIRST_SEED);
   await nodes.world.run(async () => {
     const [ada] = (await nodes.online(["ada"])) as [Counters];
     await ada.execute({ add: 5 });

@@ -1,10 +1,10 @@
 import { equal, match } from "node:assert/strict";
 import { test } from "node:test";
 import { RelayServer } from "../../../src/relay/relay-server.ts";
-import { simulate } from "../../../src/sim/simulate.ts";
 import { RelayFull } from "../../../src/transport/index.ts";
 import { Counter } from "../../sim/stories/cast.ts";
 import { asStorySim } from "../../sim/stories/story-sim.ts";
+import { simulate } from "../../support/simulate.ts";
 
 test("a node that could form a group alone waits for a member behind a full relay, and reports the limit", (t) =>
   simulate(
@@ -27,5 +27,5 @@ test("a node that could form a group alone waits for a member behind a full rela
       equal((await written).result, 2);
       match(problems.map(({ message }) => message).join(), /its limit of 2048 circuits/);
     },
-    { seed: 1, seeds: 1, faults: {} },
+    { seeds: 1, faults: {} },
   ));

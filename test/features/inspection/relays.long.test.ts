@@ -6,6 +6,7 @@ import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src
 import { defineMap, type NetworkOptions } from "../../../src/index.ts";
 import { CollectionReader, clusterStatusOf, InspectionClient, Surveyor } from "../../../src/inspection/index.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 
 const SECRET = "a secret that is long enough";
 const FIRST = "10.0.0.1:7000";
@@ -37,7 +38,7 @@ function check(
   options: NetworkOptions = { secret: SECRET },
 ): void {
   it(title, async () => {
-    const simulation = new Simulation({ seed: 1, usualDelay: { fromUs: 10_000, toUs: 30_000 } });
+    const simulation = new Simulation({ seed: FIRST_SEED, usualDelay: { fromUs: 10_000, toUs: 30_000 } });
     await simulation.world.run(async () => {
       const parts = await start(simulation, options, [FIRST]);
       await story(parts);

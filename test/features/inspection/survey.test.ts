@@ -18,7 +18,7 @@ import {
 import { defineService } from "../../../src/services/index.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
 import { defineStream, type Producer, type StreamRegistry } from "../../../src/streams/index.ts";
-import { SEEDS } from "../../support/seeds.ts";
+import { SEEDS, seedsToRun } from "../../support/seeds.ts";
 
 const SECRET = "a secret that is long enough";
 const Counter = defineMachine("counter", {
@@ -42,7 +42,7 @@ interface Looking {
 
 /** Runs a scenario on three nodes that have formed `orders`, once for each seed. */
 function check(title: string, story: (looking: Looking) => Promise<void>, seeds = SEEDS): void {
-  for (const seed of seeds) {
+  for (const seed of seedsToRun(seeds)) {
     it(`${title} (seed ${seed})`, async () => {
       const simulation = new Simulation({ seed, usualDelay: { fromUs: 500, toUs: 5_000 } });
       await simulation.world.run(async () => {

@@ -11,6 +11,7 @@ import type { RaftNode } from "../../../src/groups/raft-node/raft-node.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
 import { lead } from "../../../src/operate/transfer-leadership.ts";
 import { NO_ROLES, peer, statusOf, store } from "../../support/groups/kit.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 
 const memberOf = (name: string) => memberId(peer(name), store(name));
 const never = new AbortController().signal;
@@ -20,7 +21,7 @@ async function leadFrom(
   { isObserver, connected }: { readonly isObserver: boolean; readonly connected: readonly string[] },
   to?: string,
 ): Promise<PeerId | undefined> {
-  const world = new VirtualWorld({ seed: 1 });
+  const world = new VirtualWorld({ seed: FIRST_SEED });
   const raftNode = { leader: peer("ada"), voters: ["ada", "bob", "cyd"].map(memberOf) };
   const send = ({ to: next = peer("bob") }: { readonly to?: PeerId }): void => {
     raftNode.leader = next;

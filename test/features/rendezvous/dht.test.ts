@@ -19,6 +19,7 @@ import {
 import type { DatagramOptions, HostAndPort } from "../../../src/transport/index.ts";
 import { DecodeError } from "../../../src/wire/index.ts";
 import { compactContacts } from "../../sim/stories/simulated-dht.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const ID = new Uint8Array(20).fill(1);
@@ -105,7 +106,7 @@ async function withQueries(
     receive: DatagramOptions["onPacket"];
   }) => Promise<void>,
 ): Promise<void> {
-  const world = new VirtualWorld({ seed: 1 });
+  const world = new VirtualWorld({ seed: FIRST_SEED });
   const env = world.env("ada");
   const sent: Parameters<typeof play>[0]["sent"] = [];
   let receive: DatagramOptions["onPacket"] = () => {};

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineCell, defineService } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { failure, hold, nodes, onBothConnections, Repeatable, serveName, throttle, times, Work } from "./kit.ts";
 
 describe("closing a server", () => {

@@ -2,13 +2,14 @@ import { equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 import { failure, hold, nodes, statsOf, times, Work } from "./kit.ts";
 
 const MiB = 1024 * 1024;
 
 /** One seed, because each scenario moves many megabytes. */
 function once(scenario: (sim: Simulation) => Promise<void>): Promise<void> {
-  const sim = new Simulation({ seed: 1 });
+  const sim = new Simulation({ seed: FIRST_SEED });
   return sim.world.run(() => scenario(sim));
 }
 

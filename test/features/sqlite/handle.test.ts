@@ -1,8 +1,9 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MosaikError, type Receipt } from "../../../src/index.ts";
-import { type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { SimNode } from "../../../src/sim/index.ts";
 import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { column, withDatabase } from "./kit.ts";
 import { over, told } from "./member-kit.ts";
 
@@ -101,7 +102,7 @@ describe("a database's handle", () => {
         await rejects(waiting, { code: "closed" });
         equal(await db.closed, undefined);
       },
-      { seed: 1, seeds: 1 },
+      { seeds: 1 },
     ));
 
   for (const target of ["database", "network"])

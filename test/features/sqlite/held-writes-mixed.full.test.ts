@@ -1,10 +1,10 @@
 // 0.5.0 never holds its writes back, so the other members do not either.
 import { doesNotReject, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "../../../src/sim/index.ts";
 import type { Director } from "../../../src/sim/simulate.ts";
 import { Freeze } from "../../../src/sqlite/file/freeze.ts";
 import { CURRENT, openDatabase, releaseOf } from "../../compat/builds/builds.ts";
+import { simulate } from "../../support/simulate.ts";
 import { COMPACTING, insert, replacing } from "./member-kit.ts";
 
 const release = await releaseOf("0.5.0");

@@ -1,7 +1,8 @@
 /** A simulated cluster with a database. */
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import { type Database, type DatabaseOptions, openDatabase } from "../../../src/sqlite/index.ts";
 import { SEEDS } from "../../support/seeds.ts";
+import { simulate } from "../../support/simulate.ts";
 
 const NAMES = ["ada", "bob", "cyd", "dan", "eve"];
 

@@ -2,8 +2,10 @@
 import { deepEqual, doesNotReject, equal, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { SeededRandom } from "../../../src/env/index.ts";
-import { type Sim, simulate } from "../../../src/sim/index.ts";
+import type { Sim } from "../../../src/sim/index.ts";
 import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
+import { simulate } from "../../support/simulate.ts";
 import { commandAt, TestEngine } from "./engine-kit.ts";
 import { type Cluster, column, withDatabase } from "./kit.ts";
 import {
@@ -22,7 +24,7 @@ const UNCOMPACTED = { ...COMPACTING, tuning: undefined };
 const SOON = { timeoutMs: 3_000 };
 const MISSED_ROWS = 50;
 
-for (const seed of [1, 2])
+for (const seed of [FIRST_SEED, FIRST_SEED + 1])
   it(`recoveries, restores and power losses in any order keep every write (${seed})`, () =>
     withDatabase({ ...UNCOMPACTED, members: 1 }, async (cluster) => {
       const random = new SeededRandom(seed);
@@ -68,7 +70,7 @@ for (const [name, recoveries, seeds] of [
       await node.restart();
       equal(await rowCount(open()), 1 + recoveries);
     };
-    for (let seed = 1; seed <= seeds; seed++) await doesNotReject(simulate(run, { seed, seeds: 1 }));
+    await doesNotReject(simulate(run, { seeds }));
   });
 
 /** Crashes the member, and adds rows to its file alone, as if its store were an older copy. */
@@ -180,5 +182,5 @@ it("unused databases without migrations that formed apart merge", () =>
       await sim.sleep(90_000);
       equal(await rowCount(unused), 0);
     },
-    { seed: 1, seeds: 1 },
+    { seeds: 1 },
   ));

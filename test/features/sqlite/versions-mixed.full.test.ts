@@ -2,10 +2,11 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import type { Director } from "../../../src/sim/simulate.ts";
 import { type Database, drizzleOf } from "../../../src/sqlite/index.ts";
 import { CURRENT, openDatabase, releaseOf } from "../../compat/builds/builds.ts";
+import { simulate } from "../../support/simulate.ts";
 import { column } from "./kit.ts";
 
 const release = await releaseOf("0.5.0");

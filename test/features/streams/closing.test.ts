@@ -2,7 +2,7 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
 import { defineStream, type Handle, type Network } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { isSettled, SEEDS, within } from "./scenario-kit.ts";
 
 const Blobs = defineStream<Uint8Array>("blobs");

@@ -2,7 +2,7 @@ import { equal, match } from "node:assert/strict";
 import { it } from "node:test";
 import { z } from "zod";
 import { defineStream, type ErrorCode, MosaikError } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 
 // Tests common mistakes in plain JavaScript. The call that has the mistake must throw, and its message must tell what
 // to do.

@@ -2,7 +2,7 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Consumer, defineStream, type Message } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { isSettled, SEEDS, Words, within } from "./scenario-kit.ts";
 
 const Anything = defineStream("anything");

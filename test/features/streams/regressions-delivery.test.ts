@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Consumer, defineStream } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { collect, isSettled, metricOf, SEEDS, take, Words, within } from "./scenario-kit.ts";
 
 // Each test shows a flaw that existed once.

@@ -1,9 +1,9 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MosaikError } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
 import { SavedProgress } from "../../../src/streams/delivery/index.ts";
 import { CLOSE } from "../../../src/wire/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { AdmissionBench, candidate, idOf, SourcesBench } from "./matching-kit.ts";
 import { SEEDS, take, Words } from "./scenario-kit.ts";
 

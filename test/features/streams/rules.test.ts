@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { z } from "zod";
 import { defineStream, MosaikError, type TicketValidator } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { heard, SEEDS, underSeeds, Words } from "./scenario-kit.ts";
 import { guest, issuedBy } from "./tickets-kit.ts";
 

@@ -3,7 +3,8 @@ import { describe, it } from "node:test";
 import { z } from "zod";
 import { hash, UniqueId } from "../../../src/identity/index.ts";
 import { defineStream, MosaikError, type StreamDefinition } from "../../../src/index.ts";
-import { type Sim, simulate } from "../../../src/sim/index.ts";
+import type { Sim } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { inspected, SEEDS, Words } from "./scenario-kit.ts";
 
 // Scenarios for stream definitions. A definition has a name; options are passed when a producer or consumer is opened.

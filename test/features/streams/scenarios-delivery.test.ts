@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Consumer, defineStream } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { countsOf, heard, isSettled, metricOf, SEEDS, take, Words, within } from "./scenario-kit.ts";
 
 // Scenarios: values that are sent, received and counted.

@@ -1,7 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Consumer, Producer } from "../../../src/index.ts";
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { edgesOf, isSettled, SEEDS, take, Words, within } from "./scenario-kit.ts";
 
 // Scenarios: when an end is online, and the waits for that.

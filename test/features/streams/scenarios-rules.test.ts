@@ -1,8 +1,9 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Consumer, ConsumerOptions, Producer, ProducerOptions } from "../../../src/index.ts";
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import { CLOSE } from "../../../src/wire/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { heard, lastCodeAt, SEEDS, tagsOf, take, Words, within } from "./scenario-kit.ts";
 
 // Scenarios: rules that select peers. `scenarios-tickets.test.ts` has those

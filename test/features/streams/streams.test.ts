@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineStream, MosaikError } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { take, Words } from "./scenario-kit.ts";
 
 const Numbers = defineStream<number, number, { readonly above: number }>("numbers", {

@@ -2,9 +2,10 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import type { Consumer, Lagging, Message, Producer, TicketValidator } from "../../../src/index.ts";
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import { STREAM_PROTOCOL } from "../../../src/streams/index.ts";
 import { CLOSE } from "../../../src/wire/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import {
   collect,
   edgesOf,

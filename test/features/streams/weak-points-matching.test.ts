@@ -2,9 +2,10 @@ import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import { defineStream, MosaikError, type Network } from "../../../src/index.ts";
-import { type Sim, type SimNode, simulate } from "../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import { STREAM_FRAME } from "../../../src/streams/messages.ts";
 import { CLOSE, messagePack } from "../../../src/wire/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { hostileProducer } from "./hostile-kit.ts";
 import { heard, inspected, lastCodeAt, metricOf, SEEDS, underSeeds, Words } from "./scenario-kit.ts";
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineStream, defineTopic, Peer } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { SEEDS, underSeeds } from "../streams/scenario-kit.ts";
 import { collect, durationOf, linksOf, metricOf, Numbers, openOn, pairsOf } from "./kit.ts";
 

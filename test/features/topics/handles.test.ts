@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict
 import { describe, it } from "node:test";
 import { atEndOfTurn } from "../../../src/env/index.ts";
 import { defineStream, defineTopic, Network, type Schema } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { SEEDS } from "../streams/scenario-kit.ts";
 import { collect, linksOf, Numbers, openOn, pairsOf, subscriptionsOf } from "./kit.ts";
 

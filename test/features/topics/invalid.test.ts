@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { it } from "node:test";
 import { defineTopic, type Schema } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { SEEDS } from "../streams/scenario-kit.ts";
 import { collect, pairsOf } from "./kit.ts";
 

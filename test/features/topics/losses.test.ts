@@ -2,7 +2,8 @@
 import { deepEqual, doesNotReject, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineTopic, type Topic } from "../../../src/index.ts";
-import { type Sim, simulate } from "../../../src/sim/index.ts";
+import type { Sim } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { SEEDS } from "../streams/scenario-kit.ts";
 import { collect, durationOf, Numbers, openOn, pairsOf } from "./kit.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { it } from "node:test";
-import { simulate } from "../../../src/sim/index.ts";
+import { simulate } from "../../support/simulate.ts";
 import { collect, linksOf, openOn, pairsOf, subscriptionsOf } from "./kit.ts";
 
 it("a topic holds 100,000 subscriptions on one link per pair of nodes", () =>

@@ -12,6 +12,7 @@ import {
   type SendTrace,
 } from "../../../src/index.ts";
 import { Nodes, scenario } from "../../support/groups/nodes.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 import { three } from "../collections/members.ts";
 import { FAILED, record, request, SUCCEEDED } from "./recorder.ts";
 
@@ -179,7 +180,7 @@ scenario("subscribers change neither the order of results nor which rejections m
 });
 
 test("subscribers do not hide a rejection that the application ignores", async () => {
-  const nodes = new Nodes(1);
+  const nodes = new Nodes(FIRST_SEED);
   const run = () =>
     nodes.world.run(async () => {
       void (await vaultOf(nodes)).group.execute("deny");

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { type Consumer, defineStream, type Group, type Network, type Producer } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
 import { Counter } from "../../sim/stories/cast.ts";
+import { simulate } from "../../support/simulate.ts";
 
 // A program may give one signal to any number of waits. Node warns at the eleventh listener of a signal.
 

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { type CollectionGroup, defineMap, type Group, type Network } from "../../../src/index.ts";
-import { simulate } from "../../../src/sim/index.ts";
 import { Counter } from "../../sim/stories/cast.ts";
+import { simulate } from "../../support/simulate.ts";
 
 // Node ends a process for an unhandled rejection. A service that shuts down in order may leave calls that it never awaited.
 

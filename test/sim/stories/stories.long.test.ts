@@ -1,7 +1,7 @@
 import { test } from "node:test";
-import { simulate } from "../../../src/sim/simulate.ts";
 import { FIRST_SEED, SEEDS } from "../../support/seeds.ts";
 import "./all.ts";
+import { simulate } from "../../support/simulate.ts";
 import { stories } from "./story.ts";
 
 for (const { name, scenario, faults } of stories()) {
