@@ -68,7 +68,8 @@ scenario(
     for (let round = 0; round < 6; round++) {
       await lax.execute({ note: "opens a session" });
       const leader = Object.entries(groups).find(([, group]) => group.isLeader)?.[0] ?? "ada";
-      const cutAt = random.below(20);
+      // The first rounds cut the leader off before it has replicated any call, and the last ones afterwards.
+      const cutAt = 5 * round + random.below(5);
       for (let step = 0; step < 30; step++) {
         calls.push(lax.execute({ add: 1 }, { timeoutMs: 60_000 }).then(() => ends.applied++, count));
         if (step === 10) retag(nodes, "lax", ["in"]);

@@ -14,6 +14,9 @@ export async function inspect(nodes: Nodes) {
   const Quotes = defineService<string, number>("quotes");
   ada.services.serve(Quotes, (item) => item.length);
   await ada.services.connect(Quotes).call("tea");
+  // The report needs a peer, and the one that `fillOffice` killed may no longer be listed.
+  await nodes.start("cyd", { secret });
+  await nodes.sleep(1_000);
 
   const env = nodes.world.env("client");
   const identity = Identity.fromSeed(hashBytes("client"));
