@@ -12,6 +12,7 @@ export const DEPARTURES = {
   earlierRowid: "last_insert_rowid() forgets earlier calls",
   loneRowid: "SELECT last_insert_rowid() is rejected outside of a transaction",
   cascadingDrop: "a connection rejects a DROP TABLE that cascades",
+  emptyWrite: "a DROP or CREATE that changes nothing counts as a write",
   tuning: "tuning pragmas and defer_foreign_keys do nothing",
   settings: "only a connection accepts settings",
 };
@@ -56,10 +57,6 @@ export const KNOWN: readonly KnownDifference[] = [
     matches: ({ isInFailedBatch = false, value }, { error }) =>
       isInFailedBatch && value !== undefined && /^FOREIGN KEY/.test(error?.message ?? ""),
     isFinal: true,
-  },
-  {
-    name: "a DROP or CREATE that changes nothing counts as a write",
-    matches: ({ what }, { error }) => /TABLE IF (NOT )?EXISTS/.test(what) && error?.code === "SQLITE_READONLY",
   },
   {
     name: "calls that wait behind a script that fails before its BEGIN fail too",

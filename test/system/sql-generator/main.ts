@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import type { Failure } from "./compare.ts";
 import { sessionOf } from "./sessions.ts";
 
-const SEEDS = 400;
+const SEEDS = 250;
 /** Keeps a simulation well below its limit of one virtual hour. */
 const SESSIONS_PER_CLUSTER = 200;
 

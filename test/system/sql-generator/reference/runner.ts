@@ -33,7 +33,9 @@ export class Runner {
     if (!options.isReadOnly) return this.sqlite.run(sql, params);
     this.sqlite.run("PRAGMA query_only = ON");
     try {
-      return this.sqlite.run(sql, params);
+      const table = this.sqlite.run(sql, params);
+      if (/TABLE IF (NOT )?EXISTS/.test(sql)) this.#reject("emptyWrite", "SQLITE_READONLY");
+      return table;
     } finally {
       this.sqlite.run("PRAGMA query_only = OFF");
     }
