@@ -73,11 +73,11 @@ async function driveConnection(steps: ConnectionStep[], context: Context): Promi
 
 async function driveDatabase(steps: DatabaseStep[], context: Context): Promise<void> {
   const { system, recorder } = context;
-  const callbacks: Promise<void>[] = [];
+  const pending: Promise<void>[] = [];
   const runCallback = async (tx: Scope, step: Callback): Promise<void> => {
     for (const inner of step.steps) await run(tx, inner).catch(inner.isCaught ? ignore : undefined);
     if (step.throws) throw new Error("the callback throws");
-    for (const statement of step.unawaited) call(tx, { do: "query", statement }, context).catch(ignore);
+    for (const statement of step.unawaited) pending.push(call(tx, { do: "query", statement }, context).catch(ignore));
   };
   const run = async (scope: Scope, step: DatabaseStep): Promise<unknown> => {
     if (step.do === "disturb") return system.disturb(step.how);
@@ -86,14 +86,14 @@ async function driveDatabase(steps: DatabaseStep[], context: Context): Promise<v
     return recorder.observe("transaction", () =>
       scope.transaction((tx) => {
         const callback = runCallback(tx, step);
-        callbacks.push(callback);
+        pending.push(callback);
         return callback;
       }),
     );
   };
   for (const step of steps) {
     await run(system.db, step).catch(ignore);
-    // A transaction that fails as a whole does not wait for its callback.
-    while (callbacks.length > 0) await Promise.allSettled(callbacks.splice(0));
+    // A transaction that fails as a whole waits neither for its callback nor for the calls that it did not await.
+    while (pending.length > 0) await Promise.allSettled(pending.splice(0));
   }
 }
