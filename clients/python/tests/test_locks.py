@@ -8,7 +8,7 @@ from typing import Any
 
 from support import ServerTest, next_line, until
 
-from mosaik import Lease, LeaseLost
+from mosaik import Lease, LeaseLost, OutcomeUnknown
 
 HOLDER = """
 try:
@@ -60,6 +60,25 @@ class Locks(ServerTest):
         self.assertIsNotNone(locks.try_acquire("busy"))
         self.shop.close()
         self.assertIsNotNone(self.connect(*self.urls).locks("shipping").try_acquire("busy"))
+
+    def test_a_request_that_arrives_after_its_withdrawal_leaves_no_claim(self) -> None:
+        proxy = self.proxy()
+        late: list[Any] = []
+        proxy.respond = lambda body: (late.append if body["calls"][0][1] == "acquire" else proxy.forward)(body)
+        shop = self.connect(proxy.url)
+
+        def is_free() -> bool:
+            # Each write renews all claims of its session.
+            shop.map("stock").increment("tea")
+            if lease := self.shop.locks("shipping").try_acquire("late"):
+                lease.release()
+            return lease is not None
+
+        for is_first in (True, False):
+            self.assertRaises(OutcomeUnknown, shop.locks("shipping").acquire, "late", lease=5, timeout=0.1)
+            self.assertEqual(late[-1]["seq"] == 1, is_first)
+            proxy.forward(late[-1])
+            until(is_free)
 
     def test_a_signal_handler_can_close_the_client_during_a_fenced_write(self) -> None:
         proxy = self.proxy()

@@ -89,6 +89,30 @@ withClient("later writes do not keep a lock alive whose release or grant was los
   await soon(shop.nodes, () => holders() === 0);
 });
 
+for (const isFirst of [true, false]) {
+  for (const order of ["before", "after"]) {
+    const request = `a session's ${isFirst ? "first" : "later"} request`;
+    withClient(
+      `a wait that times out leaves no claim if ${request} arrives ${order} its withdrawal`,
+      async (client, shop) => {
+        const stock = client.collection(Stock);
+        if (!isFirst) await stock.increment("n");
+        shop.next.push(order === "after" ? frozen : (deliver, sent) => deliver().then(() => frozen(deliver, sent)));
+        await rejects(client.collection(Doors).acquire("front", { leaseMs: 5_000, timeoutMs: 100 }), {
+          code: "timeout",
+        });
+        await stock.increment("n");
+        const late = shop.requests.find(({ body }) => body.includes('"acquire"'));
+        ok(late);
+        await shop.deliver(late.body);
+        // Each write renews all claims of its session.
+        for (let second = 0; second < 7; second++) await Promise.all([stock.increment("n"), shop.nodes.sleep(1_000)]);
+        deepEqual(shop.group.collection(Doors).holders("front"), []);
+      },
+    );
+  }
+}
+
 withClient("a restart ends leases, and waiters and workers continue", async (client, shop) => {
   const [doors, jobs, held] = [client.collection(Doors), client.collection(Jobs), new Held<string, unknown>()];
   const lease = await doors.acquire("front");
