@@ -7,6 +7,7 @@
  *   rules that must hold for it.
  * - `ledger.ts`, `bursts.ts` and `outcomes.ts` do the same for acknowledged writes, the writes of one tick and `outcomeOf`.
  * - `holders.ts` and `terms.ts` check leases and leader terms.
+ * - `liveness.ts` checks that the group is still usable after the faults. Job and gateway runs share it.
  * - `episodes.ts` has the faults that only these runs have.
  * - `reader.ts` puts together what it is told by `watch`.
  */

@@ -13,6 +13,7 @@ interface Acknowledged {
 /** Clients add unique ids to a set. All acknowledged writes belong to one history, so each of them sees those that were acknowledged before it. */
 export class LedgerUsage implements Usage {
   #writes: Acknowledged[] = [];
+  readonly #notApplied: number[] = [];
   #count = 0;
 
   /** The number of writes that were ever acknowledged. */
@@ -25,6 +26,7 @@ export class LedgerUsage implements Usage {
     const id = client.unique();
     const previous = this.#writes.at(-1);
     const added = await client.call("add", (options) => home.group.collection(Ledger).add(id, options));
+    if (added.type === "failed") this.#notApplied.push(id);
     if (added.type !== "ok") return;
     const write = { id, position: added.value.position, node: home.node.name };
     const twin = this.#writes.find(({ position }) => position === write.position);
@@ -56,6 +58,9 @@ export class LedgerUsage implements Usage {
 
   evaluate(home: Home): void {
     this.checkpoint()(home);
+    const id = this.#notApplied.find((one) => home.group.collection(Ledger).has(one));
+    if (id !== undefined)
+      throw new RunViolation("outcomes", `write ${id} failed as not applied, but ${home.node.name} has it`);
   }
 }
 

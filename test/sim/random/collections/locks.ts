@@ -1,18 +1,22 @@
-import type { Lease } from "../../../../src/index.ts";
+import { type Lease, MosaikError } from "../../../../src/index.ts";
 import { defineLocks, defineMap } from "../../../compat/builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type Client, type Home, isAlive, pause, type Usage } from "./client.ts";
 import { Holders } from "./holders.ts";
 
-const LOCKS = "locks";
+export const LOCKS = "locks";
 /** What is written only under the lock: the token of its lease. */
 export const Guarded = defineMap<string, number>("guarded");
+const Visits = defineMap<string, number>("visits");
 
 const KEYS = ["till", "safe"];
 /** Clients ask for this key with different `permits`. */
 const SHARED_KEY = "pool";
 /** Workers hold this key for seconds, so most faults hit a holder and several waiters. */
 const JOB_KEY = "job";
+/** Clients wait only briefly for this key. */
+const BUSY_KEY = "busy";
+const BRIEF_WAITS_MS = [1, 2, 20, 500];
 export const LEASE_MS = 5_000;
 const HOLD_MS = { from: 5, to: 300 } as const;
 const JOB_MS = { from: 1_000, to: 8_000 } as const;
@@ -24,6 +28,8 @@ interface LockRequest {
   readonly permits?: number;
   /** Uses `acquire` instead of `tryAcquire`. */
   readonly waits: boolean;
+  /** Limits that wait. */
+  readonly timeoutMs?: number;
 }
 
 /**
@@ -32,10 +38,18 @@ interface LockRequest {
  */
 export class LockUsage implements Usage {
   readonly holders = new Holders();
-  readonly #keys = new Set<string>();
+  /** The keys that clients have asked for. */
+  readonly keys = new Set<string>();
+  readonly #mayTimeOut: (home: Home) => boolean;
+
+  /** @param mayTimeOut - false for a member of a release, because a wait that times out can leave its lock taken in 0.6.0 */
+  constructor(mayTimeOut: (home: Home) => boolean = () => true) {
+    this.#mayTimeOut = mayTimeOut;
+  }
 
   async operate(client: Client): Promise<void> {
     const { random, home } = client;
+    if (this.#mayTimeOut(home) && random.chance(1, 3)) return this.#overlapRequests(client);
     const key = random.pick([...KEYS, SHARED_KEY]);
     const permits = key === SHARED_KEY ? random.pick([1, 2, 3, 3]) : 1;
     await this.withLock(client, { key, permits, waits: random.chance(1, 3) }, async (lease) => {
@@ -47,6 +61,19 @@ export class LockUsage implements Usage {
           home.group.collection(Guarded).set(key, lease.token, { ...options, lease }),
         );
       }
+    });
+  }
+
+  /** Asks for a lock again while its release still waits for an `update`, as the concurrent requests of a service do. */
+  #overlapRequests(client: Client): Promise<void> {
+    const request = { key: BUSY_KEY, waits: true, timeoutMs: 500 };
+    return this.withLock(client, request, async (lease) => {
+      const visits = client.group.collection(Visits);
+      await Promise.all([
+        client.call("update", (options) => visits.update("home", (count = 0) => count + 1, options)),
+        client.call("release", () => lease.release()),
+        this.withLock(client, { ...request, timeoutMs: client.random.pick(BRIEF_WAITS_MS) }, async () => {}),
+      ]);
     });
   }
 
@@ -68,13 +95,14 @@ export class LockUsage implements Usage {
 
   /** Runs `work` under the lock, if the client gets it. */
   async withLock(client: Client, request: LockRequest, work: (lease: Lease) => Promise<void>): Promise<void> {
-    const { key, permits = 1, waits } = request;
+    const { key, permits = 1, waits, ...deadline } = request;
     const { home } = client;
     const locks = home.group.collection(defineLocks(LOCKS, { permits }));
     const floor = this.holders.highestToken;
-    this.#keys.add(key);
+    this.keys.add(key);
+    const isTimeout = (error: unknown): boolean => "timeoutMs" in deadline && MosaikError.is(error, "timeout");
     const taken = waits
-      ? await client.call("acquire", () => locks.acquire(key, { leaseMs: LEASE_MS }))
+      ? await client.call("acquire", () => locks.acquire(key, { ...deadline, leaseMs: LEASE_MS }), isTimeout)
       : await client.call("tryAcquire", (options) => locks.tryAcquire(key, { ...options, leaseMs: LEASE_MS }));
     if (taken.type !== "ok" || taken.value === undefined) return;
     const holding = { home, key, permits, lease: taken.value };
@@ -87,7 +115,7 @@ export class LockUsage implements Usage {
 
   /** All clients have released their locks, so none is left. */
   evaluate({ group, node }: Home): void {
-    for (const key of this.#keys) {
+    for (const key of this.keys) {
       const holders = group.collection(defineLocks(LOCKS)).holders(key);
       if (holders.length > 0) throw new RunViolation("locks", `${key} is held on ${node.name}, and nobody holds it`);
     }

@@ -22,7 +22,7 @@ interface Abandoned {
  */
 export class OutcomeUsage implements Usage {
   readonly #members: () => readonly Home[];
-  /** What `outcomeOf` reported, by the id of the write. */
+  /** What the call or `outcomeOf` reported, by the id of the write. */
   readonly #answers = new Map<number, { readonly isApplied: boolean; readonly node: string }>();
   #hadBurst = false;
 
@@ -75,6 +75,8 @@ export class OutcomeUsage implements Usage {
         isPlain ? attempts.add(id, { ...options, signal }) : group.transaction(run, { ...options, signal }),
       () => signal.aborted,
     );
+    if (written.type !== "unknown")
+      this.#answers.set(id, { isApplied: written.type === "ok", node: client.home.node.name });
     if (written.type !== "unknown" || !MosaikError.is(written.error, "outcome-unknown")) return undefined;
     return { id, receipt: written.error.details.receipt };
   }

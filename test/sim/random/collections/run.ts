@@ -8,6 +8,7 @@ import { type CollectionsRunContext, type Home, isAlive, type Usage, untilClosed
 import { CounterUsage } from "./counters.ts";
 import { DutyUsage } from "./duties.ts";
 import { LedgerUsage } from "./ledger.ts";
+import { serveWithBareMajority, takeEveryLock } from "./liveness.ts";
 import { Guarded, LockUsage } from "./locks.ts";
 import { HEAL_MS, Members } from "./members.ts";
 import { OutcomeUsage } from "./outcomes.ts";
@@ -96,8 +97,10 @@ class CollectionsRun {
     await members.heal();
     await simulation.sleep(CALM_MS);
     this.context.isOver = true;
+    await takeEveryLock(members);
     await members.expect("all clients end", HEAL_MS, () => members.areClientsDone);
     await this.#judge();
+    await serveWithBareMajority(members);
     await closeAll(this.context);
   }
 

@@ -30,7 +30,7 @@ export function failIfEnded(
 
 /** Closes all nodes, and checks that every call has ended. */
 export async function closeAll({ simulation, waits }: CollectionsRunContext): Promise<void> {
-  await Promise.all(simulation.nodes.map((node) => node.network.close()));
+  await Promise.all(simulation.nodes.filter(({ isUp }) => isUp).map((node) => node.network.close()));
   await simulation.sleep(100);
   waits.check();
 }

@@ -63,6 +63,9 @@ export class StockUsage implements Usage {
       if (!this.#put.has(item) && !this.#doubtful.has(item))
         throw new RunViolation("stocks", `${what} has ${item}, which nobody put there`);
     }
+    const stray = [...this.#taken].find((item) => !this.#put.has(item) && !this.#doubtful.has(item));
+    if (stray !== undefined)
+      throw new RunViolation("stocks", `${stray} was taken from ${what}, but its write had failed`);
     const lost = [...this.#put].filter((item) => !items.has(item) && !this.#taken.has(item));
     if (lost.length > this.#unknownTakes)
       throw new RunViolation("stocks", `${what} lost ${lost}, and ${this.#unknownTakes} calls may have taken an item`);

@@ -47,7 +47,7 @@ export class Actor<Store = Client> {
   }
 
   /** Waits for a call, and counts it. @throws RunViolation `unexplained-failure` */
-  async call<T>(what: string, call: Promise<T>): Promise<CallResult<T>> {
+  async call<T>(what: string, call: Promise<T>, expected: readonly ErrorCode[] = []): Promise<CallResult<T>> {
     const { operations, isCalm, simulation } = this.context;
     try {
       const value = await call;
@@ -55,7 +55,7 @@ export class Actor<Store = Client> {
       return { type: "ok", value };
     } catch (error) {
       simulation.trace.add(this.name, `${what}: ${error}`);
-      const codes: readonly ErrorCode[] = isCalm ? [] : EXPLAINED;
+      const codes: readonly ErrorCode[] = isCalm ? expected : [...expected, ...EXPLAINED];
       if (!MosaikError.is(error) || !(codes.includes(error.code) || (error.code === "closed" && this.#isMember)))
         throw new RunViolation("unexplained-failure", `${what} on ${this.name}: ${error}`, error);
       const isUnknown = error.outcome === "unknown" || error.outcome === "applied";

@@ -7,6 +7,7 @@ export const Doors = defineLocks("doors");
 export const Stamps = defineList<number>("stamps");
 export const LEASE_MS = 5_000;
 const KEY = "front";
+export const FRONT_DOOR = { collection: Doors.name, key: KEY };
 
 /** Clients and members compete for one lock. */
 export class LockWorkload {
@@ -17,7 +18,13 @@ export class LockWorkload {
   async operate(actor: Writer): Promise<void> {
     const { store, random } = actor;
     const method = random.pick(["acquire", "tryAcquire"] as const);
-    const acquired = await actor.call(method, store.collection(Doors)[method](KEY, { leaseMs: LEASE_MS }));
+    const mayTimeOut = !actor.context.isCalm && random.chance(1, 2);
+    const options = { leaseMs: LEASE_MS, ...(mayTimeOut && { timeoutMs: random.pick([2, 300, 4_000]) }) };
+    const acquired = await actor.call(
+      method,
+      store.collection(Doors)[method](KEY, options),
+      mayTimeOut ? ["timeout"] : [],
+    );
     const lease = acquired.type === "ok" ? acquired.value : undefined;
     if (lease === undefined) return;
     this.#leases.set(lease, actor);

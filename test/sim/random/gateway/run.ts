@@ -5,6 +5,7 @@ import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type Home, isAlive, untilClosed } from "../collections/client.ts";
+import { RENEW_EVERY_MS, serveWithBareMajority, takeEveryLock } from "../collections/liveness.ts";
 import { Members } from "../collections/members.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
 import { closeAll, newContext } from "../collections/setup.ts";
@@ -16,7 +17,7 @@ import { Actor, type GatewayContext, type Writer } from "./actor.ts";
 import { Copies } from "./copies.ts";
 import { addJob, areJobsDone, startWorker, Tasks } from "./jobs.ts";
 import { Counts, Journal, Ledger } from "./ledger.ts";
-import { Doors, LEASE_MS, LockWorkload, Stamps } from "./locks.ts";
+import { Doors, FRONT_DOOR, LEASE_MS, LockWorkload, Stamps } from "./locks.ts";
 import { execute, machineOn } from "./machine.ts";
 import { FaultyProxy } from "./proxy.ts";
 import { Registers, RegisterWorkload } from "./registers.ts";
@@ -83,6 +84,7 @@ class GatewayRun {
     if (this.#random.chance(1, 3)) await this.#restore();
     proxy.faultPercent = 0;
     context.isOver = true;
+    await this.#takeEveryLock(clients);
     await this.#awaitPrograms();
     await members.expect("the delayed requests arrive", 2 * DRAIN_MS, () => proxy.delayed === 0);
     // No call may fail from here on, even if the group has forgotten its session.
@@ -101,7 +103,37 @@ class GatewayRun {
     await this.#awaitPrograms();
     await members.reachSamePosition();
     await members.checkEqualStates();
+    await this.#serveWithBareMajority();
     await closeAll(context);
+  }
+
+  /** The clients keep writing, which renews any claim that they have forgotten. */
+  async #takeEveryLock(clients: readonly Actor[]): Promise<void> {
+    let isWaiting = true;
+    for (const actor of clients) {
+      this.#start(actor, async () => {
+        while (isWaiting) {
+          await actor.sleep(RENEW_EVERY_MS);
+          await this.#ledger.increment(actor);
+        }
+      });
+    }
+    await takeEveryLock(this.#members, [FRONT_DOOR], DRAIN_MS);
+    isWaiting = false;
+  }
+
+  /** A new client, which also has the URLs of the dead members, must get a job done. */
+  async #serveWithBareMajority(): Promise<void> {
+    await serveWithBareMajority(this.#members);
+    this.context.isCalm = true;
+    const actor = this.#connect("scripts");
+    this.#start(actor, () => addJob(actor, this.#ledger));
+    await this.#awaitPrograms();
+    startWorker(actor, this.#ledger);
+    await this.#awaitJobs();
+    this.#start(actor, () => actor.store.close());
+    await this.#awaitPrograms();
+    this.#ledger.check(this.#group);
   }
 
   get #group(): CollectionGroup {
@@ -225,11 +257,16 @@ class GatewayRun {
       throw new RunViolation("waits-end", `${DRAIN_MS} ms after the faults, calls of ${waiting()} have not ended`);
   }
 
-  async #check(): Promise<void> {
+  async #awaitJobs(): Promise<void> {
     const group = this.#group;
     await group.sync();
     if (!(await comes(this.context, DRAIN_MS, () => areJobsDone(group))))
       throw new RunViolation("job-runs", `jobs have not ended: ${JSON.stringify(group.collection(Tasks).counts)}`);
+  }
+
+  async #check(): Promise<void> {
+    const group = this.#group;
+    await this.#awaitJobs();
     this.#ledger.check(group);
     this.#registers.check();
     this.#locks.check(group);

@@ -18,7 +18,8 @@ export interface Sent {
   outcome: "ok" | "failed" | "unknown";
   /** Known for acknowledged jobs that are due immediately. */
   position: number | undefined;
-  mayBeCancelled: boolean;
+  /** The calls of `cancel` that may have had an effect. */
+  cancels: number;
 }
 
 /** The result of a job, or the reason why it has none. Undefined until it has ended. */
@@ -47,7 +48,7 @@ export class Ledger {
   }
 
   send(queue: QueueName, value: number): Sent {
-    const sent: Sent = { queue, value, outcome: "unknown", position: undefined, mayBeCancelled: false };
+    const sent: Sent = { queue, value, outcome: "unknown", position: undefined, cancels: 0 };
     this.sent.set(`${queue} ${value}`, sent);
     return sent;
   }
@@ -160,7 +161,7 @@ export class Ledger {
     const isEarned = isRejected(sent.value)
       ? ending === "rejected"
       : this.#offered.has(ending) && ending.includes(` ${name} `);
-    if (!isEarned && !(ending === "cancelled" && sent.mayBeCancelled))
+    if (!isEarned && !(ending === "cancelled" && sent.cancels > 0))
       throw new RunViolation("job-runs", `no handler that held ${name} gave it this outcome: ${ending}`);
     if (answer !== undefined && answer !== ending)
       throw new RunViolation("job-results", `\`run\` of ${name} got "${answer}", but the job ended as: ${ending}`);

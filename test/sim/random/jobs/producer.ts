@@ -33,7 +33,7 @@ export class Producers implements Usage {
     if (choice <= 2) return this.#run(client);
     // Bursts build up the backlog that limits and order need.
     const count = random.chance(1, 6) ? random.between(2, 6) : 1;
-    await Promise.all(Array.from({ length: count }, () => (choice <= 4 ? this.#push(client) : this.#add(client))));
+    await Promise.all(Array.from({ length: count }, () => (choice <= 4 ? this.#push(client) : this.add(client))));
   }
 
   evaluate(home: Home): void {
@@ -48,7 +48,7 @@ export class Producers implements Usage {
     if (result.type === "ok") sent.position = result.value.position;
   }
 
-  async #add(client: Client): Promise<void> {
+  async add(client: Client): Promise<void> {
     const [sent, jobOptions] = this.#newJob(client);
     const queue = queueOf(client.home, this.#stage.plan, sent.queue);
     const result = await client.call("add", (options) => queue.add(sent.value, { ...options, ...jobOptions }));
@@ -89,9 +89,10 @@ export class Producers implements Usage {
     const recent = [...this.#acknowledged.slice(-RECENT), ...[...this.#waiting.keys()].slice(-2)];
     if (recent.length === 0) return;
     const sent = client.random.pick(recent);
-    sent.mayBeCancelled = true;
+    sent.cancels++;
     const queue = queueOf(client.home, this.#stage.plan, sent.queue);
-    await client.call("cancel", (options) => queue.cancel(`${sent.value}`, options));
+    const result = await client.call("cancel", (options) => queue.cancel(`${sent.value}`, options));
+    if (result.type === "failed") sent.cancels--;
   }
 
   #newJob(client: Client): readonly [Sent, Omit<JobOptions, "replace">] {

@@ -5,6 +5,7 @@ import { Simulation } from "../../../../src/sim/simulation.ts";
 import type { Build } from "../../../compat/builds/builds.ts";
 import { type JobInvariantName, RunViolation } from "../../invariants/index.ts";
 import type { Home } from "../collections/client.ts";
+import { serveWithBareMajority, takeEveryLock } from "../collections/liveness.ts";
 import { HEAL_MS, Members } from "../collections/members.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
 import { closeAll, newContext } from "../collections/setup.ts";
@@ -71,11 +72,17 @@ class JobsRun {
     await members.heal();
     await context.simulation.sleep(CALM_MS);
     context.isOver = true;
+    await takeEveryLock(members);
     await members.expect("all producers end", HEAL_MS, () => members.areClientsDone);
+    // A follower may still be reopening, and then has yet to add the jobs of the last items.
+    await context.simulation.sleep(2_000);
     await this.#drain();
-    for (const home of members.homes) this.#producers.evaluate(home);
     await members.reachSamePosition();
     await members.checkEqualStates();
+    await serveWithBareMajority(members);
+    context.isCalm = true;
+    for (const home of members.homes) await members.addClient(home).runProgram((client) => this.#producers.add(client));
+    await this.#drain();
     await closeAll(context);
   }
 
@@ -94,8 +101,9 @@ class JobsRun {
     running.catch((error: unknown) => this.stage.context.simulation.world.fail(error));
   }
 
+  /** Waits until every job has ended, and checks how. */
   async #drain(): Promise<void> {
-    const { ledger, plan, context } = this.stage;
+    const { ledger, plan } = this.stage;
     const { homes } = this.#members;
     const { lastTickMs } = ledger;
     const openJobs = (): readonly string[] =>
@@ -106,14 +114,13 @@ class JobsRun {
           ),
         ),
       );
-    // A follower may still be reopening, and then has yet to add the jobs of the last items.
-    await context.simulation.sleep(2_000);
     await this.#clears("job-runs", "these jobs have not ended", openJobs);
     await this.#clears("job-results", "`run` still waits for", () => this.#producers.unsettled);
     await this.#clears("job-schedule", "the schedule has stopped at", () =>
       ledger.lastTickMs > lastTickMs ? [] : [`${lastTickMs}`],
     );
     await Promise.all(homes.map(({ group }) => group.sync()));
+    for (const home of homes) this.#producers.evaluate(home);
   }
 
   /** Waits until the list is empty. @throws RunViolation */

@@ -135,7 +135,7 @@ export class Workers {
   #cancel({ home, queue, name, job }: Start): void {
     const sent = this.#stage.ledger.sent.get(name);
     if (sent === undefined) return;
-    sent.mayBeCancelled = true;
+    sent.cancels++;
     const jobs = queueOf(home, this.#stage.plan, queue);
     this.#client.call("cancel", (options) => jobs.cancel(job.id, options)).catch((error: unknown) => this.#fail(error));
   }
