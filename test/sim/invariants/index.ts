@@ -172,6 +172,10 @@ type OwnInvariantName =
   | ServiceInvariantName
   | AccessInvariantName
   | CollectionsInvariantName
+  /** At the end of a run, each member of a bare majority is served within a minute. */
+  | "majority-serves"
+  /** A plain write succeeds one lease after the holder of a database's writer lock has died. */
+  | "writer-lock-ends"
   /** Crashes and failed calls never damage a database's file or leave it behind its snapshot, and every backup is intact. */
   | "file-survives"
   /** At most one incarnation is ready, apart from returned voters that cannot reach the recovered group yet. */

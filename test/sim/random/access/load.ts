@@ -6,8 +6,10 @@ import { RunViolation } from "../../invariants/index.ts";
 import { checkExactlyOnce } from "../nodes/exactly-once.ts";
 import { type Member, sleep } from "./member.ts";
 import { GUEST, NEWCOMER, VOTERS } from "./plan.ts";
-import { type AccessStage, violate } from "./stage.ts";
+import { type AccessStage, expectWithin, violate } from "./stage.ts";
 
+/** Covers the return of a vote, or an election with the slow heartbeats of `GROUP`. */
+const MAJORITY_MS = 60_000;
 const VALUE_EVERY_MS = 1_000;
 /** All members send their commands together, since a group costs most in the second after a command. */
 const COMMANDS_EVERY_MS = { from: 2_000, to: 20_000 };
@@ -92,6 +94,21 @@ export class Load {
     const { lost, duplicated, phantom } = checkExactlyOnce({ acknowledged, unknown, members });
     if (lost.length + duplicated.length + phantom.length === 0) return;
     throw new RunViolation("exactly-once", `lost: ${lost}; twice: ${duplicated}; never sent or refused: ${phantom}`);
+  }
+
+  /** Kills one of the three voters. The group must still answer all other members. @throws RunViolation */
+  async serveWithBareMajority(): Promise<void> {
+    const { simulation, random, spared } = this.#stage;
+    const voters = [...this.#groups].filter(([{ name }]) => name !== GUEST);
+    await expectWithin(this.#stage, "access-returns", MAJORITY_MS, () =>
+      voters.flatMap(([{ name }, group]) => (group.votersConnected < VOTERS.length ? `${name} misses a voter` : [])),
+    );
+    const [victim] = random.pick(voters);
+    spared.delete(victim.peerId);
+    this.#groups.delete(victim);
+    victim.node.crash({ silent: random.chance(1, 2) });
+    const sinceUs = simulation.world.nowUs;
+    await expectWithin(this.#stage, "majority-serves", MAJORITY_MS, () => this.serve([], sinceUs));
   }
 
   /** With roles the guest asks for a vote, and would get that of a voter that is away for ten seconds. */

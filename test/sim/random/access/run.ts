@@ -103,6 +103,7 @@ class AccessRun {
     simulation.trace.add("sim", "all heals");
     await this.#expectAllIn();
     await this.load.finish();
+    if (plan.hasGroup) await this.load.serveWithBareMajority();
   }
 
   async #gather(): Promise<void> {

@@ -48,7 +48,7 @@ export function violate({ simulation }: AccessStage, invariant: AccessInvariantN
 /** Waits until nothing is missing. @param missing - returns what is missing, for people */
 export async function expectWithin(
   { simulation }: AccessStage,
-  invariant: AccessInvariantName,
+  invariant: AccessInvariantName | "majority-serves",
   withinMs: number,
   missing: () => readonly string[],
 ): Promise<void> {

@@ -20,6 +20,7 @@ export class Application {
   readonly #random: SeededRandom;
   /** For each group in use, when each write was acknowledged. */
   readonly #acknowledgedUs = new Map([[PROBED, new Map<number, number>()]]);
+  readonly #notApplied: number[] = [];
   readonly #wereReady = new WeakSet<Pod>();
   #sequence = 0;
   #isStopped = false;
@@ -69,18 +70,24 @@ export class Application {
     for (const [id, atUs] of acknowledgedUs ?? []) if (atUs >= sinceUs && !isKept(id)) acknowledgedUs?.delete(id);
   }
 
-  /** Writes to each group on a pod, which must then have all earlier writes. @throws RunViolation; the error of a write */
+  /** Writes to each group on a pod, which must then have all earlier writes, and none that failed. @throws RunViolation; the error of a write */
   async write(pod: Pod): Promise<void> {
     for (const [name, acknowledgedUs] of [...this.#acknowledgedUs]) {
       const earlier = [...acknowledgedUs.keys()];
       const id = ++this.#sequence;
       const writes = groupOf(pod, name).collection(Writes);
-      await writes.add(id);
+      await writes.add(id).catch((error: unknown) => {
+        if (MosaikError.is(error) && error.outcome === "not-applied") this.#notApplied.push(id);
+        throw error;
+      });
       acknowledgedUs.set(id, this.#simulation.world.nowUs);
       this.operations.ok++;
       const lost = earlier.filter((one) => acknowledgedUs.has(one) && !writes.has(one)).length;
       if (lost > 0)
         throw new RunViolation("ready-has-writes", `${pod.node.name} is ready, but lacks ${lost} writes to ${name}`);
+      const phantom = this.#notApplied.find((one) => writes.has(one));
+      if (phantom !== undefined)
+        throw new RunViolation("outcomes", `write ${phantom} failed as not applied, but ${pod.node.name} has it`);
     }
   }
 

@@ -2,6 +2,7 @@ import { SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
+import { expectService } from "../bare-majority.ts";
 import { Application } from "./application.ts";
 import { addGroup, closeLate, returnFromZero } from "./deploy-acts.ts";
 import { damageAllStores, damageSomeStores, rollDiskBack } from "./disk-acts.ts";
@@ -66,4 +67,12 @@ async function play(stage: Stage): Promise<void> {
     for (const pod of pods.running) await application.write(pod);
   }
   application.stop();
+  await serveWithBareMajority(stage);
+}
+
+async function serveWithBareMajority({ simulation, random, pods, application }: Stage): Promise<void> {
+  await simulation.sleep(SETTLE_MS);
+  await pods.untilOnlyRunningVote();
+  pods.cutPower(random.pick(FIRST));
+  await expectService(simulation, pods.running, (pod) => application.write(pod));
 }

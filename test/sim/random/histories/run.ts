@@ -2,6 +2,7 @@ import { type SeededRandom, SimulationError } from "../../../../src/env/index.ts
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
 import { putBackup } from "../../disks/backups.ts";
+import { expectService } from "../bare-majority.ts";
 import { Client, type CollectionsRunContext, type Home, isAlive, type Usage } from "../collections/client.ts";
 import { isolate } from "../collections/episodes.ts";
 import { LedgerUsage } from "../collections/ledger.ts";
@@ -15,6 +16,7 @@ import { drawHistoryPlan, type HistoryPlan } from "./plan.ts";
 const GROUP = "shop";
 const MEMBERS = ["ada", "bob", "cyd"];
 const TUNING = { snapshotEveryEntries: 60, promoteAfterMs: 300 };
+const LOCK_KEYS = 8;
 const WITHIN_MS = 60_000;
 
 /** Runs three members through one or two disasters. Each history must keep its writes, and tokens and terms must grow across all of them. */
@@ -64,6 +66,7 @@ class HistoryRun {
       await this.#serve(`after ${disaster}`);
       simulation.faults.count(disaster);
     }
+    await this.#serveWithBareMajority();
     await closeAll(this.context);
   }
 
@@ -178,7 +181,7 @@ class HistoryRun {
   /** Takes one of several locks, so that those of dead processes do not stop the clients. */
   readonly #briefLocks: Usage = {
     operate: (client) =>
-      this.#locks.withLock(client, { key: `${client.random.below(8)}`, waits: false }, async () => {}),
+      this.#locks.withLock(client, { key: `${client.random.below(LOCK_KEYS)}`, waits: false }, async () => {}),
     evaluate: () => {},
   };
 
@@ -193,6 +196,23 @@ class HistoryRun {
       const check = this.#ledger.checkpoint();
       await home.group.sync();
       check(home);
+    }
+  }
+
+  /** Kills a member while its clients run. Each survivor must then get every lock, including those of earlier histories. */
+  async #serveWithBareMajority(): Promise<void> {
+    this.#random.pick(this.#nodes).crash({ silent: this.#random.chance(1, 2) });
+    await expectService(this.#simulation, this.#running, async (home) => {
+      const client = new Client(this.context, home, 0);
+      let taken = 0;
+      while (taken < LOCK_KEYS)
+        await this.#locks.withLock(client, { key: `${taken}`, waits: true }, async () => void taken++);
+    });
+    this.context.isOver = true;
+    await this.#expect("all clients end", () => this.#clients.every(({ isDone }) => isDone));
+    for (const home of this.#running) {
+      await home.group.sync();
+      this.#ledger.evaluate(home);
     }
   }
 

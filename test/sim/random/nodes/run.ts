@@ -7,6 +7,7 @@ import { type SimulatedNode, Simulation } from "../../../../src/sim/simulation.t
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
 import { RunViolation } from "../../invariants/index.ts";
+import { expectService, pickExpendable } from "../bare-majority.ts";
 import { dieAtABadMoment } from "./bad-moments.ts";
 import { Builds } from "./builds.ts";
 import { GroupMembers } from "./cast.ts";
@@ -145,6 +146,7 @@ class NodeRun {
     for (const client of this.#clients) client.stop();
     await this.#expect("all clients end", HEAL_MS, () => this.#clients.every(({ isDone }) => isDone));
     await new FinalChecks(this.#simulation, this.#cast, this.#records, this.#builds).play();
+    await this.#serveWithBareMajority();
     await this.#closeAll();
   }
 
@@ -458,9 +460,24 @@ class NodeRun {
     await this.#expect("lost voters are replaced", HEAL_MS, () => this.#cast.areLostReplaced);
   }
 
+  async #serveWithBareMajority(): Promise<void> {
+    const { nodes } = this.#simulation;
+    const cast = this.#cast;
+    const lost = pickExpendable(
+      this.#shuffle(nodes),
+      (some) => this.#nats.canSpare(some) && cast.isMajorityWithout(some),
+    );
+    for (const node of lost) this.#crash(node, this.#random.chance(1, 2));
+    const survivors = nodes.filter((node) => cast.isIn(node)).map((node) => ({ node, group: cast.groupOf(node) }));
+    await expectService(this.#simulation, survivors, async ({ node, group }) => {
+      await group.execute({ count: { id: `${node.name} in a bare majority` } });
+      await group.query("all", { consistency: "strong" });
+    });
+  }
+
   /** Closes all networks. Each call that still waits must end then. */
   async #closeAll(): Promise<void> {
-    await Promise.all(this.#simulation.nodes.map((node) => node.network.close()));
+    await Promise.all(this.#simulation.nodes.filter(({ isUp }) => isUp).map((node) => node.network.close()));
     await this.#simulation.sleep(100);
     this.#waits.check();
   }

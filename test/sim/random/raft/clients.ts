@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../../../../src/env/index.ts";
+import { assert, type SeededRandom } from "../../../../src/env/index.ts";
 import type { Index, Ready } from "../../../../src/raft/index.ts";
 import { type CoreNode, KIND_COMMAND, KIND_VOTERS } from "./node.ts";
 import type { CoreWorld } from "./world.ts";
@@ -11,6 +11,7 @@ export class CoreClients {
   readonly #random: SeededRandom;
   /** Commands with unknown outcome, by their text. */
   readonly #commands = new Set<string>();
+  readonly #dropped = new Set<string>();
   /** Waiting reads, each with the committed index when it was asked. */
   readonly #reads = new Map<number, number>();
   #ok = 0;
@@ -31,13 +32,20 @@ export class CoreClients {
     return this.#changes;
   }
 
-  /** True once all voters have applied a command that was proposed after the faults, and their leader has its lease. */
+  /** True once all running voters have applied a command that was proposed after the faults, and their leader has its lease. */
   get isSettled(): boolean {
     const index = this.#final?.index;
     if (index === undefined) return false;
     const reached = this.#world.nodes.filter(({ applied }) => applied >= index);
     const voters = reached.find(({ hasLease }) => hasLease)?.raft?.voters;
-    return voters?.every((voter) => reached.some(({ name }) => name === voter)) === true;
+    return (
+      voters?.every((voter) => this.#world.stopped.has(voter) || reached.some(({ name }) => name === voter)) === true
+    );
+  }
+
+  /** Requires one more command before the run is settled. */
+  repeatFinal(): void {
+    this.#final = undefined;
   }
 
   counts(): { ok: number; notApplied: number; unknown: number } {
@@ -59,7 +67,7 @@ export class CoreClients {
       if (this.#reads.delete(id)) this.#ok++;
     }
     for (const id of readsRefused) if (this.#reads.delete(id)) this.#notApplied++;
-    for (const { data } of dropped) if (this.#commands.delete(Buffer.from(data).toString())) this.#notApplied++;
+    for (const { data } of dropped) this.#onDropped(Buffer.from(data).toString());
   }
 
   #act(): void {
@@ -134,7 +142,14 @@ export class CoreClients {
     this.#world.step(node, [{ type: "propose", entries: [{ kind: KIND_COMMAND, data: Buffer.from(text) }] }]);
   }
 
+  #onDropped(text: string): void {
+    if (!this.#commands.delete(text)) return;
+    this.#dropped.add(text);
+    this.#notApplied++;
+  }
+
   #onCommitted(index: Index, text: string): void {
+    assert(!this.#dropped.has(text), "a dropped command is never committed");
     if (this.#commands.delete(text)) this.#ok++;
     if (this.#final?.text === text) this.#final.index = index;
   }

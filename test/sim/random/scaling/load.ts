@@ -17,6 +17,7 @@ export class Load {
   readonly #fleet: Fleet;
   readonly #random: SeededRandom;
   readonly #acknowledged: number[] = [];
+  readonly #notApplied: number[] = [];
   readonly #jobs = new Map<string, { starts: number; succeededOn?: string }>();
   #sequence = 0;
 
@@ -41,6 +42,7 @@ export class Load {
       this.operations.ok++;
     } catch (error) {
       this.operations[MosaikError.is(error) && error.outcome === "unknown" ? "unknown" : "notApplied"]++;
+      if (MosaikError.is(error) && error.outcome === "not-applied") this.#notApplied.push(id);
       if (pod.group !== group || pod.state === "closing" || pod.state === "down") return;
       throw this.#fleet.violation("survives-scaling", `a write on ${pod.name} failed ${when}: ${error}`, error);
     }
@@ -98,7 +100,7 @@ export class Load {
     this.#jobs.clear();
   }
 
-  /** Every server must have all acknowledged writes. @throws RunViolation */
+  /** Every server must have all acknowledged writes, and none that failed. @throws RunViolation */
   async checkWrites(): Promise<void> {
     const acknowledged = [...this.#acknowledged];
     for (const { name, group } of this.#fleet.servers) {
@@ -106,6 +108,9 @@ export class Load {
       const lost = acknowledged.find((id) => !group.collection(Writes).has(id));
       if (lost !== undefined)
         throw this.#fleet.violation("survives-scaling", `${name} lacks the acknowledged write ${lost}`);
+      const phantom = this.#notApplied.find((id) => group.collection(Writes).has(id));
+      if (phantom !== undefined)
+        throw this.#fleet.violation("survives-scaling", `write ${phantom} failed as not applied, but ${name} has it`);
     }
   }
 

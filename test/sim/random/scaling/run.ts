@@ -1,6 +1,7 @@
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
-import { Fleet } from "./fleet.ts";
+import { expectService } from "../bare-majority.ts";
+import { Fleet, shuffled } from "./fleet.ts";
 import { fullStop } from "./full-stop.ts";
 import { Load } from "./load.ts";
 import { type Act, drawScalingPlan } from "./plan.ts";
@@ -50,4 +51,15 @@ async function play(stage: ScalingStage): Promise<void> {
     await fleet.settle();
     await load.checkWrites();
   }
+  await load.checkJobs();
+  await serveWithBareMajority(stage);
+}
+
+async function serveWithBareMajority({ simulation, random, fleet, load }: ScalingStage): Promise<void> {
+  for (const pod of shuffled(random, fleet.servers)) if (fleet.canSpare(pod)) fleet.kill(pod, random.chance(1, 2));
+  await expectService(simulation, fleet.servers, async (pod) => {
+    await pod.group.sync();
+    await load.write(pod, "in a bare majority");
+  });
+  await load.checkWrites();
 }

@@ -7,5 +7,6 @@
  * - `bank.ts` has the SQL, and `teller.ts` is a program on one node that uses it.
  * - `shipments.ts` turns each transfer into a job through the outbox.
  * - `ledger.ts` records what the tellers saw, and checks it against the final state.
+ * - `liveness.ts` ends the run with a dead holder of the writer lock, and with bare majorities.
  */
 export { runSqlite } from "./run.ts";
