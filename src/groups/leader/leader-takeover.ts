@@ -25,7 +25,7 @@ export class LeaderTakeover {
   readonly #options: LeaderTakeoverOptions;
   /** Ticks for which a connected voter has had no leader, although there is one. */
   #leaderlessTicks = 0;
-  #offerAtTicks = 0;
+  #offerAtTicks: number | undefined;
 
   constructor(options: LeaderTakeoverOptions) {
     this.#options = options;
@@ -37,9 +37,10 @@ export class LeaderTakeover {
     const others = voters.filter((voter) => voter !== this.#options.self);
     if (!isServed || !others.some((voter) => this.#hasNoLeader(voter))) {
       this.#leaderlessTicks = 0;
-      this.#offerAtTicks = GRACE_TICKS + APART_TICKS * [...voters].sort().indexOf(this.#options.self);
+      this.#offerAtTicks = undefined;
       return false;
     }
+    this.#offerAtTicks ??= GRACE_TICKS + APART_TICKS * [...voters].sort().indexOf(this.#options.self);
     const seesAll = others.every((voter) => this.#statusOf(voter) !== undefined);
     this.#leaderlessTicks += count;
     if (this.#leaderlessTicks < this.#offerAtTicks || !seesAll) return false;
