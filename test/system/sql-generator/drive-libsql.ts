@@ -102,9 +102,9 @@ export class LibsqlDriver {
   }
 
   #recordBatch(entries: Entry[], { step_results: results, step_errors: errors }: BatchResult): void {
-    const isInFailedBatch = errors.some(Boolean);
+    const [batchError] = errors.filter(Boolean).map(failureOf);
     for (const [at, { statement }] of entries.entries())
-      this.#recorder.add({ ...observationOf(statement.sql, results[at], errors[at]), isInFailedBatch });
+      this.#recorder.add({ ...observationOf(statement.sql, results[at], errors[at]), batchError });
   }
 
   async #send(requests: WireRequest[]): Promise<Reply[]> {

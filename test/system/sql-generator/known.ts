@@ -47,20 +47,23 @@ export const KNOWN: readonly KnownDifference[] = [
   },
   {
     name: "a libsql batch that fails has no results for its earlier statements",
-    matches: (expected, { isInFailedBatch = false, value }) => {
+    matches: (expected, { batchError, value }) => {
       const table = value as Table | undefined;
-      return isInFailedBatch && expected.value !== undefined && table?.columns.length === 0 && table.changes === 0;
+      return (
+        batchError !== undefined && expected.value !== undefined && table?.columns.length === 0 && table.changes === 0
+      );
     },
   },
   {
     name: "a libsql batch of one statement blames that statement for a deferred key, instead of COMMIT",
-    matches: ({ isInFailedBatch = false, value }, { error }) =>
-      isInFailedBatch && value !== undefined && /^FOREIGN KEY/.test(error?.message ?? ""),
+    matches: ({ batchError, value }, { error }) =>
+      batchError !== undefined && value !== undefined && /^FOREIGN KEY/.test(error?.message ?? ""),
     isFinal: true,
   },
   {
     name: "calls that wait behind a script that fails before its BEGIN fail too",
-    matches: (_, { error }, earlier) =>
+    // An atomic libsql batch reports that error at its COMMIT, and success until there.
+    matches: (_, { batchError, error = batchError }, earlier) =>
       error !== undefined &&
       earlier.some(
         (script) =>

@@ -73,5 +73,5 @@ export interface System {
 
 export type SqlFailure = { code: string; message: string };
 
-/** Something that an application could see. `value` is JSON. */
-export type Observation = { what: string; value?: unknown; error?: SqlFailure; isInFailedBatch?: boolean };
+/** Something that an application could see. `value` is JSON, and `batchError` the first error of its libsql batch. */
+export type Observation = { what: string; value?: unknown; error?: SqlFailure; batchError?: SqlFailure | undefined };
