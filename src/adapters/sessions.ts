@@ -23,9 +23,9 @@ import { type ExpiringWrite, ttlUntil, writeUntil } from "./write-with-expiry.ts
  *
  * With `@fastify/session`:
  *
- * - After a logout by another request, `session.reload()` returns an empty session with the old id, and saving it stores it again, as with Redis.
- * - A loaded session has a field `mosaikLoaded`, which is not stored. If your `idGenerator` repeats ids, do not let `regenerate` keep that field, as
- *   Passport's `keepSessionInfo` does. The new session would look like the destroyed one, and would not be saved.
+ * - Before 11.2, `session.reload()` after another request's logout returns an empty session, and saving it stores the old id again, as with Redis.
+ * - A loaded session has a field `mosaikLoaded`, which is not stored. Before 11.2, if your `idGenerator` repeats ids, do not let `regenerate` keep
+ *   that field, as Passport's `keepSessionInfo` does. The new session would look like the destroyed one, and would not be saved.
  */
 export type SessionOptions = StoreOptions &
   Options<{
@@ -43,7 +43,12 @@ export type SessionOptions = StoreOptions &
 
 type Cookie = Readonly<{ expires?: Date | string | null | undefined; originalMaxAge?: number | null | undefined }>;
 /** The part of a session that the store reads. */
-type Session = Readonly<{ cookie?: Cookie | undefined; [LONG_ID]?: string; [LOADED]?: unknown }>;
+type Session = Readonly<{
+  cookie?: Cookie | undefined;
+  [LONG_ID]?: string;
+  [LOADED]?: unknown;
+  __fastifySessionMetadata?: { generation?: string };
+}>;
 /** express-session links a session to its request, and Express links that to the response. */
 type Served = Readonly<{ req?: { res?: { cork?(): void; uncork(): void; readonly writableEnded: boolean } } }>;
 type Incoming = Readonly<{ sessionID: string }>;
@@ -137,7 +142,7 @@ export function sessionStore<Store extends object>(
     return cookie instanceof SeenCookie && cookie.isFor(id) ? cookie : undefined;
   };
 
-  class SessionStore extends (Store as unknown as new () => StoreBase) {
+  class SessionStore extends baseWithoutStorage(Store) {
     override createSession(request: Incoming, data: Session): Session {
       const session = super.createSession(request, data);
       seen.set(session, new SeenCookie(request.sessionID, session));
@@ -154,6 +159,15 @@ export function sessionStore<Store extends object>(
       // A request may save its new session twice, and another request may destroy it in between.
       const saved = written.then(() => void seen.set(session, cookie));
       settle(holdingResponse(session as Served, saved), done);
+    }
+    /** `@fastify/session` 11.2 saves and regenerates an existing session with this method. */
+    compareAndSet(id: string, generation: string, session: Session, done?: Done): void {
+      const keepsCookie = generationOf(id, session) === generation && seenAs(id, session)?.isKeptBy(session) === true;
+      const cookie = new SeenCookie(id, session, true);
+      const saved = sessions
+        .compareAndSet(id, generation, session, keepsCookie)
+        .then(() => void seen.set(session, cookie));
+      settle(saved, done);
     }
     touch(id: string, session: Session, done?: Done): void {
       const before = seenAs(id, session);
@@ -174,6 +188,13 @@ export function sessionStore<Store extends object>(
     }
   }
   return new SessionStore() as unknown as Store;
+}
+
+/** Returns the nearest class that stores nothing itself. A method inherited from a memory store would use that store's empty local map. */
+function baseWithoutStorage(Store: abstract new () => object): new () => StoreBase {
+  let { prototype } = Store;
+  while ("get" in prototype) prototype = Object.getPrototypeOf(prototype);
+  return prototype.constructor;
 }
 
 function settle<T>(work: Promise<T>, done: Done<T> = () => {}): void {
@@ -255,10 +276,7 @@ class Sessions {
     const endMs = keepsCookie ? this.#sharedExpiryOf(id, session) : this.#expiryOf(session);
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const [key, data] = [storedKey(id), dataOf(id, session)];
-    const next = (now: Session | undefined): Session | undefined =>
-      keepsCookie && now?.cookie && !hasSameAge(now.cookie, data.cookie)
-        ? { ...data, cookie: now.cookie }
-        : now && data;
+    const next = (now: Session | undefined): Session | undefined => now && replacementOf(now, data, keepsCookie);
     const pending = this.#pendingWritesOf(id);
     for (const one of pending.filter(({ isNew }) => isNew)) {
       one.retry = () => this.#sessions.set(key, data, ttlUntil(endMs, this.#options.timeoutMs));
@@ -268,6 +286,25 @@ class Sessions {
       pending.filter(({ isNew }) => !isNew),
       () => this.#writeSession(id, endMs, (lifetime) => this.#sessions.update(key, next, lifetime)),
     );
+  }
+
+  /**
+   * Replaces a session, unless another request has destroyed or regenerated it.
+   *
+   * @throws an error with the code `ENOENT` in that case
+   */
+  async compareAndSet(id: string, generation: string, session: Session, keepsCookie: boolean): Promise<void> {
+    const endMs = keepsCookie ? this.#sharedExpiryOf(id, session) : this.#expiryOf(session);
+    const hasEnded = endMs <= Date.now();
+    if (hasEnded && keepsCookie) throw sessionGone();
+    const data = dataOf(id, session);
+    const next = (now: Session | undefined): Session | undefined => {
+      // Returning `now` would give the newer session this request's expiry.
+      if (now === undefined || generationOf(id, now) !== generation) throw sessionGone();
+      return hasEnded ? undefined : replacementOf(now, data, keepsCookie);
+    };
+    const update = (lifetime: Lifetime) => this.#sessions.update(storedKey(id), next, lifetime);
+    await this.#supersedeWrites(id, [], () => this.#writeSession(id, endMs, update));
   }
 
   /** @param afterMs - skips a renewal that would gain less than this */
@@ -357,6 +394,20 @@ class Sessions {
   #readLocalSession(id: string): MapEntry<Session> | undefined {
     return readIfReady(() => this.#sessions.entry(storedKey(id)));
   }
+}
+
+/** `@fastify/session` 11.2 keeps a session's key when it regenerates the session, and changes the generation. Older sessions have none. */
+function generationOf(id: string, session: Session): string {
+  return session.__fastifySessionMetadata?.generation ?? id;
+}
+
+function sessionGone(): Error {
+  return Object.assign(new Error("the session has expired, or was destroyed or regenerated"), { code: "ENOENT" });
+}
+
+/** Returns the data to store. Another request's change of `maxAge` stands if this request has left the cookie alone. */
+function replacementOf(now: Session, data: Session, keepsCookie: boolean): Session {
+  return keepsCookie && now.cookie && !hasSameAge(now.cookie, data.cookie) ? { ...data, cookie: now.cookie } : data;
 }
 
 function hasSameAge(one: Cookie | undefined, other: Cookie | undefined): boolean {
