@@ -1,9 +1,10 @@
-import { equal, throws } from "node:assert/strict";
+import { equal, rejects, throws } from "node:assert/strict";
 import cluster from "node:cluster";
 import { test } from "node:test";
 import { silentLogger } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
 import { optionsFromEnv } from "./from-env.ts";
+import { Network } from "./network.ts";
 import { checkNetworkOptions, type NetworkOptions } from "./options.ts";
 
 async function expectFor(variables: Variables, overrides: NetworkOptions = {}) {
@@ -38,4 +39,16 @@ test("without it, only a node that runs alone in development defaults to 1", asy
   ];
   for (const [variables, overrides, message] of clusters)
     throws(await expectFor(variables, overrides), { code: "bad-option", details: { option: "expect" }, message });
+});
+
+test("a node's `expect` is the default of its groups, and a group's own takes precedence", async () => {
+  for (const start of [Network.create, Network.fromEnv]) {
+    await using alone = await start("shop", { expect: 1, formation: "allowed", logger: false });
+    await alone.collections.join("web").when.online();
+    await using oneOfThree = await start("shop", { expect: 3, logger: false });
+    const waiting = oneOfThree.collections.join("web");
+    await oneOfThree.collections.join("local", { expect: 1 }).when.online();
+    equal(waiting.leader, undefined);
+    await rejects(start("shop", { expect: 0 }), { code: "bad-option", details: { option: "expect" } });
+  }
 });

@@ -1,7 +1,9 @@
 import {
   badOption,
+  checkExpect,
   checkFields,
   checkSpelling,
+  expectRule,
   kindOf,
   LIMITS,
   type Logger,
@@ -74,18 +76,10 @@ export function sourceOf({ from }: OpenOptions, expect: number | undefined): Ope
 
 export function expectOf(options: RoleOptions, byDefault: () => number | undefined): number {
   const given = "expect" in options ? options.expect : undefined;
-  const expect = given === undefined ? byDefault() : parseNumber(given);
-  if (Number.isInteger(expect) && (expect as number) >= 1 && (expect as number) <= LIMITS.expectMax) {
-    return expect as number;
-  }
-  const rule = `an integer from 1 to ${LIMITS.expectMax} (the number of members needed to form the group; more can join later)`;
-  if (expect === undefined)
-    throw badOption(
-      "expect",
-      `is missing: it must be ${rule}. Only a node from \`Network.fromEnv\` reads it from MOSAIK_EXPECT`,
-    );
-  const reason = Number.isNaN(expect) ? "; check for `Number(...)` of an unset variable" : "";
-  throw badOption("expect", `must be ${rule}, got ${kindOf(expect)}${reason}`);
+  const expect = checkExpect(given) ?? byDefault();
+  if (expect !== undefined) return expect;
+  const fix = "Pass it here or to `Network.create`. Only a node from `Network.fromEnv` reads it from MOSAIK_EXPECT";
+  throw badOption("expect", `is missing: it must be ${expectRule()}. ${fix}`);
 }
 
 export function timingOf({ tuning, ...options }: RoleOptions & OpenOptions): Timing {
