@@ -34,7 +34,7 @@ export function wallMsOf(headers: Headers): number {
   return Date.parse(headers.get("date") ?? "");
 }
 
-/** Node's `Response` calls `Math.pow`, which the simulator forbids. */
+/** A response with only the members that the client reads. */
 export function responseOf(body: ReadableStream<Uint8Array>, status: number, fields: Record<string, string>): Response {
   const text = async (): Promise<string> => {
     const chunks = [];

@@ -45,7 +45,7 @@ export const replyLost: Route = async (deliver) => {
 // Node loads this class on first use, which must not happen during a simulation.
 const { Headers } = globalThis;
 
-/** The constructor of `Response` calls `Math.pow`, which a simulation forbids. */
+/** Answers as a proxy would, without reaching the gateway. */
 export function fromProxy(status: number, fields: Record<string, string> = {}, body = "an error page"): Route {
   return async () => ({ status, headers: new Headers(fields), text: async () => body }) as Response;
 }

@@ -73,7 +73,10 @@ export async function serveWithBareMajority(members: Members): Promise<void> {
     });
   }
   if (!(await comes(context, SERVE_MS, () => waiting.size === 0)))
-    throw new RunViolation("waits-end", `a bare majority does not serve within ${SERVE_MS} ms: ${cast.describe()}`);
+    throw new RunViolation(
+      "majority-serves",
+      `a bare majority does not serve within ${SERVE_MS} ms: ${cast.describe()}`,
+    );
 }
 
 function start(members: Members, home: Home, program: (client: Client) => Promise<void>): void {
