@@ -181,7 +181,7 @@ export class Relay {
     const text = cause instanceof Error ? cause.message : String(cause);
     const what =
       this.#failing === undefined ? "its messages" : `the row of \`mosaik_outbox\` with the id ${this.#failing}`;
-    const hint = text.includes("no such table") ? ": append `OUTBOX_MIGRATION` to `migrations`" : "";
+    const hint = text.includes("no such table") ? ": use `defineDatabase`, which creates the table at startup" : "";
     return `database \`${database.group.name}\` cannot deliver ${what} to \`${name}\`: ${text.slice(0, PROBLEM_CHARACTERS_MAX)}${hint}`;
   }
 

@@ -1,7 +1,8 @@
 /** The table of the outbox, and the statements on it. */
 
 /**
- * The migration that an outbox needs. Append it to `migrations` once: its text never changes.
+ * The script that creates the outbox's table. A database from `defineDatabase` does not need it. If you open one by name,
+ * append it to `migrations` once: its text never changes.
  *
  * A row is a message: `queue` is `GROUP/QUEUE`, and `options` is JSON. `value` is a blob in the queue's encoding, or JSON if your own SQL inserts it.
  */
@@ -26,6 +27,7 @@ export interface OutboxRow {
   readonly options: string;
 }
 
+export const FIND_TABLE = "SELECT 1 FROM sqlite_schema WHERE name = 'mosaik_outbox'";
 export const INSERT = "INSERT INTO mosaik_outbox (queue, value, options) VALUES (?, ?, ?)";
 export const FIRST_KEY = "SELECT key FROM mosaik_outbox WHERE queue = ? ORDER BY id LIMIT 1";
 /** The parameters are the queue, a count, and the bytes after which no further message is read. */

@@ -1,0 +1,44 @@
+/** The definition of a database: what all processes that open it share. */
+import { badOption, checkFields, checkName, kindOf, LIMITS } from "../env/index.ts";
+import { NODE_OPTIONS, NOT_IN_OPEN, settingsOf } from "./calls/arguments.ts";
+import type { DatabaseDefinition, DatabaseOptions, DefineDatabaseOptions, OpenDatabaseOptions } from "./types.ts";
+
+/** A global symbol, because a definition may come from another copy of this module. */
+const BRAND = Symbol.for("mosaik.database/1");
+
+const IN_DEFINITION = "pass it to `defineDatabase`";
+const NEVER_JOINS = "remove it, because with a definition only calls on `tx` belong to a transaction";
+
+/**
+ * Defines a database by its name and its migrations. Open it with `openDatabase`.
+ *
+ * @throws `bad-option`
+ */
+export function defineDatabase(name: string, options: DefineDatabaseOptions = {}): DatabaseDefinition {
+  checkName("name", name, LIMITS.nameBytesMax);
+  checkFields(options, "options", ["migrations", "baseline"], {
+    ...NOT_IN_OPEN,
+    ...Object.fromEntries(NODE_OPTIONS.map((option) => [option, "pass it to `openDatabase`"])),
+    joinTransactions: NEVER_JOINS,
+  });
+  const { migrations, baseline } = settingsOf(options);
+  const definition = { name, migrations: Object.freeze(migrations), baseline };
+  return Object.freeze(Object.defineProperty(definition, BRAND, { value: true }));
+}
+
+/**
+ * Combines a definition with the options of one node.
+ *
+ * @throws `bad-option`
+ */
+export function combineOptions(definition: DatabaseDefinition, options: OpenDatabaseOptions): DatabaseOptions {
+  if (!(BRAND in Object(definition)))
+    throw badOption("name", `must be a string or the result of \`defineDatabase\`, got ${kindOf(definition)}`);
+  checkFields(options, "options", NODE_OPTIONS, {
+    ...NOT_IN_OPEN,
+    migrations: IN_DEFINITION,
+    baseline: IN_DEFINITION,
+    joinTransactions: NEVER_JOINS,
+  });
+  return { ...options, migrations: definition.migrations, baseline: definition.baseline, joinTransactions: false };
+}

@@ -1,0 +1,40 @@
+/** Compares a handle's scripts with the migrations that the database has. */
+import { rejection } from "../calls/results.ts";
+import { digestOfMigration } from "../sql/command-format.ts";
+import { OUTBOX_MIGRATION } from "../sql/outbox-table.ts";
+
+export interface Migration {
+  /** The place in the handle's list, from 1. The database's number differs if only one of the two has `OUTBOX_MIGRATION`. */
+  readonly place: number;
+  readonly sql: string;
+}
+
+/**
+ * Returns the scripts that still have to run.
+ *
+ * @param applied - the digests of the database's migrations, oldest first
+ * @param skipsOutbox - leaves `OUTBOX_MIGRATION` out of the comparison. If it is among the new scripts, it still gets its
+ *   number, because a process that opens the same list by name expects that
+ * @throws `command-rejected` if a script differs from the one that was applied
+ */
+export function findMissing(
+  scripts: readonly string[],
+  applied: readonly unknown[],
+  skipsOutbox: boolean,
+): Migration[] {
+  const skipped = skipsOutbox ? digestOfMigration(OUTBOX_MIGRATION) : undefined;
+  const expected = applied.filter((digest) => digest !== skipped);
+  const missing: Migration[] = [];
+  let matched = 0;
+  for (const [at, sql] of scripts.entries()) {
+    const digest = digestOfMigration(sql);
+    if (digest === skipped && (matched < expected.length || applied.includes(skipped))) continue;
+    if (matched === expected.length) missing.push({ place: at + 1, sql });
+    else if (digest !== expected[matched++])
+      throw rejection(
+        "migration",
+        `migration ${at + 1} differs from the one that was applied: restore its text, and append a new migration`,
+      );
+  }
+  return missing;
+}
