@@ -53,7 +53,9 @@ function write(value: unknown, depth: number): unknown {
 /** Goes by the names of classes, because objects from another realm (`node:vm`, Jest) have different prototypes. */
 function writeObject(value: object, inner: (value: unknown) => unknown): unknown {
   const prototype = Object.getPrototypeOf(value);
-  if (prototype === null || Object.hasOwn(prototype, "isPrototypeOf")) {
+  // Fastify's parameters, queries and cookies have an empty prototype.
+  const inheritsNothing = !prototype || (!Object.getPrototypeOf(prototype) && !Reflect.ownKeys(prototype).length);
+  if (inheritsNothing || Object.hasOwn(prototype, "isPrototypeOf")) {
     const fields = mapFields(value, inner);
     return tagOf(fields) ? { $object: fields } : fields;
   }

@@ -21,9 +21,9 @@ export function kindOf(value: object): ValueKind | undefined {
   // `Array.prototype` is an array itself, in each realm.
   if (Array.isArray(value)) return Array.isArray(prototype) ? "array" : undefined;
   const generations = generationsOf(prototype);
-  // This may be `Object.prototype` of another realm, which has the method `isPrototypeOf`. An object that was made by
-  // `Object.create(null)` and used as a prototype lacks it.
-  if (generations === 1) return Object.hasOwn(prototype, "isPrototypeOf") ? "record" : undefined;
+  // `Object.prototype` of another realm has the method `isPrototypeOf`. Fastify's parameters, queries and cookies have an empty prototype.
+  if (generations === 1)
+    return Object.hasOwn(prototype, "isPrototypeOf") || Reflect.ownKeys(prototype).length === 0 ? "record" : undefined;
   if (types.isTypedArray(value)) return generations === 3 && kindOfView(value) >= 0 ? "view" : undefined;
   // Test suites replace `Date` by a subclass, whose instances have one prototype more.
   if (types.isDate(value)) return generations === 2 || prototype === Date.prototype ? "date" : undefined;
