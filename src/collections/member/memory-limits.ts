@@ -11,6 +11,7 @@ import {
   setBound,
 } from "../state/index.ts";
 import { backlogBytesMax } from "../state/queue/index.ts";
+import { describeLargest } from "./largest-collections.ts";
 
 /** A voter may be replaced briefly, as in a deploy, so its limit still applies for this long after it loses its vote. */
 const FORGET_AFTER_MS = 60_000;
@@ -152,7 +153,12 @@ export class MemoryLimits {
     const text = `the collections of group \`${group}\` use nearly all of the ${bytesMax} bytes that ${describe(peer)} allows`;
     const quarter =
       hasQueues || hasRefusedCache ? `, of which ${hasQueues ? "job queues" : "caches"} leave a quarter free` : "";
-    problems.begin("group-full", "", `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node`);
+    const largest = describeLargest(state, this.#nowUs / 1_000);
+    problems.begin(
+      "group-full",
+      "",
+      `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node${largest}`,
+    );
   }
 
   #sendLimitChanges(operations: readonly Operation[]): void {

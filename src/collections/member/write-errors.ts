@@ -1,5 +1,5 @@
 import { MosaikError } from "../../env/index.ts";
-import { nameCollection } from "../values.ts";
+import { extendMessage, nameCollection } from "../values.ts";
 import type { Request } from "./access-types.ts";
 
 /** Enough for the frames between a public method and its sender, and some of the application's. */
@@ -15,11 +15,13 @@ const explained = new WeakSet<MosaikError>();
  *
  * @param request - undefined if it could not be built
  * @param signal - its reason belongs to the application, so it is left alone
+ * @param largest - describes the largest collections, for `group-full`
  */
 export function explainWriteError(
   error: unknown,
   request: Pick<Request<unknown>, "operations" | "preconditions"> | undefined,
   signal: AbortSignal | undefined,
+  largest?: () => string,
 ): void {
   // Errors with these codes concern the whole member, and many calls share one object.
   if (!MosaikError.is(error) || MosaikError.is(error, "closed", "machine-failed", "storage-failed")) return;
@@ -28,6 +30,7 @@ export function explainWriteError(
   explained.add(own);
   const collection = (request?.operations[0] ?? request?.preconditions?.at(-1))?.collection;
   if (collection && own.code !== "condition-failed") nameCollection(own, collection);
+  if (own.code === "group-full" && largest !== undefined) extendMessage(own, largest());
   appendCallers(own);
 }
 
