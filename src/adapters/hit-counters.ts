@@ -52,7 +52,7 @@ export class HitCounters {
   /** Moves the end of the current window. */
   async extend(key: string, leftMs: number): Promise<void> {
     const touch = (lifetime: Lifetime) => this.#counts.touch(storedKey(key), lifetime);
-    await this.#trackWrite([key], () => writeUntil(Date.now() + leftMs, this.#options.timeoutMs, touch));
+    await this.#trackWrite([key], () => writeUntil(this.#group, Date.now() + leftMs, this.#options.timeoutMs, touch));
   }
 
   async reset(key: string): Promise<void> {
@@ -76,7 +76,7 @@ export class HitCounters {
 
   async #addHits(key: string, by: number, endMs: number): Promise<number> {
     const add = (lifetime: Lifetime) => this.#counts.increment(storedKey(key), by, lifetime);
-    return (await writeUntil(endMs, this.#options.timeoutMs, add)).result;
+    return (await writeUntil(this.#group, endMs, this.#options.timeoutMs, add)).result;
   }
 
   #trackWrite<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {

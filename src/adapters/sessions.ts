@@ -10,7 +10,7 @@ import { badOption, type Options } from "../env/index.ts";
 import { PendingWrites } from "./pending-writes.ts";
 import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
 import { storedKey } from "./stored-key.ts";
-import { type ExpiringWrite, ttlUntil, writeUntil } from "./write-with-expiry.ts";
+import { DATE_MS_MAX, type ExpiringWrite, ttlUntil, writeUntil } from "./write-with-expiry.ts";
 
 /**
  * Options of `sessionStore`, which has these corner cases:
@@ -72,7 +72,6 @@ interface Repeatable {
 }
 
 const DAY_MS = 86_400_000;
-const DATE_MS_MAX = 8.64e15;
 /** The stored field that keeps an id whose key is a hash. Since 0.3.0. */
 const LONG_ID = "\0id";
 /** `@fastify/session` has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie` of a loaded session. */
@@ -361,7 +360,7 @@ class Sessions {
     this.#repeatable.add(call);
     try {
       const retry: typeof write = (ttl) => call.supersededBy ?? call.retry?.() ?? write(ttl);
-      return await writeUntil(new Date(endMs), this.#options.timeoutMs, write, retry);
+      return await writeUntil(this.#group, endMs, this.#options.timeoutMs, write, retry);
     } finally {
       this.#repeatable.delete(call);
     }

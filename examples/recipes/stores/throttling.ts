@@ -9,14 +9,14 @@ import { Module } from "@nestjs/common";
 import { APP_GUARD } from "@nestjs/core";
 import { ThrottlerGuard, ThrottlerModule, type ThrottlerStorage } from "@nestjs/throttler";
 import { defineMap } from "mosaik";
-import { expiry, hash, web } from "./shared.js";
+import { expiry, hash, network, web } from "./shared.js";
 
 const hits = web.collection(defineMap<string, number>("throttler"));
 
 const storage: ThrottlerStorage = {
   async increment(client, windowMs, limit, blockMs, name) {
     const key = hash(`${name}:${client}`);
-    const { result: totalHits } = await hits.increment(key, 1, { expiresAt: Date.now() + windowMs });
+    const { result: totalHits } = await hits.increment(key, 1, { expiresAt: network.clock.nowMs() + windowMs });
     if (totalHits === limit + 1 && blockMs > 0) await hits.touch(key, expiry(blockMs));
     const seconds = Math.ceil((hits.entry(key)?.expiresInMs ?? 0) / 1_000);
     return { totalHits, isBlocked: totalHits > limit, timeToExpire: seconds, timeToBlockExpire: seconds };
