@@ -1,6 +1,7 @@
 import type { CollectionGroup } from "../collections/index.ts";
+import { shareAcrossCopies } from "../env/index.ts";
 
-const OF_GROUP = new WeakMap<CollectionGroup, Map<string, PendingWrites>>();
+const OF_GROUP = shareAcrossCopies("pending-writes", new WeakMap<CollectionGroup, Map<string, PendingWrites>>());
 
 /** This process's unfinished writes to one collection. Later calls wait for them where they could otherwise overtake them. */
 export class PendingWrites {

@@ -1,4 +1,4 @@
-import { badOption } from "../env/index.ts";
+import { badOption, shareAcrossCopies } from "../env/index.ts";
 import type { LeasePrecondition } from "./state/index.ts";
 
 /**
@@ -28,7 +28,7 @@ export interface Lease extends AsyncDisposable {
 }
 
 /** What every lease carries for the writes that require it. Private fields cost much less than a `WeakMap`, and the application cannot forge them either. */
-export class LeaseProof {
+class Proof {
   readonly #precondition: LeasePrecondition;
   /** The member that acquired the lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
   #owner: object | undefined;
@@ -38,7 +38,7 @@ export class LeaseProof {
     this.#precondition = precondition;
   }
 
-  static setOwner(lease: LeaseProof, owner: object): void {
+  static setOwner(lease: Proof, owner: object): void {
     lease.#owner = owner;
   }
 
@@ -49,3 +49,7 @@ export class LeaseProof {
     throw badOption("lease", "must be the lease of a lock: write `locks.run(key, (lease) => …)`");
   }
 }
+
+/** All copies of the package use one class, because a class can read only its own private fields. */
+export const LeaseProof: typeof Proof = shareAcrossCopies("LeaseProof", Proof);
+export type LeaseProof = Proof;

@@ -1,4 +1,4 @@
-import { type MosaikError, mosaikError, Rejection } from "../../env/index.ts";
+import { isRejection, type MosaikError, mosaikError } from "../../env/index.ts";
 import { KINDS, type Kind, type Refusal } from "../state/index.ts";
 import type { FullBacklog } from "../state/queue/index.ts";
 
@@ -76,6 +76,6 @@ export function withRefusalErrors<T>(name: string, check: () => T): T {
   try {
     return check();
   } catch (refusal) {
-    throw refusal instanceof Rejection ? refusalError(refusal, name) : refusal;
+    throw isRejection(refusal) ? refusalError(refusal, name) : refusal;
   }
 }

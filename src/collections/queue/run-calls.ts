@@ -3,6 +3,7 @@ import {
   LIMITS,
   MosaikError,
   mosaikError,
+  recognizeAcrossCopies,
   type Timer,
   watchForDeadlock,
   whenAborted,
@@ -178,3 +179,4 @@ export class QueueRunCalls extends QueueTask {
     }
   }
 }
+recognizeAcrossCopies("QueueRunCalls", QueueRunCalls);

@@ -6,7 +6,7 @@ const IN_FLIGHT_MAX = LIMITS.windowEntriesMax / 2;
 const RETRY_MS = 20;
 
 /** What a try returns if the node had no room to send it. */
-export const NOT_SENT: unique symbol = Symbol("not sent");
+export const NOT_SENT: unique symbol = Symbol.for("mosaik.not-sent");
 
 /**
  * The calls of `save` and `finish` of one worker that wait for room to send. Each try runs the application's transaction, so they do not all

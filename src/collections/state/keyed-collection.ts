@@ -1,4 +1,4 @@
-import { LIMITS } from "../../env/index.ts";
+import { LIMITS, recognizeAcrossCopies } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
@@ -174,3 +174,4 @@ export class KeyedCollection implements Collection {
     return { key: this.kind === KIND.map ? key : undefined, value, position };
   }
 }
+recognizeAcrossCopies("KeyedCollection", KeyedCollection);

@@ -1,4 +1,4 @@
-import { LIMITS } from "../../env/index.ts";
+import { LIMITS, recognizeAcrossCopies } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { ChunkedArray } from "./chunked-array.ts";
 import type { Collection, ContentItem } from "./collection.ts";
@@ -151,3 +151,4 @@ export class ListCollection implements Collection {
 
   contentAt(): undefined {}
 }
+recognizeAcrossCopies("ListCollection", ListCollection);

@@ -1,4 +1,4 @@
-import { LIMITS } from "../../env/index.ts";
+import { LIMITS, recognizeAcrossCopies } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
@@ -232,6 +232,7 @@ export class LockCollection implements Collection {
     store.onChange(this, { before: claim, isExpired });
   }
 }
+recognizeAcrossCopies("LockCollection", LockCollection);
 
 /** How many holders the present ones allow. Version 1 looks only at the newcomer's `permits`. */
 function permitsOf({ version }: Store, { holders }: Lock): number {

@@ -1,7 +1,7 @@
 // A call's default timeout does not run while silence delays the forming of its group: see `FormingWait`. A timeout that the call names always runs.
 import type { Deadline } from "../../env/index.ts";
 
-const IS_DEFAULT = Symbol("the timeout is a default");
+const IS_DEFAULT = Symbol.for("mosaik.default-timeout");
 
 /** For a higher layer that has its own default: the options to pass on to the group. */
 export function withDefaultTimeout({ signal, timeoutMs }: Deadline, defaultMs: number): Deadline {

@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noGlobalAssign: the globals are replaced with deterministic versions while a command runs
-import { SeededRandom } from "../../env/index.ts";
+import { SeededRandom, shareAcrossCopies } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { ApplyContext } from "./types.ts";
 
@@ -20,9 +20,16 @@ const now: {
   random: SeededRandom | undefined;
   /** `whileCommandsRun` keeps the functions in place between commands. */
   isHeld: boolean;
-} = { isRunning: false, position: 0, timeMs: 0.5, groupId: "" as UniqueId, random: undefined, isHeld: false };
+} = shareAcrossCopies("running-command", {
+  isRunning: false,
+  position: 0,
+  timeMs: 0.5,
+  groupId: "" as UniqueId,
+  random: undefined,
+  isHeld: false,
+});
 
-const reads = { time: 0, random: 0 };
+const reads = shareAcrossCopies("global-reads", { time: 0, random: 0 });
 
 /** How often commands have read the time from `Date`, and a number from `Math.random`. */
 export function globalReads(): Readonly<typeof reads> {

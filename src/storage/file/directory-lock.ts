@@ -30,7 +30,7 @@ import {
   writeSync,
 } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
-import { type Env, mosaikError } from "../../env/index.ts";
+import { type Env, mosaikError, shareAcrossCopies } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { codeOf, type FileLocation, isNoRoom, isSystemError } from "./file-system.ts";
 import { isOwnerPaused, LOCK_NAME, lockName } from "./lock-owner.ts";
@@ -45,6 +45,8 @@ const ZEROS = new Uint8Array(4096);
 /** Number of attempts to lock. Two processes that start concurrently both back off and retry. */
 const ATTEMPTS = 4;
 const PAUSE_MS = { from: 20, to: 120 };
+/** The locks of this process, with the device and inode of their directories. A hot reload evaluates this module again. */
+const HELD = shareAcrossCopies("directory-locks", new Map<object, string>());
 
 export interface DirectoryLock {
   /** The lock's file in the directory. Undefined if it is missing, and always on Windows. */
@@ -115,9 +117,12 @@ export async function lockDirectory(env: Env, directory: string, listen: Listen 
   const holds = new SocketLock({ env, directory, locked, listen });
   try {
     await holds.renew();
+    HELD.set(holds, numberOf(statSync(directory)));
     return holds;
   } catch (cause) {
     await holds.release();
+    if (cause === locked && [...HELD.values()].includes(numberOf(statSync(directory))))
+      throw heldByThisProcess(directory);
     const code = codeOf(cause);
     if (!NO_SOCKETS.has(code) || (cause as NodeJS.ErrnoException).syscall !== "listen") throw cause;
     const fix =
@@ -127,6 +132,13 @@ export async function lockDirectory(env: Env, directory: string, listen: Listen 
     const message = `the data directory cannot be locked, because Unix sockets cannot be created in \`${directory}\` (${code}): ${fix}`;
     throw mosaikError("storage-failed", message, { details: { path: directory }, cause });
   }
+}
+
+function heldByThisProcess(path: string): Error {
+  const message =
+    "the data directory is in use by another node in this process: close that node, or choose a different `dataDir`. " +
+    "If a hot reload has run your module again, keep the node on `globalThis`: see docs/start/development.md#hot-reloading";
+  return mosaikError("data-dir-locked", message, { details: { path } });
 }
 
 interface SocketLockOptions {
@@ -187,6 +199,7 @@ class SocketLock implements DirectoryLock {
   }
 
   async release(): Promise<void> {
+    HELD.delete(this);
     this.#closeDirectory();
     const isOurs = this.#file?.isThere() === true && process.platform !== "win32";
     await this.#releaseSocketFile();

@@ -1,4 +1,4 @@
-import { type MosaikError, mosaikError } from "../../../env/index.ts";
+import { type MosaikError, mosaikError, recognizeAcrossCopies } from "../../../env/index.ts";
 import { DecodeError, encodeMessagePack, type ValueForm } from "../../../wire/index.ts";
 import { kindOf } from "./plain-kinds.ts";
 
@@ -190,6 +190,7 @@ export class PlainPieces implements IterableIterator<unknown> {
     );
   }
 }
+recognizeAcrossCopies("PlainPieces", PlainPieces);
 
 function refusal(message: string): MosaikError {
   return mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected: [] } });
@@ -250,6 +251,7 @@ export class PlainStateBuilder implements ChunkCollector {
     this.#path.push(opened);
   }
 }
+recognizeAcrossCopies("PlainStateBuilder", PlainStateBuilder);
 
 /** @throws DecodeError for what `plainChunks` never makes */
 export function fromPlainChunks(chunks: Iterable<unknown>): object {
