@@ -1,12 +1,13 @@
 // What express-session and @fastify/session expect from a store.
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
+import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import fastifyCookie from "@fastify/cookie";
-import fastifySession from "@fastify/session";
+import newestSession from "@fastify/session";
 import express from "express";
 import session from "express-session";
 import fastify, { type FastifyRequest } from "fastify";
@@ -226,7 +227,12 @@ describe("touchAfterMs", () => {
   });
 });
 
-describe("@fastify/session", () => {
+// Importing it would declare Fastify's `session` a second time.
+const olderSession: typeof newestSession = createRequire(import.meta.url)("fastify-session-11.1");
+describe("@fastify/session", () => testFastifySession(newestSession));
+describe("@fastify/session 11.1", () => testFastifySession(olderSession));
+
+function testFastifySession(fastifySession: typeof newestSession): void {
   /** Logs in, and sends a second request that runs `during`. Returns what is stored for its session afterwards. */
   async function afterRequest(during: (request: FastifyRequest, other: Calls) => Promise<unknown>) {
     const name = `sessions-${stores++}`;
@@ -236,7 +242,9 @@ describe("@fastify/session", () => {
       .register(fastifyCookie)
       .register(fastifySession, { store, secret: "s".repeat(32), cookie: { secure: false, maxAge: HOUR_MS } })
       .get("/login", async () => "welcome")
-      .get("/", (request) => during(request, calls).then(() => request.session.sessionId));
+      .get("/", (request) =>
+        during(request, calls).then(() => Reflect.get(request.session, "sessionStoreId") ?? request.session.sessionId),
+      );
     const { cookies } = await app.inject("/login");
     const { body: id, statusCode } = await app.inject({ url: "/", cookies: { sessionId: cookies[0]?.value ?? "" } });
     equal(statusCode, 200);
@@ -245,7 +253,10 @@ describe("@fastify/session", () => {
 
   it("stores a login that regenerates the session with all its fields", async () => {
     const found = await afterRequest(async (request) => {
-      await request.session.regenerate(Object.keys(request.session));
+      // The library throws if it is asked to copy its own read-only field.
+      await request.session.regenerate(
+        Object.keys(request.session).filter((key) => key !== "__fastifySessionMetadata"),
+      );
       Object.assign(request.session, { user: "ada" });
     });
     equal(found?.user, "ada");
@@ -303,7 +314,8 @@ describe("@fastify/session", () => {
       const cookies = await login(await login());
       equal((await second.inject({ url: "/user", cookies })).body, "ada");
       const stored = [...node.group.collection(defineMap<string, object>(name)).values()];
-      deepEqual(stored.map(Object.keys), [["cookie", "user"]]);
+      const metadata = fastifySession === newestSession ? ["__fastifySessionMetadata"] : [];
+      deepEqual(stored.map(Object.keys), [["cookie", ...metadata, "user"]]);
       const started = once(requests, "slow");
       const slow = first.inject({ url: "/slow", cookies }).then(({ body }) => body);
       const [finish] = (await started) as [(body: string) => void];
@@ -312,4 +324,30 @@ describe("@fastify/session", () => {
       deepEqual([await slow, (await second.inject({ url: "/user", cookies })).body], ["done", "nobody"]);
     });
   }
-});
+
+  it("keeps a session across requests, and a slow request does not undo a later login", async () => {
+    const store = sessionStore(fastifySession.MemoryStore, node.group, { name: `sessions-${stores++}` });
+    const requests = new EventEmitter();
+    const serveWith = (plugin: typeof newestSession) =>
+      fastify()
+        .register(fastifyCookie)
+        .register(plugin, { store, secret: "s".repeat(32), cookie: { secure: false, maxAge: HOUR_MS } })
+        .get(
+          "/",
+          async ({ session }) => Object.assign(session, { visits: (Reflect.get(session, "visits") ?? 0) + 1 }).visits,
+        )
+        .get("/login", (request) => request.session.regenerate(["visits"]).then(() => "welcome"))
+        .get("/slow", () => new Promise((resolve) => requests.emit("slow", resolve)));
+    // The session may have been stored before the library was upgraded.
+    const before = { sessionId: (await serveWith(fastifySession).inject("/")).cookies[0]?.value ?? "" };
+    const app = serveWith(newestSession);
+    const visit = async (cookies: typeof before) => (await app.inject({ url: "/", cookies })).body;
+    deepEqual([await visit(before), await visit(before)], ["2", "3"]);
+    const started = once(requests, "slow");
+    const slow = app.inject({ url: "/slow", cookies: before }).then(({ body }) => body);
+    const [finish] = await started;
+    const loggedIn = { sessionId: (await app.inject({ url: "/login", cookies: before })).cookies[0]?.value ?? "" };
+    finish("done");
+    deepEqual([await slow, await visit(loggedIn), await visit(before)], ["done", "4", "1"]);
+  });
+}
