@@ -1,5 +1,5 @@
 // A database that is opened with the result of `defineDatabase`.
-import { deepEqual, equal, rejects, throws } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, rejects, throws } from "node:assert/strict";
 import { it } from "node:test";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import * as kysely from "kysely";
@@ -139,7 +139,9 @@ it("a definition skips an applied `OUTBOX_MIGRATION`, and no other script", () =
 it("a script takes the next number if `OUTBOX_MIGRATION` arrives just before it", () =>
   withDatabase({ members: 1, migrations: [FIRST] }, async ({ nodes: [node], open }) => {
     open(node, { migrations: [FIRST, OUTBOX_MIGRATION] });
-    deepEqual(await column(openDefined(node, [FIRST, SECOND]), NUMBERS), [1, 2, 3]);
+    const db = openDefined(node, [FIRST, SECOND]);
+    await doesNotReject(db.when.online());
+    deepEqual(await column(db, NUMBERS), [1, 2, 3]);
   }));
 
 it("a list with `OUTBOX_MIGRATION` that a definition has applied also opens by name", () =>
