@@ -1,6 +1,6 @@
 /** Turns what the engine reports into the application's results and errors. */
 import { types } from "node:util";
-import { type Env, MosaikError, mosaikError } from "../../env/index.ts";
+import { type Env, MosaikError, mosaikError, shareAcrossCopies } from "../../env/index.ts";
 import type { SqlRefusal, Table } from "../sql/outcome.ts";
 import { NO_SPACE } from "../sql/space-limit.ts";
 import type { QueryOptions, Result, Value } from "../types.ts";
@@ -8,7 +8,7 @@ import type { QueryOptions, Result, Value } from "../types.ts";
 /** Creating the rows of so many values takes about 10 ms. */
 const STEP_VALUES = 65_536;
 /** Errors whose stack already leads to the application's call. */
-const ATTRIBUTED = new WeakSet<object>();
+const ATTRIBUTED = /* @__PURE__ */ shareAcrossCopies("attributed-sql-errors", new WeakSet<object>());
 
 export function rejection(reason: string, message: string, sqliteCode?: string, statement?: number): MosaikError {
   return mosaikError("command-rejected", message, {

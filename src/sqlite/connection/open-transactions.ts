@@ -1,6 +1,6 @@
 /** Tells a cache's computation that it has used a connection's transaction. Such a transaction has no callback, so only its use reveals the caller. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { setTransactionTracker } from "../../env/index.ts";
+import { setTransactionTracker, shareAcrossCopies } from "../../env/index.ts";
 
 interface Computation {
   /** It may use the transactions with higher numbers, because it has started them itself. */
@@ -8,10 +8,12 @@ interface Computation {
   readonly onUse: () => void;
 }
 
-/** Innermost last. */
-const computations = new AsyncLocalStorage<readonly Computation[]>();
-let lastNumber = 0;
-let openCount = 0;
+const shared = /* @__PURE__ */ shareAcrossCopies("connection-transactions", {
+  /** Innermost last. */
+  computations: new AsyncLocalStorage<readonly Computation[]>(),
+  lastNumber: 0,
+  openCount: 0,
+});
 
 export interface OpenTransaction {
   /** Call it in the async context of the statement's caller. */
@@ -21,22 +23,23 @@ export interface OpenTransaction {
 }
 
 export function registerTransaction(): OpenTransaction {
-  const number = ++lastNumber;
-  if (openCount++ === 0) setTransactionTracker(track);
+  const number = ++shared.lastNumber;
+  if (shared.openCount++ === 0) setTransactionTracker(track);
   return {
     onUse() {
-      for (const computation of computations.getStore() ?? [])
+      for (const computation of shared.computations.getStore() ?? [])
         if (number <= computation.lastNumber) computation.onUse();
     },
     onEnd() {
-      if (--openCount > 0) return;
+      if (--shared.openCount > 0) return;
       setTransactionTracker(undefined);
       // Before Node 24, a context slows every promise of the process until it is disabled.
-      computations.disable();
+      shared.computations.disable();
     },
   };
 }
 
 function track<T>(work: () => T, onUse: () => void): T {
+  const { computations, lastNumber } = shared;
   return computations.run([...(computations.getStore() ?? []), { lastNumber, onUse }], work);
 }
