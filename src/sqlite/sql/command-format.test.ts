@@ -24,7 +24,7 @@ test("a command of version 1 keeps its bytes", () => {
 test("further items are ignored, and another version is no command", () => {
   const body = [1, 2, 3, 0, [["a", [], null, "later"]], "later"];
   deepEqual(decodeCommand(withBody(1, body)).statements, [{ sql: "a", params: [] }]);
-  deepEqual(decodeCommand(withBody(3, body)).statements, []);
+  deepEqual(decodeCommand(withBody(4, body)).statements, []);
 });
 
 test("only a command of version 2 carries the space of its sender", () => {
