@@ -5,7 +5,7 @@ import { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse } fro
 import type { Grant } from "./options.ts";
 
 /** Some clients add a slash to a URL that already ends with one. */
-const ROUTE = /(?:^|\/([^/]+))\/+v[23](?:\/(pipeline|cursor))?$/;
+const ROUTE = /(?:^|\/([^/]+))\/+(?:v[23](?:\/(pipeline|cursor))?|v1\/(execute|batch))$/;
 const URL_CHARACTERS_MAX = 2_048;
 
 export interface SqlRoute {
@@ -38,7 +38,7 @@ export class SqlRoutes {
     if (this.endpoints.size === 0 || url === undefined || url.length > URL_CHARACTERS_MAX) return undefined;
     const route = ROUTE.exec(url.replace(/^https?:\/\/[^/]*|\?.*/gs, ""));
     if (route === null) return undefined;
-    const [, segment, path] = route;
+    const [, segment, streamPath, path = streamPath] = route;
     const name = [...this.endpoints.keys()].find((one) => segment === one || segment === encodeURIComponent(one));
     return { name, path: path as SqlRoute["path"], isReadOnly };
   }

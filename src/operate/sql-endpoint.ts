@@ -2,7 +2,8 @@
 import type { Env, Logger } from "../env/index.ts";
 
 export interface SqlRequest {
-  readonly path: "pipeline" | "cursor";
+  /** The last two are those of Hrana 1. */
+  readonly path: "pipeline" | "cursor" | "execute" | "batch";
   /** The JSON of the request. */
   readonly body: string;
   /** Only the same caller can continue a connection. */

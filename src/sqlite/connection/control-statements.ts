@@ -1,24 +1,19 @@
 /** Recognizes the statements that a connection handles itself, because they concern it and not the data. */
 import { firstWordsOf, splitScript } from "../text/index.ts";
+import { type PragmaAnswer, tuningAnswerOf } from "./tuning-pragmas.ts";
 
 export type Control =
   | { readonly type: "begin"; readonly isReadOnly: boolean }
-  | { readonly type: "commit" | "rollback" | "tuning" }
+  | { readonly type: "commit" | "rollback" }
   | { readonly type: "savepoint" | "release" | "rollback-to"; readonly name: string }
   /** Without a value, it is a question. */
   | { readonly type: "foreign-keys"; readonly isOn: boolean | undefined }
-  | { readonly type: "journal-mode" };
+  | { readonly type: "tuning"; readonly answer: PragmaAnswer };
 
 const BEGIN = /^begin( deferred| immediate| exclusive)?( transaction)?( readonly)?$/;
 const END = /^(commit|end|rollback)( transaction)?$/;
 const SAVEPOINT = /^(?:(savepoint)|(release)(?: savepoint)?|rollback(?: transaction)? to(?: savepoint)?) (.+)$/s;
 const PRAGMA = /^pragma (?:main \. )?(\w+)(?: = (.+)| \( (.+) \))?$/s;
-/** They tune a file that the connection does not own. `defer_foreign_keys` would outlast its command, and without it a violation only fails earlier. */
-const TUNING: ReadonlySet<string> = new Set([
-  ...["analysis_limit", "auto_vacuum", "busy_timeout", "cache_size", "cache_spill", "defer_foreign_keys"],
-  ...["journal_size_limit", "locking_mode", "mmap_size", "optimize", "read_uncommitted", "synchronous"],
-  ...["temp_store", "threads", "wal_autocheckpoint", "wal_checkpoint"],
-]);
 const FIRST_WORD = /^(begin|commit|end|rollback|savepoint|release|pragma)$/;
 const WORDS_MAX = 10;
 
@@ -40,8 +35,13 @@ export function controlOf(sql: string): Control | undefined {
       type: "foreign-keys",
       isOn: value === undefined ? undefined : /^(on|true|yes|0*[1-9]\d*)$/.test(unquoted(value)),
     };
-  if (pragma === "journal_mode") return { type: "journal-mode" };
-  return TUNING.has(pragma) ? { type: "tuning" } : undefined;
+  const answer = tuningAnswerOf(pragma, value);
+  return answer && { type: "tuning", answer };
+}
+
+/** True for a pragma that the connection answers without the database. */
+export function isOwnPragma(control: Control | undefined): boolean {
+  return control?.type === "foreign-keys" || control?.type === "tuning";
 }
 
 /** True for `BEGIN`, `COMMIT` and `ROLLBACK`. */

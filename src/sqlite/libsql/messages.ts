@@ -1,4 +1,4 @@
-/** The JSON of libsql's protocol (Hrana 2 and 3 over HTTP), from its public specification. Decoders throw `bad-option`, and quote no value. */
+/** The JSON of libsql's protocol (Hrana 1 to 3 over HTTP), from its public specification. Decoders throw `bad-option`, and quote no value. */
 import { type Env, MosaikError, wrongCall } from "../../env/index.ts";
 import type { Table } from "../sql/outcome.ts";
 import { parameterNamesOf } from "../text/index.ts";
@@ -159,11 +159,16 @@ export function resultText({ columns, rows, counts }: EncodedResult): string {
 
 export function errorText(error: unknown): string {
   const message = error instanceof Error ? error.message.replace(/ \([a-z-]+\)$/, "") : String(error);
-  return JSON.stringify({ message: message.slice(0, ERROR_CHARACTERS_MAX), code: codeOf(error) });
+  const extended = MosaikError.is(error, "command-rejected") ? error.details.sqliteCode : undefined;
+  return JSON.stringify({
+    message: message.slice(0, ERROR_CHARACTERS_MAX),
+    code: codeOf(error),
+    extended_code: extended,
+  });
 }
 
 /** Drivers retry `SQLITE_BUSY`, so only a call that had no effect may get that code. */
-function codeOf(error: unknown): string {
+export function codeOf(error: unknown): string {
   if (!MosaikError.is(error)) return "SQLITE_INTERNAL";
   // A script that has committed a part keeps the code of the statement that SQLite rejected.
   if (error.outcome === "unknown" && !MosaikError.is(error, "command-rejected")) return "OUTCOME_UNKNOWN";

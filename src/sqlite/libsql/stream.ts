@@ -1,12 +1,13 @@
 /** What libsql calls a stream: a connection, and the texts that its client has stored. */
-import { type Env, mosaikError } from "../../env/index.ts";
+import { type Env, LIMITS, mosaikError } from "../../env/index.ts";
 import { rejection } from "../calls/results.ts";
 import type { ConnectionHandle } from "../connection/connection.ts";
-import { controlOf, endsInTransaction, statementsOf } from "../connection/control-statements.ts";
+import { controlOf, endsInTransaction, isOwnPragma, statementsOf } from "../connection/control-statements.ts";
 
 import { firstWordsOf, parameterNamesOf } from "../text/index.ts";
 import { type BatchStepOutcome, runSteps, type StepRunner } from "./batch.ts";
 import {
+  codeOf,
   columnsText,
   type EncodedResult,
   encodeResult,
@@ -25,7 +26,7 @@ const OPTIONS = { arrays: true, types: true } as const;
 /** No further statement of a request runs once its results have this size. */
 const REPLY_CHARACTERS_MAX = 32 * 1_024 * 1_024;
 /** Of the stored texts that one request uses, each as often as it is named. */
-const USED_CHARACTERS_MAX = 2 * 1_024 * 1_024;
+const USED_CHARACTERS_MAX = LIMITS.sqlRequestBytesMax;
 /** A stored text counts this much besides its length. */
 const TEXT_CHARACTERS = 128;
 
@@ -36,10 +37,15 @@ export interface TextBudget {
 
 export class Stream implements StepRunner {
   isClosed = false;
+  /** The first request has run nothing, because this member has no quorum. Another member may get that request, so nothing more may run here. */
+  unavailable: { readonly cause: unknown } | undefined;
   readonly #env: Env;
   readonly #connection: ConnectionHandle;
   readonly #texts = new Map<unknown, string>();
   readonly #budgets: readonly TextBudget[];
+  readonly #isOnline: () => boolean;
+  #requestCount = 0;
+  #mayHaveRun = false;
   #usedCharacters = 0;
   #replyCharacters = 0;
   /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
@@ -47,7 +53,8 @@ export class Stream implements StepRunner {
   /** Of this request. It ends only a wait for the writer lock. */
   #signal: AbortSignal | undefined;
 
-  constructor(env: Env, connection: ConnectionHandle, budgets: readonly TextBudget[]) {
+  constructor(env: Env, connection: ConnectionHandle, budgets: readonly TextBudget[], isOnline: () => boolean) {
+    this.#isOnline = isOnline;
     this.#env = env;
     this.#connection = connection;
     this.#budgets = budgets;
@@ -77,6 +84,16 @@ export class Stream implements StepRunner {
     return results;
   }
 
+  /** Runs a request of Hrana 1, and closes the stream. @returns the JSON of the response @throws the request's error */
+  async runOnce(request: JsonFields, signal: AbortSignal | undefined): Promise<string> {
+    this.#startRequest(signal);
+    try {
+      return `{${await this.#answer(request)}}`;
+    } finally {
+      await this.close();
+    }
+  }
+
   /** @returns the lines of JSON */
   async cursor(batch: unknown, signal: AbortSignal | undefined): Promise<string[]> {
     this.#startRequest(signal);
@@ -88,12 +105,14 @@ export class Stream implements StepRunner {
   }
 
   async execute({ sql, params, wantsRows }: Statement): Promise<EncodedResult> {
-    const type = controlOf(sql)?.type;
+    const control = controlOf(sql);
+    const type = control?.type;
     const isBegin = !this.isInTransaction && (type === "begin" || type === "savepoint");
     const options = isBegin ? { ...OPTIONS, signal: this.#signal } : OPTIONS;
     this.#checkMayRun(type);
     try {
-      return this.#count(await encodeResult(this.#env, await this.#connection.query(sql, params, options), wantsRows));
+      const result = await this.#track(this.#connection.query(sql, params, options), !isOwnPragma(control));
+      return this.#count(await encodeResult(this.#env, result, wantsRows));
     } catch (error) {
       // The client is still there if the gateway is closing.
       const isInterrupted = isBegin && this.#signal?.aborted === true && error === this.#signal.reason;
@@ -109,7 +128,7 @@ export class Stream implements StepRunner {
     this.#checkMayRun(undefined);
     const pairs = statements.map(({ sql, params }) => [sql, params] as const);
     const encoded: EncodedResult[] = [];
-    for (const [at, result] of (await this.#connection.batchAs(isReadOnly, pairs, OPTIONS)).entries())
+    for (const [at, result] of (await this.#track(this.#connection.batchAs(isReadOnly, pairs, OPTIONS))).entries())
       encoded.push(this.#count(await encodeResult(this.#env, result, statements[at]?.wantsRows === true)));
     return encoded;
   }
@@ -122,6 +141,7 @@ export class Stream implements StepRunner {
 
   #startRequest(signal: AbortSignal | undefined): void {
     this.#signal = signal;
+    this.#requestCount++;
     this.#replyCharacters = this.#usedCharacters = 0;
     this.#failedBegin = undefined;
   }
@@ -161,15 +181,27 @@ export class Stream implements StepRunner {
   async #runScript(script: string): Promise<void> {
     this.#checkMayRun(undefined);
     try {
-      await this.#connection.exec(script);
+      await this.#track(this.#connection.exec(script));
     } catch (cause) {
       if (!this.isInTransaction && endsInTransaction(statementsOf(script))) this.#failedBegin = { cause };
       throw cause;
     }
   }
 
+  /** Awaits a call of the connection, and sets `unavailable`. @param isRun - false if the call cannot affect the database */
+  async #track<T>(call: Promise<T>, isRun = true): Promise<T> {
+    const isFirst = this.#requestCount === 1 && !this.#mayHaveRun;
+    this.#mayHaveRun ||= isRun;
+    try {
+      return await call;
+    } catch (cause) {
+      if (isFirst && codeOf(cause) === "SQLITE_BUSY" && !this.#isOnline()) this.unavailable = { cause };
+      throw cause;
+    }
+  }
+
   #checkMayRun(type: string | undefined): void {
-    const failed = this.#failedBegin;
+    const failed = this.unavailable ?? this.#failedBegin;
     if (type === "commit" || type === "rollback") this.#failedBegin = undefined;
     if (failed !== undefined) throw failed.cause;
     if (this.#replyCharacters > REPLY_CHARACTERS_MAX && type !== "rollback")
@@ -186,7 +218,7 @@ export class Stream implements StepRunner {
 
   async #describe(sql: string): Promise<string> {
     this.#checkMayRun(undefined);
-    const described = await this.#connection.describe(sql);
+    const described = await this.#track(this.#connection.describe(sql), false);
     const params = JSON.stringify(parameterNamesOf(sql).map((name) => ({ name: name ?? null })));
     const isExplain = firstWordsOf(sql, 1)[0] === "explain";
     const text = `{"params":${params},"cols":${columnsText(described)},"is_explain":${isExplain},"is_readonly":${described.isRead}}`;

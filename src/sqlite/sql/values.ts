@@ -6,13 +6,18 @@ export const TYPE = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const;
 /** In place of a destructor, it makes SQLite copy the bytes. */
 export const TRANSIENT = -1;
 
-/** A whole number is bound as an integer, and so -0 as 0. NaN becomes NULL, and half a surrogate pair U+FFFD. @returns SQLite's result code */
-export function bindValue(box: Sandbox, statement: number, index: number, value: Value): number {
+/**
+ * Binds a parameter. NaN becomes NULL, and half a surrogate pair U+FFFD.
+ *
+ * @param bindsFloats - without it, a whole number is bound as an integer, and so -0 as 0
+ * @returns SQLite's result code
+ */
+export function bindValue(box: Sandbox, statement: number, index: number, value: Value, bindsFloats = false): number {
   const { c } = box;
   if (value === null) return c.sqlite3_bind_null(statement, index);
   if (typeof value === "bigint") return c.sqlite3_bind_int64(statement, index, value);
   if (typeof value === "number")
-    return Number.isSafeInteger(value)
+    return !bindsFloats && Number.isSafeInteger(value)
       ? c.sqlite3_bind_int64(statement, index, BigInt(value))
       : c.sqlite3_bind_double(statement, index, value);
   const length = Buffer.byteLength(value);

@@ -53,10 +53,11 @@ it("each kind of value comes back as it was sent", () =>
       { type: "null" },
       { type: "integer", value: "-9223372036854775808" },
       { type: "float", value: 1.5 },
+      { type: "float", value: 2 },
       { type: "text", value: 'é"\n' },
       { type: "blob", base64: "AP8" },
     ];
-    const requests = [{ type: "execute", stmt: { sql: "SELECT ?, ?, ?, ?, ?", args } }, CLOSE];
+    const requests = [{ type: "execute", stmt: { sql: "SELECT ?, ?, ?, ?, ?, ?", args } }, CLOSE];
     const { baton, results } = await serverOf(db)({ requests });
     deepEqual([baton, results[0].response.result.rows], [null, [args]]);
   }));
@@ -140,8 +141,8 @@ it("stored texts and errors cannot multiply a request, and one caller cannot use
     const post = serverOf(db);
     const store = { type: "store_sql", sql_id: 1, sql: `SELECT :${"a".repeat(1_000_000)}` };
     const use = { type: "execute", stmt: { sql_id: 1, named_args: [{ name: "b", value: { type: "null" } }] } };
-    const { codes, results } = await post({ requests: [store, use, use, use, CLOSE] });
-    deepEqual([codes[3], results[1].error.message.length], ["SQLITE_TOOBIG", 500]);
+    const { codes, results } = await post({ requests: [store, ...Array(26).fill(use), CLOSE] });
+    deepEqual([codes[26], results[1].error.message.length], ["SQLITE_TOOBIG", 500]);
     for (let count = 0; count < 8; count++) await post({ requests: [store] });
     const stored = [
       await post({ requests: [store] }),

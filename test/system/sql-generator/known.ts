@@ -1,5 +1,4 @@
 /** Every known difference from SQLite. Any other fails the run. Delete an entry once it is fixed. */
-import { isDeepStrictEqual } from "node:util";
 import type { Observation, Table } from "./types.ts";
 
 /** Differences that the reference imitates, so that the rest of the session can still be compared. */
@@ -25,26 +24,8 @@ interface KnownDifference {
   readonly isFinal?: boolean;
 }
 
-const CONNECTION_PRAGMA = /PRAGMA (foreign_keys\b|busy|synch|cache|defer)/;
-
-function resultsWithoutPragmas({ what, value }: Observation): unknown[] {
-  const statements = what.split(" | ");
-  return [value].flat().filter((_, at) => !CONNECTION_PRAGMA.test(statements[at] ?? ""));
-}
-
 /** Differences that the reference does not imitate. */
 export const KNOWN: readonly KnownDifference[] = [
-  {
-    name: "a connection's pragmas give a column NULL and no row in a batch",
-    matches: (expected, actual) =>
-      expected.value !== undefined &&
-      JSON.stringify(actual).includes('["NULL"]') &&
-      isDeepStrictEqual(resultsWithoutPragmas(expected), resultsWithoutPragmas(actual)),
-  },
-  {
-    name: "describe knows neither the open transaction nor a connection's pragmas",
-    matches: ({ what }) => what.startsWith("describe"),
-  },
   {
     name: "a libsql batch that fails has no results for its earlier statements",
     matches: (expected, { batchError, value }) => {

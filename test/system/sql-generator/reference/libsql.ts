@@ -29,6 +29,7 @@ export class ReferenceLibsql implements Libsql {
   }
 
   async fetch(_url: unknown, init?: RequestInit): Promise<Response> {
+    this.#sqlite.bindsFloats = true;
     const body: Body = JSON.parse(init?.body as string);
     if ("batch" in body) {
       const lines = [{}, ...linesOf(await this.#runBatch(body.batch))];

@@ -81,7 +81,7 @@ export class Runner {
     if (isSetting && !isConnection) this.#reject("settings", "SQLITE_AUTH");
     if (isTuning) {
       this.depart("tuning");
-      return NOTHING;
+      return text.includes("BUSY") ? undefined : NOTHING;
     }
     if (text === "SELECT LAST_INSERT_ROWID()" && isAlone) this.#reject("loneRowid", ANY);
     const readsRowid = text.includes("LAST_INSERT_ROWID()") && !(isReadOnly && isInsert);

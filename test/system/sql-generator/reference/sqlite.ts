@@ -20,6 +20,8 @@ export const bare = (sql: string): string =>
     .toUpperCase();
 
 export class Sqlite {
+  /** Set for libsql's protocol, where every `number` is a float. */
+  bindsFloats = false;
   readonly #db = new oo1.DB();
 
   constructor(script: string) {
@@ -33,7 +35,9 @@ export class Sqlite {
   run(sql: string, params: Bindings = []): Table {
     return this.#withPrepared(sql, (prepared) => {
       // Sessions list named parameters in the order of their use.
-      for (const [at, value] of Object.values(params).entries()) prepared.bind(at + 1, value as Value);
+      for (const [at, value] of Object.values(params).entries())
+        if (this.bindsFloats && typeof value === "number") capi.sqlite3_bind_double(prepared, at + 1, value);
+        else prepared.bind(at + 1, value as Value);
       const rows: Value[][] = [];
       while (prepared.step()) rows.push(rowOf(prepared));
       // After other statements, SQLite keeps the previous count.
@@ -48,7 +52,7 @@ export class Sqlite {
 
   describe(sql: string): string[] {
     // A pragma that sets something does so while it is compiled, and plain SQLite has no READONLY.
-    return /^PRAGMA.*(=|FALSE)|READONLY$/.test(bare(sql)) ? [] : this.#withPrepared(sql, columnsOf);
+    return /^PRAGMA (?!BUSY).*(=|FALSE)|READONLY$/.test(bare(sql)) ? [] : this.#withPrepared(sql, columnsOf);
   }
 
   rollBack(): void {
