@@ -4,7 +4,14 @@ import { listPages, read } from "./pages.mjs";
 
 /** Every page of docs/ except the internals, without `docs/` and `.md`. */
 const MANUAL = {
-  Start: ["start/five-minutes", "start/from-redis", "start/concepts", "start/development", "start/service"],
+  Start: [
+    "start/five-minutes",
+    "start/from-redis",
+    "start/concepts",
+    "start/development",
+    "start/service",
+    "guides/web-application",
+  ],
   Coordination: ["guides/leader", "guides/locks"],
   Data: ["guides/collections", "guides/sqlite", "guides/sql-tools", "guides/cache", "guides/state", "guides/own-store"],
   "Jobs and messages": ["guides/jobs", "guides/topics", "guides/streams", "guides/services"],

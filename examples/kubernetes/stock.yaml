@@ -91,15 +91,24 @@ spec:
             capabilities:
               drop: [ALL]
           resources:
-            # The data is in a file, so this does not grow with `maxBytes`.
+            # 1 GiB for the database, whatever its `maxBytes`, and 1 GiB for the other two groups.
             limits:
-              memory: 1Gi
+              memory: 2Gi
           env:
             - name: MOSAIK_SECRET
               valueFrom:
                 secretKeyRef:
                   name: mosaik
                   key: secret
+            # At least 32 random characters.
+            - name: COOKIE_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: stock
+                  key: cookie
+            # The HTTP server's address. Use 0.0.0.0 if the kernel has no IPv6.
+            - name: HOST
+              value: "::"
             # All IPv6 and IPv4 addresses. Also works on a host without IPv6.
             - name: MOSAIK_LISTEN
               value: "[::]:7000"
@@ -126,7 +135,7 @@ spec:
               containerPort: 8080
           readinessProbe:
             httpGet:
-              path: /readyz?group=stock
+              path: /readyz?group=stock&group=shop&group=web
               port: http
             periodSeconds: 2
           # Passes even while the member is waiting for others, because killing it would not help.
@@ -152,5 +161,5 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            # Two copies of a full file, 3 GiB for the log and the journal, and 1 GiB for the file system.
-            storage: 20Gi
+            # Two copies of a full file, 3 GiB for the log and the journal, and 1 GiB each for the other groups and the file system.
+            storage: 21Gi

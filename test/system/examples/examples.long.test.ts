@@ -9,6 +9,9 @@ import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { endOf, freePort, linesOf, spawnProgram } from "../../support/children.ts";
+import { listOrders, logIn, placeOrder, send } from "./stock-client.ts";
+
+const STOCK = { PORT: "0", COOKIE_SECRET: "test".repeat(8) };
 
 describe("the examples run as they are", () => {
   it("order-book.ts streams each fill once, also after a restart and with a second member", async (t) => {
@@ -69,16 +72,16 @@ describe("the examples run as they are", () => {
     t.after(() => rmSync(folder, { recursive: true, force: true }));
     const shipped = new Set<string>();
     for (const expected of ["201,201,201,409", "409,409,409,409"]) {
-      const child = spawnProgram("examples/stock/main.ts", [], { PORT: "0", MOSAIK_DATA_DIR: folder });
+      const child = spawnProgram("examples/stock/main.ts", [], { ...STOCK, MOSAIK_DATA_DIR: folder });
       t.after(() => child.kill("SIGKILL"));
       const closed = once(child, "close");
-      const agent = new Agent();
       for await (const url of linesOf(child)) {
         if (url.startsWith("shipping ")) {
           if (shipped.add(url).size === 3 && !child.killed) child.kill("SIGTERM");
           continue;
         }
-        const replies = await Promise.all([1, 2, 3, 4].map(() => ask(`${url}/tea`, agent, "POST")));
+        const cookie = await logIn(url, "ada");
+        const replies = await Promise.all([1, 2, 3, 4].map(() => placeOrder(url, cookie, "tea")));
         equal(
           replies
             .map((reply) => reply.slice(0, 3))
@@ -86,11 +89,33 @@ describe("the examples run as they are", () => {
             .join(),
           expected,
         );
-        equal(JSON.parse((await ask(url, agent, "GET")).slice(4)).length, 3);
+        equal((await listOrders(url, cookie)).length, 3);
         if (shipped.size === 3) child.kill("SIGTERM");
       }
       deepEqual([await closed, shipped.size], [[0, null], 3]);
     }
+  });
+
+  it("stock/main.ts ends event streams and keep-alive connections on SIGTERM, and finishes its requests", async (t) => {
+    const child = spawnProgram("examples/stock/main.ts", [], STOCK);
+    t.after(() => child.kill("SIGKILL"));
+    const closed = once(child, "close");
+    const [url] = await once(linesOf(child), "line");
+    const cookie = await logIn(url, "ada");
+    const headers = { cookie, "content-type": "application/json", expect: "100-continue" };
+    const agent = new Agent({ keepAlive: true });
+    const orders = [1, 2].map(() => request(`${url}/orders`, { method: "POST", headers, agent }));
+    await Promise.all(orders.map((order) => once(order, "continue")));
+    const events = await send(`${url}/events`, cookie);
+    child.kill("SIGTERM");
+    equal(await events.text(), "data: connected\n\n"); // rejects if the connection is destroyed instead
+    // If only the shutdown's time limit closed the first connection, it would also destroy the second.
+    for (const order of orders) {
+      const [response] = (await once(order.end('{"item":"tea"}'), "response")) as [IncomingMessage];
+      equal(response.statusCode, 201);
+      await once(response.resume().socket, "close");
+    }
+    deepEqual(await closed, [0, null]);
   });
 
   it("event-stream.ts sends all orders to one consumer and the big ones to another, whichever is slow", async () => {

@@ -73,7 +73,9 @@ function variablesOf(pods: Yaml | undefined): Variables {
   const variables = at(pods, `${CONTAINER}.env`) as Yaml[];
   // What has neither a value nor a field comes from a Secret.
   const valueIn = (variable: Yaml) =>
-    at(variable, "value") ?? at(variable, "valueFrom.fieldRef.fieldPath") ?? "sixteen characters or more";
+    at(variable, "value") ??
+    at(variable, "valueFrom.fieldRef.fieldPath") ??
+    "a secret of thirty-two characters or more";
   return Object.fromEntries(variables.map((variable) => [at(variable, "name"), valueIn(variable)]));
 }
 
@@ -149,7 +151,7 @@ describe("the manifests fit together", () => {
       equal(env["MOSAIK_LISTEN"], "[::]:7000");
       for (const service of [peers, clients]) equal(at(service, "spec.ipFamilyPolicy"), "PreferDualStack");
       const expect = objects === shop ? `${DEFAULT_EXPECT}` : env["MOSAIK_EXPECT"];
-      const group = objects === shop || objects === stock ? name : "visits";
+      const group = objects === stock ? "stock&group=shop&group=web" : objects === shop ? name : "visits";
       equal(expect, at(pods, "spec.replicas") ?? at(autoscaler, "spec.minReplicas"));
       equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), `/readyz?group=${group}`);
       equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
@@ -369,7 +371,10 @@ describe("members run with the environment of their manifest", () => {
 
   it("a database: no acknowledged order is lost when the leader is killed, or in a backup and a restore", async () => {
     const env = variablesOf(stock.get("StatefulSet stock"));
-    await using cluster = await Cluster.of(env, "examples/stock/main.ts");
+    await using cluster = await Cluster.of({ ...env, HOST: "127.0.0.1" }, "examples/stock/main.ts", [
+      "drizzle",
+      "index.html",
+    ]);
     await runStock(cluster, Number(env["DATABASE_MAX_MIB"]) * 2 ** 20);
   });
 

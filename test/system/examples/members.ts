@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -55,7 +55,12 @@ export class Cluster implements AsyncDisposable {
     writeFileSync(this.#path("secret"), "a secret for the example\n");
   }
 
-  static async of(env: Readonly<Record<string, string>>, main = "examples/http-service.ts"): Promise<Cluster> {
+  /** @param assets - files and folders next to `main` that it reads */
+  static async of(
+    env: Readonly<Record<string, string>>,
+    main = "examples/http-service.ts",
+    assets: readonly string[] = [],
+  ): Promise<Cluster> {
     const cluster = new Cluster(env, await freePort());
     await build({
       absWorkingDir: ROOT,
@@ -66,8 +71,10 @@ export class Cluster implements AsyncDisposable {
       platform: "node",
       format: "esm",
       target: "node20",
+      banner: { js: 'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);' },
       plugins: [SQLITE],
     });
+    for (const name of assets) cpSync(join(ROOT, dirname(main), name), cluster.#path(name), { recursive: true });
     return cluster;
   }
 
