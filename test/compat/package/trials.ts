@@ -1,3 +1,4 @@
+import { APPLICATION } from "./application.ts";
 import { BUNDLERS } from "./bundlers.ts";
 import { FRAMEWORKS } from "./frameworks.ts";
 import { KEYV } from "./keyv.ts";
@@ -17,6 +18,7 @@ export const TRIALS: readonly Trial[] = [
   ...PM2,
   ...NODES,
   NEWEST,
+  APPLICATION,
   FRAMEWORKS,
   BUNDLERS,
   ...STORE_RECIPES,
