@@ -13,12 +13,11 @@ import { createRequire } from "node:module";
 import express from "express";
 import { Network } from ${JSON.stringify(join(ROOT, "src/index.ts"))};
 const require = createRequire(import.meta.url);
-const network = await Network.create("shop");
+await using network = await Network.create("shop");
 console.log(typeof express().listen, require("node:path").basename("a/b"));
-await network.close();
 `;
 
-it("the deploy page's esbuild command bundles an application that uses Express", (t) => {
+it("the deploy page's esbuild command bundles an application that uses Express and `await using`", (t) => {
   const [, command] = /^npx (esbuild .*?)^```$/ms.exec(textOf("docs/operating/deploy.md")) ?? [];
   ok(command !== undefined);
   const cwd = mkdtempSync(join(tmpdir(), "mosaik-bundle-"));
