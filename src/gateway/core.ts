@@ -25,7 +25,7 @@ import {
 import type { SqlEndpoint } from "../operate/index.ts";
 import { CallRunner, type GatewayParts } from "./call-runner.ts";
 import { RemoteMachines } from "./machines.ts";
-import { type Exchange, gatewayFull, OpenRequest } from "./open-request.ts";
+import { createBudgets, type Exchange, gatewayFull, OpenRequest } from "./open-request.ts";
 import { type Authorize, authorizerOf, type GatewayOptions, type Grant } from "./options.ts";
 import { Pacer } from "./pacer.ts";
 import { failureText, forClient, ReplyBuilder } from "./reply.ts";
@@ -61,7 +61,7 @@ export class GatewayCore {
   readonly #closer: Closer;
   readonly #requests = new Set<OpenRequest>();
   readonly #sessionIds = new SessionIds();
-  readonly #buffered = { bytes: 0 };
+  readonly #budgets = createBudgets();
   #onIdle: (() => void) | undefined;
   readonly #warnings: Throttle;
 
@@ -96,7 +96,7 @@ export class GatewayCore {
     if (this.#closer.isClosing) return this.#refuse(exchange, closing());
     if (this.#requests.size >= LIMITS.remoteRequestsMax) return this.#refuse(exchange, gatewayFull());
     const stats = this.#parts?.host.stats ?? { openRequests: 0 };
-    const open = new OpenRequest(this.env, exchange, this.#buffered);
+    const open = new OpenRequest(this.env, exchange, this.#budgets[exchange.sql === undefined ? "calls" : "sql"]);
     this.#requests.add(open);
     stats.openRequests++;
     const closed = new Promise<void>((resolve) => exchange.onClose(resolve)).then(() => open.interrupt(closing));
@@ -184,7 +184,7 @@ export class GatewayCore {
     open.stopTimeLimit();
     await this.#parts?.pacer.pause();
     const bytes = parsedBytesOf(body);
-    if (bytes > LIMITS.remoteBufferedBytesMax / 2)
+    if (bytes > open.budget.parsedBytesMax)
       throw mosaikError("too-large", "the body has too many objects and arrays: split it");
     if (!open.tryHold(bytes)) throw gatewayFull();
     return body;

@@ -7,6 +7,37 @@ const CHUNK_BYTES = 256;
 const OWN_BYTES = LIMITS.remoteBufferedBytesMax / 4 / LIMITS.remoteRequestsMax;
 const SERVER_CHECK_MS = 1_000;
 
+/** The limits of one kind of request, and the memory that those of a gateway use. */
+export interface RequestBudget {
+  bytes: number;
+  readonly bytesMax: number;
+  readonly bodyBytesMax: number;
+  readonly parsedBytesMax: number;
+  /** How often each byte of a body counts. */
+  readonly bodyCopies: number;
+}
+
+export function createBudgets(): Readonly<Record<"calls" | "sql", RequestBudget>> {
+  const { remoteBufferedBytesMax: calls, sqlBufferedBytesMax: sql } = LIMITS;
+  return {
+    calls: {
+      bytes: 0,
+      bytesMax: calls,
+      bodyBytesMax: LIMITS.remoteRequestBytesMax,
+      parsedBytesMax: calls / 2,
+      bodyCopies: 1,
+    },
+    // A SQL request keeps its bytes, its text and its values until it has run.
+    sql: {
+      bytes: 0,
+      bytesMax: sql,
+      bodyBytesMax: LIMITS.sqlRequestBytesMax,
+      parsedBytesMax: (3 * sql) / 8,
+      bodyCopies: 3,
+    },
+  };
+}
+
 /** One HTTP request and its response, without the socket. */
 export interface Exchange {
   readonly authorization: string | undefined;
@@ -31,8 +62,8 @@ export interface Exchange {
 /** The resources of one request: its share of the gateway's memory, its time limit, and the signal that ends its waits. */
 export class OpenRequest {
   readonly exchange: Exchange;
+  readonly budget: RequestBudget;
   readonly #env: Env;
-  readonly #buffered: { bytes: number };
   #bytes = 0;
   #timer: Timer | undefined;
   #serverCheck: Timer | undefined;
@@ -41,11 +72,10 @@ export class OpenRequest {
   #interruptedBy: (() => unknown) | undefined;
   #failArrival: ((error: unknown) => void) | undefined;
 
-  /** @param buffered - the memory of all the gateway's requests */
-  constructor(env: Env, exchange: Exchange, buffered: { bytes: number }) {
+  constructor(env: Env, exchange: Exchange, budget: RequestBudget) {
     this.#env = env;
     this.exchange = exchange;
-    this.#buffered = buffered;
+    this.budget = budget;
   }
 
   /** Aborts when the client has left, or the gateway or its HTTP server closes. */
@@ -80,15 +110,22 @@ export class OpenRequest {
 
   /** @throws `too-large`, `overloaded` */
   async readBody(): Promise<Buffer> {
-    if (this.exchange.contentLength > LIMITS.remoteRequestBytesMax) throw bodyTooLarge();
+    const { bodyBytesMax, bodyCopies } = this.budget;
+    if (this.exchange.contentLength > bodyBytesMax) throw this.#tooLarge();
     let chunks: Uint8Array[] | undefined = [];
     let bytes = 0;
+    let timedBytes: number = LIMITS.remoteRequestBytesMax;
     const read = (resolve: () => void, reject: (error: unknown) => void): void =>
       this.exchange.read((chunk) => {
         if (chunks === undefined) return;
         bytes += chunk.length;
-        if (bytes > LIMITS.remoteRequestBytesMax) reject(bodyTooLarge());
-        else if (this.tryHold(chunk.length + CHUNK_BYTES)) chunks.push(chunk);
+        // A large SQL request needs no faster link than any other request.
+        if (bytes > timedBytes) {
+          timedBytes += LIMITS.remoteRequestBytesMax;
+          this.startTimeLimit();
+        }
+        if (bytes > bodyBytesMax) reject(this.#tooLarge());
+        else if (this.tryHold(bodyCopies * chunk.length + CHUNK_BYTES)) chunks.push(chunk);
         else reject(gatewayFull());
       }, resolve);
     try {
@@ -112,8 +149,7 @@ export class OpenRequest {
 
   /** @param share - how much of the gateway's memory may be in use afterwards. @returns false if it has no room */
   tryHold(bytes: number, share = 3 / 4): boolean {
-    if (this.#bytes + bytes > OWN_BYTES && this.#buffered.bytes + bytes > share * LIMITS.remoteBufferedBytesMax)
-      return false;
+    if (this.#bytes + bytes > OWN_BYTES && this.budget.bytes + bytes > share * this.budget.bytesMax) return false;
     this.hold(bytes);
     return true;
   }
@@ -121,13 +157,18 @@ export class OpenRequest {
   /** @param bytes - negative to free some */
   hold(bytes: number): void {
     this.#bytes += bytes;
-    this.#buffered.bytes += bytes;
+    this.budget.bytes += bytes;
   }
 
   release(): void {
     this.stopTimeLimit();
     this.#serverCheck?.cancel();
     this.hold(-this.#bytes);
+  }
+
+  #tooLarge(): MosaikError {
+    const subject = this.exchange.sql === undefined ? "a request" : "a SQL request";
+    return mosaikError("too-large", `${subject} may have at most ${this.budget.bodyBytesMax} bytes: split it`);
   }
 
   #checkServer(): void {
@@ -140,8 +181,4 @@ export class OpenRequest {
 export function gatewayFull(): MosaikError {
   const text = "this gateway has too many open requests, or they take too much memory: retry later";
   return mosaikError("overloaded", text, { outcome: "not-applied" });
-}
-
-function bodyTooLarge(): MosaikError {
-  return mosaikError("too-large", `a request may have at most ${LIMITS.remoteRequestBytesMax} bytes: split it`);
 }

@@ -145,15 +145,18 @@ export class AdminServer {
       gone.abort(mosaikError("closed", "the operator disconnected"));
     });
     socket.setTimeout(idleMs, () => socket.destroy());
-    let received: Buffer = Buffer.alloc(0);
+    const chunks: Buffer[] = [];
+    let length = 0;
     let isAsked = false;
     socket.on("data", (bytes: Buffer) => {
       // A connection has one request. More would be kept in memory for nothing.
       if (isAsked) return void socket.destroy();
-      received = Buffer.concat([received, bytes]);
-      const end = received.indexOf(LINE_END);
-      if (end < 0 && received.length <= LIMITS.operatorRequestBytesMax) return;
+      chunks.push(bytes);
+      length += bytes.length;
+      if (!bytes.includes(LINE_END) && length <= LIMITS.operatorRequestBytesMax) return;
       isAsked = true;
+      const received = Buffer.concat(chunks.splice(0));
+      const end = received.indexOf(LINE_END);
       const isOneLine = end === received.length - 1 && end <= LIMITS.operatorRequestBytesMax;
       const line = isOneLine ? received.toString("utf8", 0, end) : "";
       void this.#answerRequest(socket, isBusy ? undefined : line, gone.signal);

@@ -2,13 +2,13 @@ import { once } from "node:events";
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
-import { endsWithin, realEnv } from "../../env/index.ts";
+import { endsWithin, LIMITS, realEnv } from "../../env/index.ts";
 import { formatAddress } from "../../transport/index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 import type { HttpEndpoint } from "./serve-settings.ts";
 
-/** The time for the TLS handshake, for the headers, and for the body. */
+/** The time for the TLS handshake, for the headers, and for each 2 MiB of the body. */
 const ARRIVAL_MS = 10_000;
 /** Twice the gateway's limit of open requests, so that an overloaded server can still answer 503. */
 const CONNECTIONS_MAX = 16_384;
@@ -18,7 +18,7 @@ const DRAIN_CHECK_MS = 50;
 
 const SERVER_OPTIONS = {
   headersTimeout: ARRIVAL_MS,
-  requestTimeout: 2 * ARRIVAL_MS,
+  requestTimeout: (1 + LIMITS.sqlRequestBytesMax / LIMITS.remoteRequestBytesMax) * ARRIVAL_MS,
   connectionsCheckingInterval: 2_000,
   // A load balancer answers 502 if it reuses a connection that we are closing, so it must time out first. Some wait for ten minutes.
   keepAliveTimeout: 620_000,
