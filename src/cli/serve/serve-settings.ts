@@ -1,6 +1,7 @@
 // Reads the arguments of `mosaik serve`. Each function throws a `CliFailure` that omits the value, which may be a misplaced secret.
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { LIMITS } from "../../env/index.ts";
 import { tokenCheck } from "../../gateway/tokens/index.ts";
 import { plainSecret, problemWithSecret } from "../../identity/index.ts";
 import {
@@ -19,10 +20,16 @@ import type { CliValues } from "../cli-command.ts";
 import { wrongUsage } from "../cli-failure.ts";
 import type { ServeOptions } from "../commands/serve.ts";
 import { SUSPECT_NAME, SUSPECT_NAME_TEXT } from "../run-member.ts";
-import type { Settings } from "../settings.ts";
+import { countOf, durationMs, type Settings } from "../settings.ts";
 
 export interface HttpEndpoint extends HostAndPort {
   readonly tls?: { readonly cert: string; readonly key: string };
+}
+
+interface SqlLimits {
+  readonly maxSteps: number | undefined;
+  readonly timeoutMs: number | undefined;
+  readonly transactionTimeoutMs: number;
 }
 
 const KINDS = new Map<string, (name: string) => CollectionDefinition<unknown>>([
@@ -88,6 +95,20 @@ export function maxBytesOf(text: string | undefined): number | undefined {
   const bytes = Math.floor(Number(amount) * 1_024 ** ["", "K", "M", "G"].indexOf(unit));
   if (Number.isSafeInteger(bytes) && bytes >= 1_024) return bytes;
   throw wrongUsage("`--max-bytes` must be at least 1KiB, in bytes or with a unit, such as `256MiB` or `1GiB`");
+}
+
+export function sqlLimitsOf(values: CliValues<ServeOptions>, hasDatabases: boolean): SqlLimits {
+  const { "max-steps": steps, "sql-timeout": timeout } = values;
+  if (!hasDatabases && (steps ?? timeout) !== undefined)
+    throw wrongUsage("`--max-steps` and `--sql-timeout` need a `database:NAME`");
+  const timeoutMs = durationMs("sql-timeout", timeout);
+  if (timeoutMs === 0) throw wrongUsage("`--sql-timeout` must be above zero, such as `2m`");
+  return {
+    maxSteps: steps === undefined ? undefined : countOf("max-steps", steps),
+    timeoutMs,
+    // Most tools migrate in a transaction, so it gets at least the time of one statement.
+    transactionTimeoutMs: Math.max(LIMITS.sqlTransactionMs, timeoutMs ?? 0),
+  };
 }
 
 export function endpointOf(values: CliValues<ServeOptions>): HttpEndpoint {

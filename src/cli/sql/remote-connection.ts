@@ -1,5 +1,5 @@
 /** A connection to a database, as a client of libsql's protocol: through a node's operator socket, or through a gateway. */
-import { withAnySignal } from "../../env/index.ts";
+import { LIMITS, withAnySignal } from "../../env/index.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { SqlOptions } from "../commands/sql.ts";
@@ -18,6 +18,11 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
 const HINTS: Readonly<Record<string, string>> = {
   SQLITE_READONLY: ": pass `--write`, and use a token that may write",
   SQLITE_TOOBIG: ". To load a dump, run it in `sqlite3`, and pass that file to `mosaik restore`",
+};
+
+const TOO_LARGE = {
+  code: "SQLITE_TOOBIG",
+  message: `a SQL request may have at most ${LIMITS.sqlRequestBytesMax} bytes: split the statement`,
 };
 
 type WireValue = { readonly type: string; readonly value?: string | number; readonly base64?: string };
@@ -75,8 +80,10 @@ export class RemoteConnection {
     const sending = this.#last.then(async () => {
       if (this.isBroken)
         throw new CliFailure(EXIT.unreachable, "closed", "the connection was lost, so the statement was not sent");
+      const body = JSON.stringify({ baton: this.#baton, requests });
+      if (Buffer.byteLength(body) > LIMITS.sqlRequestBytesMax) throw failureOf(TOO_LARGE);
       this.isBroken = true;
-      const reply = JSON.parse(await this.#transport(JSON.stringify({ baton: this.#baton, requests }), this.#baseUrl));
+      const reply = JSON.parse(await this.#transport(body, this.#baseUrl));
       if (!Array.isArray(reply.results)) throw failureOf(reply);
       [this.#baton, this.#baseUrl, this.isBroken] = [reply.baton, reply.base_url ?? undefined, false];
       return reply.results;

@@ -1,28 +1,26 @@
 /** Runs `mosaik sql`: a script, or a prompt. */
-import { readFile } from "node:fs/promises";
-import { createInterface } from "node:readline";
-import { buffer } from "node:stream/consumers";
-import { orAborted } from "../../env/index.ts";
-import { endsInComment, splitScript } from "../../sqlite/text/index.ts";
+import { createInterface, type Interface } from "node:readline";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { SqlOptions } from "../commands/sql.ts";
-import { type Output, oneLine } from "../output.ts";
-import { RemoteConnection, type SqlAnswer, type SqlValue } from "./remote-connection.ts";
+import { oneLine } from "../output.ts";
+import { RemoteConnection } from "./remote-connection.ts";
+import { Shell } from "./shell.ts";
+import { entriesOf, readScript, splitInput } from "./shell-input.ts";
+import { documentOf, show } from "./shell-output.ts";
 
 const KEEP_ALIVE_MS = 10_000;
-/** A longer value is shown whole, but does not widen its column. */
-const WIDTH_MAX = 60;
 
 export async function runShell(call: CliCall<SqlOptions>): Promise<number> {
   const [database = "", sql] = call.arguments;
   const { file } = call.values;
   if (sql !== undefined && file !== undefined) throw wrongUsage("pass either SQL or `--file`");
   const connection = new RemoteConnection(call, database);
+  const path = file === "-" ? undefined : file;
   const isInteractive = sql === undefined && file === undefined && process.stdin.isTTY;
   try {
     if (isInteractive) await prompt(call, connection, database);
-    else await runScript(call, connection, sql ?? (await readScript(file, call.signals.asked)));
+    else await runScript(call, connection, sql ?? (await readScript(path, "`--file`", call.signals.asked)));
   } finally {
     await connection.close();
   }
@@ -30,38 +28,23 @@ export async function runShell(call: CliCall<SqlOptions>): Promise<number> {
   throw new CliFailure(EXIT.no, "no-commit", "the transaction was rolled back, because it did not end with COMMIT");
 }
 
-async function readScript(file: string | undefined, signal: AbortSignal): Promise<string> {
-  let bytes: Buffer;
-  try {
-    bytes = await orAborted(file === undefined || file === "-" ? buffer(process.stdin) : readFile(file), signal);
-  } catch (error) {
-    signal.throwIfAborted();
-    throw wrongUsage(`cannot read \`--file\` (${(error as NodeJS.ErrnoException).code})`);
-  }
-  try {
-    // Windows PowerShell writes UTF-16.
-    return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8", { fatal: true }).decode(
-      bytes,
-    );
-  } catch {
-    throw wrongUsage("the script must be text in UTF-8");
-  }
-}
-
 /** With `--json`, it prints one document, also after an error. */
-async function runScript({ output }: CliCall<SqlOptions>, connection: RemoteConnection, script: string): Promise<void> {
-  const { statements, rest } = splitScript(script);
-  if (rest !== "") statements.push(rest);
-  if (statements.length === 0) throw wrongUsage("there is no SQL to run");
+async function runScript(
+  { output, signals }: CliCall<SqlOptions>,
+  connection: RemoteConnection,
+  script: string,
+): Promise<void> {
+  const entries = entriesOf(script);
+  if (entries.length === 0) throw wrongUsage("there is no SQL to run");
   const results: object[] = [];
+  const shell = new Shell(connection, signals.asked, (answer) => {
+    if (!output.isJson) show(output, answer);
+    results.push(output.isJson ? documentOf(answer) : {});
+  });
   try {
-    for (const [at, sql] of statements.entries()) {
-      const answer = await connection.execute(sql, at === statements.length - 1);
-      if (!output.isJson) show(output, answer);
-      results.push(output.isJson ? documentOf(answer) : {});
-    }
+    await shell.run(entries, true);
   } catch (error) {
-    if (!(error instanceof CliFailure) || statements.length === 1) throw error;
+    if (!(error instanceof CliFailure) || (entries.length === 1 && results.length === 0)) throw error;
     const text = `statement ${results.length + 1} failed: ${error.message}`;
     throw new CliFailure(error.exitCode, error.code, text, output.isJson ? { results } : {});
   }
@@ -76,24 +59,35 @@ async function prompt(
   await connection.execute("SELECT 1", false);
   const lines = createInterface({ input: process.stdin, output: process.stderr, signal: signals.asked });
   const keepAlive = setInterval(() => void connection.keepAlive(), KEEP_ALIVE_MS);
+  const shell = new Shell(connection, signals.asked, (answer) => show(output, answer));
   let pending = "";
+  let isRunning = false;
   const ask = (): void => {
     lines.setPrompt(pending === "" ? `${oneLine(database)}${connection.isInTransaction ? "*" : ""}> ` : "...> ");
     lines.prompt();
   };
+  lines.on("SIGINT", () => {
+    // A statement cannot be taken back, so the user can only stop waiting for it, as in a script.
+    if (isRunning) return void process.emit("SIGINT", "SIGINT");
+    pending = "";
+    clearLine(lines);
+    ask();
+  });
   try {
-    output.note("End each statement with a semicolon. Press Ctrl+D to leave.");
+    output.note("End each statement with a semicolon. Enter .help for commands, or .quit to leave.");
     ask();
     for await (const line of lines) {
-      const text = `${pending}${line}\n`;
-      const { statements, rest } = splitScript(text);
-      pending = rest === "" && endsInComment(text) ? "/* " : rest;
+      const input = splitInput(`${pending}${line}\n`);
+      pending = input.pending;
+      isRunning = true;
       try {
-        for (const sql of statements) show(output, await connection.execute(sql, false));
+        await shell.run(input.entries);
       } catch (error) {
         if (!(error instanceof CliFailure) || connection.isBroken) throw error;
         output.note(`mosaik: ${error.message}`);
       }
+      isRunning = false;
+      if (shell.hasQuit) return;
       ask();
     }
   } finally {
@@ -102,26 +96,9 @@ async function prompt(
   }
 }
 
-function show(output: Output, answer: SqlAnswer): void {
-  const { columns, rows, changes } = answer;
-  if (output.isJson) return output.print(documentOf(answer), "");
-  const texts = columns.length === 0 ? [] : [columns.map(oneLine), ...rows.map((row) => row.map(textOf))];
-  const widths = columns.map((_, at) => texts.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), 0));
-  for (const row of texts)
-    output.line(
-      row
-        .map((text, at) => (at === row.length - 1 ? text : text.padEnd(Math.min(WIDTH_MAX, widths[at] ?? 0))))
-        .join("   "),
-    );
-  if (changes > 0) output.note(`${changes} ${changes === 1 ? "row" : "rows"} changed`);
-}
-
-/** A join can have two columns of one name, so the later one gets its number. */
-function documentOf({ columns: names, rows, changes }: SqlAnswer): object {
-  const columns = names.map((name, at) => (names.indexOf(name) === at ? name : `${name}:${at + 1}`));
-  return { columns, rows: rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]]))), changes };
-}
-
-function textOf(cell: SqlValue): string {
-  return cell instanceof Uint8Array ? `x'${Buffer.from(cell).toString("hex")}'` : oneLine(String(cell ?? "NULL"));
+function clearLine(lines: Interface): void {
+  for (const name of ["e", "u"]) lines.write(null, { ctrl: true, name });
+  // With TERM=dumb, Node ignores those keys.
+  Object.assign(lines, { line: "", cursor: 0 });
+  process.stderr.write("^C\n");
 }

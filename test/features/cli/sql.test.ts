@@ -25,6 +25,14 @@ it("a server without collections has a probe and metrics, and `--json` keeps col
     equal((await fetch(`${served.url}${path}`, { method: "HEAD", headers })).status, 200, path);
 });
 
+it("`mosaik serve` passes its SQL limits to its databases", async () => {
+  const count = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 9000) SELECT count(*) FROM c";
+  await using limited = await serveHere(["database:orders", "--max-steps", "5000", "--sql-timeout", "2m"], variables);
+  match((await runMain(["sql", "orders", count, "--url", limited.url], variables)).stderr, /after 5000 steps/);
+  for (const option of ["--max-steps=many", "--sql-timeout=0s"])
+    match((await runMain(["serve", "shop", "database:orders", option], variables)).stderr, /must be/);
+});
+
 for (const way of ["gateway", "socket"]) {
   describe(`\`mosaik sql\` through the ${way}`, () => {
     const sql = (...args: string[]) =>
@@ -45,6 +53,23 @@ for (const way of ["gateway", "socket"]) {
       writeFileSync(file, `\ufeff${lines.join("\r\n")}`);
       equal((await sql("--file", file, "--write")).exitCode, 0);
       equal((await sql(`SELECT * FROM ${way}`)).stdout, "id        name\n1         a;b\nx'00ff'   NULL\n");
+    });
+
+    it("has the dot commands of `sqlite3`, but not inside a statement or a comment", async () => {
+      const file = join(folder, "a view.sql");
+      const view = `CREATE VIEW ${way}_view AS\n\tSELECT 'a\n.quit\n' || char(27) AS text, 1 AS n;\n`;
+      writeFileSync(file, `/*\n.quit\n*/\n${view}.tables ${way}%\r\n`);
+      const script = `.read "${file}"\n.schema ${way}_view\nSELECT * FROM ${way}_view;\n.quit\nSELECT 1`;
+      const table = "text     n\na        1\n.quit\n\\u001b\n";
+      equal((await sql(script, "--write")).stdout, `${way}\n${way}_view\n${view}${table}`);
+      writeFileSync(file, `.read ${file}`);
+      match((await sql("--file", file)).stderr, /nested too deeply/);
+      match((await sql(".dump")).stderr, /unknown command/);
+    });
+
+    it("sends a request of more than 2 MiB", async () => {
+      const { stdout } = await sql(`PRAGMA /* ${"x".repeat(3_000_000)} */ foreign_keys`);
+      equal(stdout, "foreign_keys\n1\n");
     });
 
     it("writes nothing without `--write`, without COMMIT, or in a transaction with an error", async () => {
