@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: replies are JSON
 import { deepEqual, equal, match } from "node:assert/strict";
 import { it } from "node:test";
-import { type Database, libsqlOf } from "../../../src/sqlite/index.ts";
+import { type Database, type LibsqlOptions, libsqlOf } from "../../../src/sqlite/index.ts";
 import { column, withDatabase } from "./kit.ts";
 import { byRole } from "./member-kit.ts";
 import { commandOf, Replica, rowsOf } from "./replica.ts";
@@ -15,8 +15,8 @@ const add = (n: number) => execute(`INSERT INTO t VALUES (${n})`);
 const float = (value: number) => ({ type: "float", value });
 const namesOf = ({ response, error }: any) => error?.message ?? response.result.cols.map(({ name }: any) => name);
 
-function clientOf(db: Database) {
-  const libsql = libsqlOf(db);
+function clientOf(db: Database, options?: LibsqlOptions) {
+  const libsql = libsqlOf(db, options);
   const post = async (path: string, body: object): Promise<any> => {
     const response = await libsql.fetch(`${libsql.url}/${path}`, { method: "POST", body: JSON.stringify(body) });
     return { status: response.status, ...JSON.parse(await response.text()) };
@@ -95,6 +95,15 @@ it("Hrana 1 runs each request on a new connection, and an error has both codes",
     match((await post("v1/batch", {})).message, /malformed/);
     await db.query("INSERT INTO t VALUES (4)", [], { timeoutMs: 500 });
     deepEqual(await column(db, "SELECT n FROM t"), [1, 2, 4]);
+  }));
+
+it("`transactionTimeoutMs` limits a transaction, after which `describe` fails too", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const { send, post } = clientOf(db, { transactionTimeoutMs: 1_000 });
+    const { baton } = await send(execute("BEGIN"));
+    await sim.sleep(2_000);
+    const { results } = await post("v3/pipeline", { baton, requests: [describe("SELECT 1")] });
+    equal(results[0].error?.code, "SQLITE_BUSY");
   }));
 
 it("a member without a quorum answers 503 to a new request, and runs none of it later", () =>
