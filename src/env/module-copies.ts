@@ -21,7 +21,7 @@ export function recognizeAcrossCopies(name: string, Class: { readonly prototype:
   Object.defineProperty(Class.prototype, brand, { value: true });
   Object.defineProperty(Class, Symbol.hasInstance, {
     value(this: object, value: Readonly<Record<symbol, unknown>> | undefined): boolean {
-      // A subclass inherits this method, but has no brand of its own.
+      // A subclass inherits this method, but has no separate brand.
       return this === Class ? value?.[brand] === true : Function.prototype[Symbol.hasInstance].call(this, value);
     },
   });
