@@ -100,13 +100,18 @@ export class Budget {
   }
 
   /** Starts a command or a read. */
-  reset({ maxSteps, temporaryBytesMax, limitsValues }: Limits): void {
-    this.#limitsValues = limitsValues;
+  reset(limits: Limits): void {
+    this.setLimits(limits);
     this.#valueNs = 0;
-    this.#maxSteps = maxSteps;
-    this.#temporaryBytesMax = temporaryBytesMax;
     this.#steps = 0;
     this.#innerSteps = 0;
+  }
+
+  /** Changes the limits. The work so far still counts. */
+  setLimits({ maxSteps, temporaryBytesMax, limitsValues }: Limits): void {
+    this.#limitsValues = limitsValues;
+    this.#maxSteps = maxSteps;
+    this.#temporaryBytesMax = temporaryBytesMax;
   }
 
   /** Charges what SQLite does from now on to a new statement, or to none. @param statement - the one that runs */

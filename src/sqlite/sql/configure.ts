@@ -25,16 +25,17 @@ const LIMITS = {
   likePatternLength: { id: 8, value: 1_000 },
 };
 /** The others, such as `dbstat` and `sqlite_stmt`, show the connection or the raw file. */
-const MODULES = ["fts5", "fts5vocab", "rtree", "rtree_i32"];
-/** Makes the schema table and the inner tables of FTS5 and R-tree read-only, so that no statement can damage the file. */
-const DEFENSIVE = 1010;
+export const MODULES: readonly string[] = ["fts5", "fts5vocab", "rtree", "rtree_i32"];
+/** `defensive` makes the schema table and the inner tables of FTS5 and R-tree read-only, so that no statement can damage the file. */
+export const OPTIONS = { foreignKeys: 1002, triggers: 1003, defensive: 1010, writableSchema: 1011 } as const;
+export type OptionName = keyof typeof OPTIONS;
 const UTF8_INNOCUOUS = 0x200001;
 
 /** @param random - gives the bytes of `random` and `randomblob` */
 export function configure(box: Sandbox, db: number, random: RandomBytes): void {
   const { c } = box;
   for (const { id, value } of Object.values(LIMITS)) c.sqlite3_limit(db, id, value);
-  c.sqlite3__wasm_db_config_ip(db, DEFENSIVE, 1, 0);
+  c.sqlite3__wasm_db_config_ip(db, OPTIONS.defensive, 1, 0);
   const names = box.put(new Uint8Array(4 * (MODULES.length + 1)));
   for (const [i, name] of MODULES.entries()) box.setWord(names + 4 * i, box.put(name));
   c.sqlite3_drop_modules(db, names);

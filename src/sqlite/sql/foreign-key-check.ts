@@ -2,6 +2,8 @@
 import type { ScriptObserver, SqlConnection } from "./connection.ts";
 import { SqlRefusal, type Value } from "./outcome.ts";
 import { FOREIGN_KEY_FAILED } from "./result-codes.ts";
+import { columnsOf, type ForeignKey, foreignKeysOf, primaryKeyOf } from "./table-shape.ts";
+import { foldCase, quote } from "./tokens.ts";
 
 const TABLES = "SELECT lower(name) FROM sqlite_schema WHERE type = 'table' AND rootpage > 0";
 const KEYS = `SELECT lower(s.name), lower(k."table") FROM sqlite_schema s CROSS JOIN pragma_foreign_key_list(s.name, 'main') k
@@ -27,8 +29,7 @@ export class ChangedTables implements ScriptObserver {
   }
 
   onRows(table: string, change: "insert" | "update" | "delete"): void {
-    // SQLite ignores the case of ASCII letters only, as does its `lower`.
-    const name = table.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+    const name = foldCase(table);
     if (change !== "delete") this.#gained.add(name);
     if (change !== "insert") this.#lost.add(name);
   }
@@ -57,7 +58,37 @@ export class ChangedTables implements ScriptObserver {
   }
 }
 
-function rejectOrphan([table, parent]: readonly Value[] = []): void {
+type Orphans = Map<string, ForeignKey & { readonly count: number }>;
+
+/**
+ * Counts the rows without a parent, for each foreign key from or to one of these columns. `foreign_key_check` would need the parents' unique
+ * indexes, which drizzle-kit drops before it alters a column.
+ */
+export function countOrphans(db: SqlConnection, table: string, columns: readonly string[]): Orphans {
+  const orphans: Orphans = new Map();
+  for (const key of db.own(TABLES).flatMap(([name]) => foreignKeysOf(db, name as string))) {
+    const { child, from, parent } = key;
+    if (child !== table && parent !== table) continue;
+    const parentColumns = columnsOf(db, parent);
+    const to = key.to.length > 0 ? key.to : primaryKeyOf(parentColumns).map(({ name }) => name);
+    const used = [...(child === table ? from : []), ...(parent === table ? to : [])];
+    if (!used.some((name) => columns.includes(name))) continue;
+    const conditions = from.map((name) => `c.${quote(name)} IS NOT NULL`);
+    let source = `main.${quote(child)} c`;
+    if (to.length === from.length && to.every((wanted) => parentColumns.some(({ name }) => name === wanted))) {
+      // With the plus sign, the parent's type decides how values compare, as in a foreign key.
+      const matches = to.map((name, at) => `p.${quote(name)} = +c.${quote(from[at] as string)}`);
+      source += ` LEFT JOIN main.${quote(parent)} p ON ${matches.join(" AND ")}`;
+      conditions.push(`p.${quote(to[0] as string)} IS NULL`);
+    }
+    const count = db.runPart(`SELECT count(*) FROM ${source} WHERE ${conditions.join(" AND ")}`)[0]?.[0] as number;
+    orphans.set(JSON.stringify([child, from, parent, to]), { ...key, count });
+  }
+  return orphans;
+}
+
+/** @throws SqlRefusal - if a table is given */
+export function rejectOrphan([table, parent]: readonly Value[] = []): void {
   if (table === undefined) return;
   const message = `${FOREIGN_KEY_FAILED}: ${table} refers to a missing row of ${parent}`;
   throw new SqlRefusal("foreign-key", message, "SQLITE_CONSTRAINT_FOREIGNKEY");

@@ -42,12 +42,23 @@ const INSPECTING_PRAGMAS =
   /^(table_(x?info|list)|index_(list|x?info)|foreign_key_(list|check)|(quick|integrity)_check)$/;
 /** The pragmas that may be read, but not set. */
 const SETTING_PRAGMAS = /^(page_size|page_count|freelist_count|user_version|application_id|foreign_keys|encoding)$/;
+/** Since version 3, these may be read too. Their answers depend only on the file, the build and `configure.ts`. */
+export const READABLE_PRAGMAS: ReadonlySet<string> = new Set([
+  ...["collation_list", "compile_options", "function_list", "pragma_list", "schema_version", "auto_vacuum"],
+  ...["analysis_limit", "automatic_index", "busy_timeout", "cache_size", "cache_spill", "cell_size_check"],
+  ...["checkpoint_fullfsync", "count_changes", "defer_foreign_keys", "empty_result_callbacks", "full_column_names"],
+  ...["fullfsync", "hard_heap_limit", "ignore_check_constraints", "journal_size_limit", "legacy_alter_table"],
+  ...["locking_mode", "mmap_size", "query_only", "read_uncommitted", "recursive_triggers", "reverse_unordered_selects"],
+  ...["short_column_names", "soft_heap_limit", "synchronous", "temp_store", "threads", "trusted_schema"],
+  ...["wal_autocheckpoint", "writable_schema"],
+]);
 /** The functions whose results depend on the connection's past. */
 const LOCAL_FUNCTIONS = /^(changes|total_changes|sqlite_offset)$/;
-const OWN_TABLE = /^_mosaik/i;
+export const OWN_TABLE: RegExp = /^_mosaik/i;
 
 export class Guard {
   mode: Mode = "own";
+  version = 1;
   allowsTemporary = false;
   /** Whether a statement may set `user_version` and `application_id`, which are stored in the file. */
   allowsHeaderFields = false;
@@ -60,7 +71,8 @@ export class Guard {
     if (traits !== undefined) note(traits, action, a, b);
     if (this.mode === "own") return ALLOW;
     if (this.#ignores(action, a.toLowerCase(), b)) return IGNORE;
-    const denial = action === ACTION.pragma ? this.#denialOfPragma(a, b) : this.#denialOf(action, a, b ?? "", database);
+    const denial =
+      action === ACTION.pragma ? this.#denialOfPragma(a, b, database) : this.#denialOf(action, a, b ?? "", database);
     if (traits !== undefined) traits.denial ??= denial;
     return denial === undefined ? ALLOW : DENY;
   }
@@ -100,13 +112,18 @@ export class Guard {
     }
   }
 
-  #denialOfPragma(name: string, value: string | undefined): string | undefined {
-    return this.#allowsPragma(name.toLowerCase(), value) ? undefined : `PRAGMA ${name} would differ between members`;
+  #denialOfPragma(name: string, value: string | undefined, database: string): string | undefined {
+    return this.#allowsPragma(name.toLowerCase(), value, database)
+      ? undefined
+      : `PRAGMA ${name} would differ between members`;
   }
 
-  #allowsPragma(name: string, value: string | undefined): boolean {
+  #allowsPragma(name: string, value: string | undefined, database: string): boolean {
     // FTS5 reads this one.
     if (name === "data_version") return this.traits === undefined;
+    // The header of the temporary database shows the connection's past. An R-tree reads the size of its pages.
+    if (this.version >= 3 && database === "temp" && name !== "page_size") return INSPECTING_PRAGMAS.test(name);
+    if (this.version >= 3 && value === undefined && READABLE_PRAGMAS.has(name)) return true;
     if (this.allowsHeaderFields && (name === "user_version" || name === "application_id")) return true;
     return INSPECTING_PRAGMAS.test(name) || (value === undefined && SETTING_PRAGMAS.test(name));
   }

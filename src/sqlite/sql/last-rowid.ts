@@ -38,6 +38,16 @@ export class LastRowid {
     return Number.isSafeInteger(Number(rowid)) ? Number(rowid) : rowid;
   }
 
+  /** Hides the inserts of `run`. */
+  keepDuring(run: () => void): void {
+    const rowid: bigint = this.#box.c.sqlite3_last_insert_rowid(this.#db);
+    try {
+      run();
+    } finally {
+      this.#box.c.sqlite3_set_last_insert_rowid(this.#db, rowid);
+    }
+  }
+
   /** @param isStrict - reject a write that uses the value before there is one */
   reset(isStrict: boolean): void {
     this.#box.c.sqlite3_set_last_insert_rowid(this.#db, isStrict ? NONE : 0n);

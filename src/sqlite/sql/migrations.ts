@@ -3,10 +3,6 @@ import { digestOfMigration, normalizeScript, type SqlCommand, type Statement } f
 import type { SqlConnection } from "./connection.ts";
 import { ChangedTables, checkAllForeignKeys } from "./foreign-key-check.ts";
 import { SqlRefusal, type Table, type Value } from "./outcome.ts";
-import { PAGE_BYTES } from "./pages.ts";
-
-/** An index on a large table cannot be built in parts, and takes minutes. An endless migration of a small database still ends in seconds. */
-const MIGRATION_STEPS = { min: 100_000_000, perByte: 100, max: 20_000_000_000 };
 
 /** Every member sends the migrations that it finds missing, so only the first copy runs. @throws SqlRefusal */
 export function migrate(db: SqlConnection, { version, migration, statements }: SqlCommand): Table[] {
@@ -40,11 +36,4 @@ function recordBaseline(db: SqlConnection, digests: readonly Value[], applied: r
       throw new SqlRefusal("migration", `migration ${at + 1} differs from the one that was recorded: restore its text`);
   }
   return [];
-}
-
-export function stepsOf(db: SqlConnection, { migration, maxSteps }: SqlCommand): number {
-  if (migration === 0) return maxSteps;
-  const bytes = PAGE_BYTES * Number(db.own("PRAGMA page_count")[0]?.[0]);
-  const { min, perByte, max } = MIGRATION_STEPS;
-  return Math.max(maxSteps, Math.min(max, min + perByte * bytes));
 }

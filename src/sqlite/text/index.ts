@@ -13,7 +13,8 @@ interface Token {
   readonly at: number;
 }
 
-function* tokensOf(sql: string): Generator<Token, void, void> {
+/** Skips comments. The effect of a command depends on these tokens, so changing them needs a new version of the commands. */
+export function* tokensOf(sql: string): Generator<Token, void, void> {
   for (const { 1: text, index: at } of sql.matchAll(TOKEN)) if (text !== undefined) yield { text, at };
 }
 

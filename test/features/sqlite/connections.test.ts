@@ -70,7 +70,7 @@ describe("a connection", () => {
       deepEqual(await names(db), ["a"]);
     }));
 
-  it("has the rules of version 2 in its first write after a restart", () =>
+  it("has the rules of the latest version in its first write after a restart", () =>
     withDatabase(alone, async ({ nodes: [node], dbs: [db], open }) => {
       await db.connect().exec(`${add("a")}; INSERT INTO posts VALUES (1)`);
       const restart = async (): Promise<Database> => {
@@ -78,7 +78,8 @@ describe("a connection", () => {
         await node.restart();
         return open(node, { migrations: [] });
       };
-      await rejects((await restart()).connect().query("DROP TABLE users"), /would delete or change rows of posts/);
+      const rebuild = ["DROP TABLE users", "CREATE TABLE users (id INTEGER PRIMARY KEY, name)", add("a")];
+      await (await restart()).connect().exec(rebuild.join(";"));
       const last = await restart();
       await last.connect().exec("PRAGMA foreign_keys = OFF; DELETE FROM users");
       deepEqual(await column(last, "SELECT author FROM posts"), [1]);
@@ -129,7 +130,7 @@ describe("a connection", () => {
       for (const db of dbs) deepEqual(await column(db, "PRAGMA user_version"), [2]);
     }));
 
-  it("rejects a table's rebuild that would cascade, because foreign keys are still on", () =>
+  it("keeps the children in a table's rebuild, even if foreign keys are still on", () =>
     withDatabase({ migrations }, async ({ dbs }) => {
       const connection = dbs[0].connect();
       await connection.exec(`${add("a")}; INSERT INTO posts VALUES (1)`);
@@ -139,12 +140,9 @@ describe("a connection", () => {
         "DROP TABLE Users",
         "ALTER TABLE n RENAME TO users",
       ];
-      const cascade = /would delete or change rows of posts/;
-      await rejects(connection.batch(["PRAGMA foreign_keys = OFF", ...rebuild].map((sql) => [sql])), cascade);
-      await rejects(connection.exec(`BEGIN; PRAGMA foreign_keys = OFF; ${rebuild.join(";")}; COMMIT`), cascade);
-      await connection.exec(
-        `ROLLBACK; PRAGMA foreign_keys = OFF; BEGIN; ${rebuild.join(";")}; COMMIT; PRAGMA foreign_keys = ON`,
-      );
+      await connection.batch(["PRAGMA foreign_keys = OFF", ...rebuild].map((sql) => [sql]));
+      await connection.exec(`BEGIN; PRAGMA foreign_keys = OFF; ${rebuild.join(";")}; COMMIT`);
+      await connection.exec(`PRAGMA foreign_keys = OFF; BEGIN; ${rebuild.join(";")}; COMMIT; PRAGMA foreign_keys = ON`);
       for (const db of dbs) deepEqual(await column(db, "SELECT author FROM posts"), [1]);
       await connection.exec("DELETE FROM posts; DROP TABLE users");
     }));

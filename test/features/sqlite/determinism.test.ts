@@ -15,7 +15,7 @@ test("what would differ between members is not allowed", () => {
     `ATTACH 'other' AS other; CREATE TEMP TABLE lost (x); CREATE TABLE temp.lost (x); CREATE TEMP VIEW lost AS SELECT 1;
     CREATE VIRTUAL TABLE temp.lost USING fts5 (a);
     PRAGMA foreign_keys = OFF; PRAGMA optimize; PRAGMA data_version; PRAGMA max_page_count = 1;
-    SELECT * FROM pragma_data_version; SELECT * FROM pragma_database_list; ANALYZE t; SELECT CHANGES(); CREATE TABLE d (x DEFAULT (total_changes())); COMMIT;
+    SELECT * FROM pragma_data_version; SELECT * FROM pragma_secure_delete; ANALYZE t; SELECT CHANGES(); CREATE TABLE d (x DEFAULT (total_changes())); COMMIT;
     RELEASE Mosaik; EXPLAIN SELECT 1; SELECT * FROM _MOSAIK; INSERT INTO t (x) SELECT * FROM _mosaik; DELETE FROM _Mosaik_Migrations;
     DROP TABLE _mosaik; CREATE INDEX i ON _mosaik (position); CREATE TABLE _MOSAIK_next (x); ALTER TABLE t RENAME TO _Mosaik_next;
     ALTER TABLE _mosaik ADD x; CREATE INDEX _mosaik_next ON t (x)`.split(";");

@@ -10,7 +10,7 @@ export const DEPARTURES = {
   changes: "changes() is rejected",
   earlierRowid: "last_insert_rowid() forgets earlier calls",
   loneRowid: "SELECT last_insert_rowid() is rejected outside of a transaction",
-  cascadingDrop: "a connection rejects a DROP TABLE that cascades",
+  dropWithoutKeys: "a connection's DROP TABLE runs with foreign keys off",
   emptyWrite: "a DROP or CREATE that changes nothing counts as a write",
   tuning: "tuning pragmas and defer_foreign_keys do nothing",
   settings: "only a connection accepts settings",

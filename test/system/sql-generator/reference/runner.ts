@@ -30,6 +30,10 @@ export class Runner {
   run(sql: string, params?: Bindings, options: RunOptions = {}): Table {
     const imitated = this.#imitate(bare(sql), options);
     if (imitated !== undefined) return imitated;
+    if (options.isConnection && !options.isReadOnly && bare(sql).startsWith("DROP TABLE")) {
+      this.depart("dropWithoutKeys");
+      return this.sqlite.runWithoutForeignKeys(sql, params);
+    }
     if (!options.isReadOnly) return this.sqlite.run(sql, params);
     this.sqlite.run("PRAGMA query_only = ON");
     try {
@@ -90,29 +94,11 @@ export class Runner {
       if (isInsert) throw sqlError("SQLITE_ERROR");
       return { ...NOTHING, columns: ["last_insert_rowid()"], rows: [[0n]] };
     }
-    if (isConnection && !isReadOnly && text === "DROP TABLE USERS" && this.#wouldDropCascade()) {
-      this.sqlite.rollBack();
-      this.#reject("cascadingDrop", "SQLITE_CONSTRAINT_FOREIGNKEY");
-    }
     return undefined;
   }
 
   #reject(departure: keyof typeof DEPARTURES, code: string): never {
     this.depart(departure);
     throw sqlError(code);
-  }
-
-  #wouldDropCascade(): boolean {
-    const count = () => this.sqlite.value("SELECT count(*) FROM orders");
-    this.sqlite.run("SAVEPOINT probe");
-    try {
-      const before = count();
-      this.sqlite.run("DROP TABLE users");
-      return count() !== before;
-    } catch {
-      return false;
-    } finally {
-      this.sqlite.undo("probe");
-    }
   }
 }

@@ -46,6 +46,17 @@ export class Sqlite {
     });
   }
 
+  /** Unlike the pragma, it also works inside a transaction. */
+  runWithoutForeignKeys(sql: string, params?: Bindings): Table {
+    const before = Number(this.value("PRAGMA foreign_keys"));
+    capi.sqlite3_db_config(this.#db, capi.SQLITE_DBCONFIG_ENABLE_FKEY, 0, 0);
+    try {
+      return this.run(sql, params);
+    } finally {
+      capi.sqlite3_db_config(this.#db, capi.SQLITE_DBCONFIG_ENABLE_FKEY, before, 0);
+    }
+  }
+
   value(sql: string): Value | undefined {
     return this.run(sql).rows[0]?.[0];
   }
