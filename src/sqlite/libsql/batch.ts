@@ -58,7 +58,7 @@ function holds(condition: Condition, outcomes: readonly BatchStepOutcome[], runn
 
 /**
  * Recognizes the batch of libsql's clients: `BEGIN`, statements that each need the one before, `COMMIT`, and `ROLLBACK` unless that succeeded. As one
- * batch, it needs no lock, and may have more than 1,000 statements.
+ * batch, it needs no lock.
  *
  * @returns the statements between `BEGIN` and `COMMIT`
  */

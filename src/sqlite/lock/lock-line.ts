@@ -91,7 +91,7 @@ export class LockLine {
   }
 }
 
-/** The state machine rejects commands for no other reason, but a member that has copied its state no longer knows which one it was. */
+/** A member that has copied its state no longer knows the reason. If it was a missing upload, sending the write again shows that. */
 export function isLockedOut(error: unknown): boolean {
   return MosaikError.is(error, "command-rejected") && [LOCKED, "unknown"].includes(error.details.reason);
 }

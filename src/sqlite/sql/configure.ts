@@ -20,10 +20,11 @@ export const PRAGMAS: readonly string[] = [
 /** With the `Budget`, they keep the deepest statement within the smallest stack, that of Node's main thread. Others keep their defaults. */
 const LIMITS = {
   length: { id: 0, value: VALUE_BYTES_MAX },
-  sqlLength: { id: 1, value: 1_024 * 1_024 },
+  sqlLength: { id: 1, value: VALUE_BYTES_MAX },
   expressionDepth: { id: 3, value: 300 },
   likePatternLength: { id: 8, value: 1_000 },
 };
+const SQL_BYTES_BEFORE_VERSION_3 = 1_024 * 1_024;
 /** The others, such as `dbstat` and `sqlite_stmt`, show the connection or the raw file. */
 export const MODULES: readonly string[] = ["fts5", "fts5vocab", "rtree", "rtree_i32"];
 /** `defensive` makes the schema table and the inner tables of FTS5 and R-tree read-only, so that no statement can damage the file. */
@@ -57,6 +58,12 @@ export function configure(box: Sandbox, db: number, random: RandomBytes): void {
     c.sqlite3_result_blob(context, data, length, TRANSIENT);
     c.free(data);
   });
+}
+
+/** Sets the longest statement, which also limits those that SQLite generates. @param version - of the command that starts, if any */
+export function limitSqlLength(box: Sandbox, db: number, version?: number): void {
+  const { id, value } = LIMITS.sqlLength;
+  box.c.sqlite3_limit(db, id, version !== undefined && version < 3 ? SQL_BYTES_BEFORE_VERSION_3 : value);
 }
 
 export function defineFunction(

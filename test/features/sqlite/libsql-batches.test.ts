@@ -1,4 +1,4 @@
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SQL_ENDPOINT, type SqlEndpoint } from "../../../src/operate/index.ts";
 import { type Libsql, libsqlOf } from "../../../src/sqlite/index.ts";
@@ -49,12 +49,12 @@ describe("a read-only batch of libsql's client", () => {
       }));
   }
 
-  it("leaves the limit in place for the connection's transactions", () =>
+  it("may also have that many inside a connection's transaction", () =>
     withDatabase(alone, async ({ dbs: [db] }) => {
       const connection = db.connect({ readOnly: true });
       await connection.batch([["SELECT 1"]]);
       await connection.query("BEGIN");
-      await rejects(connection.batch(READS.map((sql) => [sql])), /at most 1000 statements/);
+      equal((await connection.batch(READS.map((sql) => [sql]))).length, READS.length);
       await connection.close();
     }));
 });

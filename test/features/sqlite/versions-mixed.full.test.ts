@@ -1,4 +1,4 @@
-// A database whose members run 0.5.0 and this version.
+// A database whose members run a release and this version.
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
@@ -15,10 +15,10 @@ const migrations = ["CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p 
 const LARGE = `WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n)
   SELECT b, b, b, b FROM n, (SELECT zeroblob(16) AS b) LIMIT 70000 * (SELECT count(*) FROM p)`;
 
-/** Starts nodes with 0.5.0, which `upgrade` restarts with this version. */
-async function oldCluster(sim: Sim, names: readonly string[]) {
+/** Starts nodes with a release, by default 0.5.0, which `upgrade` restarts with this version. */
+async function oldCluster(sim: Sim, names: readonly string[], old = release) {
   const upgraded = new Set<string>();
-  (sim as Director).simulation.creatorOf = ({ name }) => (upgraded.has(name) ? CURRENT : release).createNode;
+  (sim as Director).simulation.creatorOf = ({ name }) => (upgraded.has(name) ? CURRENT : old).createNode;
   const open = ({ network }: SimNode): Database =>
     openDatabase(network, "shop", { expect: names.length, migrations } as never);
   const nodes: SimNode[] = [];
@@ -116,3 +116,25 @@ test("upgrading frees a group that a result without a digest has stopped", () =>
     },
     { seeds: 1 },
   ));
+
+test("next to 0.6.0, a write has at most 1 MiB until the group agrees on version 3", async () => {
+  const old = await releaseOf("0.6.0");
+  const run = async (sim: Sim): Promise<void> => {
+    const { dbs, upgrade } = await oldCluster(sim, ["ada", "bob", "cyd"], old);
+    const write = (bytes: number) => dbs[0].query("INSERT INTO p VALUES (length(?))", [new Uint8Array(bytes)]);
+    const tooLarge = { code: "too-large", message: /1 MiB of SQL and parameters until all members have run 0\.7\.0/ };
+    await upgrade(0);
+    await write(1_048_450);
+    await rejects(write(1_100_000), tooLarge);
+    deepEqual(await column(dbs[1], "SELECT id FROM p"), [1_048_450]);
+    for (const at of [1, 2]) await upgrade(at);
+    await rejects(
+      dbs[0].transaction(() => write(1_100_000)),
+      tooLarge,
+    );
+    await sim.sleep(11 * MINUTE_MS);
+    await write(1_100_000);
+    for (const db of dbs) deepEqual(await column(db, "SELECT id FROM p"), [1_048_450, 1_100_000]);
+  };
+  await simulate(run, { seeds: 1 });
+});
