@@ -25,6 +25,11 @@ export interface Statement {
   readonly ids: readonly number[];
 }
 
+/** The order of these two names depends on the collation. */
+export function branchOf(account: number): string {
+  return account === 0 ? "West" : "east";
+}
+
 /** The second migration is deployed in the middle of a run. */
 export function migrationsOf(hasBallast: boolean): readonly [string, string] {
   const accounts = Array.from({ length: ACCOUNTS }, (_, id) => `(${id}, ${FIRST_BALANCE})`);
@@ -32,6 +37,9 @@ export function migrationsOf(hasBallast: boolean): readonly [string, string] {
     `CREATE TABLE accounts (
        id INTEGER PRIMARY KEY, balance INT NOT NULL CHECK (balance >= 0), opened TEXT DEFAULT '2001-02-03' CHECK (opened <= CURRENT_DATE));
      INSERT INTO accounts (id, balance) VALUES ${accounts.join(", ")};
+     ALTER TABLE accounts ADD COLUMN branch TEXT DEFAULT '${branchOf(1)}';
+     UPDATE accounts SET branch = '${branchOf(0)}' WHERE id = 0;
+     CREATE INDEX accounts_by_branch ON accounts (branch);
      CREATE TABLE ballast AS SELECT zeroblob(${hasBallast ? BALLAST_BYTES : 0}) AS bytes;
      CREATE TABLE transfers (
        number INTEGER PRIMARY KEY, id INT NOT NULL, source INT REFERENCES accounts ON DELETE RESTRICT,
@@ -86,7 +94,7 @@ export async function readEverything(db: Database, options?: QueryOptions) {
   return {
     integrity: await rowsOf<{ integrity_check: string }>("PRAGMA integrity_check"),
     schema: await rowsOf("SELECT name, sql FROM sqlite_schema ORDER BY name"),
-    accounts: await rowsOf("SELECT * FROM accounts"),
+    accounts: await rowsOf<{ id: number; branch: string }>("SELECT * FROM accounts"),
     deploys: await rowsOf("SELECT * FROM deploys"),
     postings: await rowsOf<Posting>("SELECT * FROM transfers ORDER BY number"),
     statement: await readStatement(db, options),

@@ -6,9 +6,15 @@ import { drawSqlitePlan } from "./plan.ts";
 import { runSqlite } from "./run.ts";
 
 test("a database keeps its promises under faults, and one seed gives one history", async () => {
-  const first = await runSqlite(1);
+  let trace = "";
+  const first = await runSqlite(1, {
+    onTrace: (text) => {
+      trace += text;
+    },
+  });
   equal(first.verdict, "ok", first.reason);
   ok(first.operations.ok > 100);
+  for (const extra of ["a large write", "an altered column"]) ok(trace.includes(`has committed ${extra}`), extra);
   equal((await runSqlite(1)).traceHash, first.traceHash);
 });
 

@@ -12,8 +12,9 @@ import {
   type Transfer,
   WRONG_STATEMENTS,
 } from "./bank.ts";
+import { alteredColumn, type Extra, FIRST_VERSION_WITH_EXTRAS, largeWrite } from "./extras.ts";
 import type { Attempt, Ledger } from "./ledger.ts";
-import { type Home, isAlive, type Members } from "./members.ts";
+import { agreedVersionOf, type Home, isAlive, type Members } from "./members.ts";
 
 export const TRANSFERS = "transfers";
 const TIMEOUT_MS = 3_000;
@@ -46,6 +47,8 @@ export interface BankContext {
   phase: "faults" | "healed" | "calm" | "over";
   /** `none` lets minutes pass cheaply. `transactions` keeps some open at almost any moment. */
   workload: "all" | "none" | "transactions";
+  /** Large writes are expensive to simulate, so each phase has only a few. */
+  readonly largeWritesLeft: Record<BankContext["phase"], number>;
 }
 
 type Ended<T> = { readonly value: T } | { readonly error: unknown };
@@ -80,7 +83,8 @@ export class Teller {
     const onConnection = () =>
       "connect" in db ? this.#transfer((transfer, options) => this.#connect(transfer, options)) : inTransaction();
     const acts = [
-      ...[inTransaction, inTransaction, onConnection, inStatement, inStatement, inBatch],
+      ...[inTransaction, inTransaction, onConnection, inStatement, inStatement],
+      () => (this.#random.chance(1, 2) ? this.#transferWithExtra() : inBatch()),
       // Concurrent writes share a batch of the engine.
       () => Promise.all([inStatement(), this.#transferWrongly(), inBatch()]),
       () => this.#readStrongly(),
@@ -97,13 +101,13 @@ export class Teller {
     this.#hasEnded = true;
   }
 
-  async #batch(transfer: Transfer, options: CallOptions, last?: string): Promise<Result | undefined> {
+  async #batch(transfer: Transfer, options: CallOptions, last?: Extra["statement"]): Promise<Result | undefined> {
     const { source, target, amount } = transfer;
     const statements = [
       insertOf(transfer, false),
       [ADD_TO_BALANCE, [amount, target]],
       [ADD_TO_BALANCE, [-amount, source]],
-      ...(last === undefined ? [] : [[last] as const]),
+      ...(last === undefined ? [] : [last]),
     ] as const;
     return (await this.#home.db.batch(statements, options))[0];
   }
@@ -157,14 +161,36 @@ export class Teller {
 
   #transferWrongly(): Promise<void> {
     const { reason, sql } = this.#random.pick(WRONG_STATEMENTS);
-    return this.#transfer(async (transfer, options) => {
-      await this.#batch(transfer, { ...options, maxSteps: STEPS_MAX }, sql);
-      throw new RunViolation("outcomes", `this statement succeeded: ${sql}`);
-    }, reason);
+    return this.#transfer(
+      async (transfer, options) => {
+        await this.#batch(transfer, { ...options, maxSteps: STEPS_MAX }, [sql]);
+        throw new RunViolation("outcomes", `this statement succeeded: ${sql}`);
+      },
+      (error) => MosaikError.is(error, "command-rejected") && error.details.reason === reason,
+    );
   }
 
-  /** @param reason - a further reason for which the write may be rejected */
-  async #transfer(write: Write, reason?: string): Promise<void> {
+  async #transferWithExtra(): Promise<void> {
+    const { members, phase, largeWritesLeft } = this.#context;
+    const { node } = this.#home;
+    const isAgreed = (agreedVersionOf(node.network) ?? 0) >= FIRST_VERSION_WITH_EXTRAS;
+    const isLarge = largeWritesLeft[phase] > 0 && this.#random.chance(1, 2);
+    const { name, statement, isTooEarly } = (isLarge ? largeWrite : alteredColumn)(this.#random);
+    if (isLarge && isAgreed) {
+      largeWritesLeft[phase]--;
+      members.holder = node;
+    }
+    const write: Write = async (transfer, options) => {
+      const result = await this.#batch(transfer, options, statement);
+      members.simulation.trace.add(node.name, `has committed ${name}`);
+      return result;
+    };
+    await this.#transfer(write, isAgreed ? undefined : isTooEarly);
+    if (isLarge && isAgreed) members.holder = undefined;
+  }
+
+  /** @param isExpected - recognizes a further error with which the write may be rejected */
+  async #transfer(write: Write, isExpected?: (error: unknown) => boolean): Promise<void> {
     const { ledger } = this.#context;
     const random = this.#random;
     const source = random.below(ACCOUNTS);
@@ -176,7 +202,8 @@ export class Teller {
     const { signal } = controller;
     if (random.chance(1, 10)) void this.#pause(random.between(0, 4)).then(() => controller.abort(ABANDONED));
     const isRejection = (error: unknown): boolean =>
-      MosaikError.is(error, "command-rejected") && [...ORDINARY_REASONS, reason].includes(String(error.details.reason));
+      isExpected?.(error) === true ||
+      (MosaikError.is(error, "command-rejected") && ORDINARY_REASONS.includes(String(error.details.reason)));
     const end = ledger.history.begin(this.#id, "append", TRANSFERS, id);
     const ended = await this.#call(
       `transfer ${id}`,
