@@ -16,7 +16,7 @@ it("replaces only the column's text, and keeps rows, children, ids and triggers"
     ALTER TABLE [a "(t] ADD "é" DEFAULT 'old'; CREATE TABLE c (p REFERENCES [a "(t] ON DELETE CASCADE); INSERT INTO c VALUES (3);
     CREATE TRIGGER g AFTER INSERT ON [a "(t] BEGIN INSERT INTO c VALUES (new.id); END`);
   const change = `/* é */ ${alter("`é`", "TEXT DEFAULT 'n;w'", 'MAIN."A ""(t"')} -- done\n;`;
-  equal(reasonOf(replica.run(change, { version: 2 })), "sql");
+  match((replica.run(change, { version: 2 }) as SqlRefusal).message, /near "TO": syntax error/);
   equal(reasonOf(replica.run(change, { version: 2, migration: 2 })), "sql");
   equal(reasonOf(replica.read(change)), "writes");
   deepEqual(rowsOf(replica.run(["INSERT INTO c VALUES (NULL)", change, "SELECT last_insert_rowid()"])), [[2]]);

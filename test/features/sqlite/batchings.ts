@@ -3,7 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { SeededRandom } from "../../../src/env/index.ts";
 import { MemoryFiles } from "../../../src/sqlite/file/memory-files.ts";
 import type { Apply } from "../../../src/sqlite/file/messages.ts";
-import { encodeCommand, type SqlCommand } from "../../../src/sqlite/sql/command-format.ts";
+import { encodeCommand, LATEST_VERSION, type SqlCommand } from "../../../src/sqlite/sql/command-format.ts";
 import type { SqlOutcome } from "../../../src/sqlite/sql/outcome.ts";
 import { TestEngine } from "./engine-kit.ts";
 import { commandOf, reasonOf } from "./replica.ts";
@@ -20,6 +20,8 @@ const indexed = (table: string): string => `
 const FORUM = `
   CREATE TABLE posts (id INTEGER PRIMARY KEY, text TEXT, day TEXT DEFAULT CURRENT_DATE CHECK (day <= CURRENT_DATE));
   CREATE TABLE comments (id INTEGER PRIMARY KEY, post INT REFERENCES posts ON DELETE CASCADE, text TEXT);
+  CREATE TABLE tags (id INTEGER PRIMARY KEY); INSERT INTO tags VALUES (1);
+  CREATE TABLE tagged (tag REFERENCES tags ON DELETE CASCADE); INSERT INTO tagged VALUES (1);
   CREATE TABLE files (body NOT NULL); CREATE TABLE ballast (body); ${indexed("posts")} ${indexed("comments")}`;
 const FORUM_WRITES = [
   [
@@ -62,12 +64,35 @@ const UNUSUAL = [
   ],
   ["DROP TABLE IF EXISTS other", "CREATE VIRTUAL TABLE other USING fts5 (a)", "INSERT INTO other VALUES ('a')"],
 ];
-const THEMES = [UNUSUAL, FILE_WRITES, FORUM_WRITES, FILE_WRITES];
+const SCHEMA_CHANGES = [
+  ["ALTER TABLE orders ALTER COLUMN amount TO amount REAL DEFAULT 1"],
+  ["ALTER TABLE users ALTER COLUMN profile TO profile TEXT NOT NULL", "PRAGMA schema_version"],
+  ["ALTER TABLE files ALTER COLUMN body TO body BLOB NOT NULL"],
+  ["ALTER TABLE comments ALTER COLUMN text TO text TEXT REFERENCES posts"],
+  [
+    "INSERT INTO posts (text) VALUES ('before')",
+    "ALTER TABLE posts ALTER COLUMN text TO text TEXT COLLATE NOCASE",
+    "INSERT INTO comments VALUES (NULL, last_insert_rowid(), 'after')",
+  ],
+  [
+    "CREATE TEMP TABLE parked AS SELECT * FROM tags",
+    "DROP TABLE tags",
+    "CREATE TABLE tags (id INTEGER PRIMARY KEY)",
+    "INSERT INTO tags SELECT * FROM parked",
+    "DROP TABLE parked",
+  ],
+  ["CREATE TEMP TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT)", "DROP TABLE counted"],
+  ["CREATE TEMP TABLE audit (what)"],
+  ["INSERT INTO audit SELECT count(*) FROM sqlite_master", "SELECT * FROM sqlite_temp_master", "PRAGMA table_list"],
+  ["database_list", "module_list", "collation_list", "schema_version"].map((name) => `PRAGMA ${name}`),
+];
+const THEMES = [UNUSUAL, FILE_WRITES, FORUM_WRITES, FILE_WRITES, SCHEMA_CHANGES];
 const ROOMY = { maxBytes: 2 ** 30 };
 const MIGRATIONS = [
   "CREATE TEMP TABLE parked AS SELECT * FROM audit; DELETE FROM audit; INSERT INTO audit SELECT * FROM parked",
   "INSERT INTO notes VALUES (-1)",
   "UPDATE users SET score = 0 WHERE id % 7 = 0",
+  "ALTER TABLE orders ALTER COLUMN amount TO amount NUMERIC; ALTER TABLE audit ALTER COLUMN what TO what TEXT",
 ];
 
 export function compareBatchings(seed: number, count: number): void {
@@ -127,12 +152,14 @@ function generateLog(random: SeededRandom, count: number): { log: SqlCommand[]; 
     const usual = isTight ? { [random.below(5) === 0 ? "spaceBytes" : "maxBytes"]: bytes } : {};
     const odd = [{ maxSteps: 1_000 * random.below(3) }, { maxBytes: PAGE }, ...Array(7).fill(ROOMY)];
     for (let left = 16; left > 0; left--) {
-      const limits = { version: 1 + random.below(2), ...usual, ...odd[random.below(20)] };
+      const version = theme === SCHEMA_CHANGES && left % 4 > 0 ? LATEST_VERSION : 1 + random.below(LATEST_VERSION);
+      const protectsChildren = version >= 2 && left % 3 > 0;
+      const limits = { version, protectsChildren, ...usual, ...odd[random.below(20)] };
       const statements = random.below(10) < (theme === UNUSUAL ? 3 : 9) ? random.pick(theme) : [next()];
       const command = commandOf(random.below(6) === 0 ? [...statements, next()] : statements, limits);
       add(random.below(6) === 0 ? rehearsed(first, command) : command);
     }
-    add(commandOf(random.pick(MIGRATIONS), { version: 1 + random.below(2), migration: nextMigration() }));
+    add(commandOf(random.pick(MIGRATIONS), { version: 1 + random.below(LATEST_VERSION), migration: nextMigration() }));
   }
   add(commandOf("INSERT INTO notes VALUES (-1)"));
   add(commandOf(`${ROWS} INSERT INTO audit SELECT i FROM n`, { maxSteps: 1_000 }));
