@@ -57,6 +57,20 @@ it("`describe` sees its transaction, reports errors, and runs nothing", () =>
     deepEqual((await db.query("SELECT * FROM t")).rows, [{ n: 1, m: null }]);
   }));
 
+it("a migration commits if each statement is described first, as Python's client does", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const statements = [
+      ...["CREATE TABLE u (a)", "ALTER TABLE u ALTER COLUMN a TO a TEXT", "BEGIN", "PRAGMA database_list"],
+      ...["CREATE TEMP TABLE v (b)", "SELECT * FROM v", "DROP TABLE v", "ALTER TABLE u ALTER COLUMN a TO a INT"],
+      ...["SELECT * FROM sqlite_master", "PRAGMA table_list", "PRAGMA user_version = 2", "DROP TABLE t", "COMMIT"],
+    ];
+    const { results } = await clientOf(db).send(...statements.flatMap((sql) => [describe(sql), execute(sql)]));
+    for (const sql of statements) {
+      const [described, executed] = results.splice(0, 2);
+      deepEqual([sql, namesOf(described), executed.type], [sql, namesOf(executed), "ok"]);
+    }
+  }));
+
 it("`describe` keeps the earlier statements applied", () => {
   const { rehearsal } = new Replica(migrations[0]);
   const command = commandOf("INSERT INTO t VALUES (1)");
