@@ -30,6 +30,6 @@ export function alteredColumn(random: SeededRandom): Extra {
   return {
     name: "an altered column",
     statement: [`ALTER TABLE accounts ALTER COLUMN branch TO branch ${definition}`],
-    isTooEarly: (error) => MosaikError.is(error, "command-rejected") && error.message.includes("ALTER"),
+    isTooEarly: (error) => MosaikError.is(error, "command-rejected") && error.message.includes('"TO": syntax error'),
   };
 }
