@@ -51,6 +51,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/groups\/machine\/deterministic-globals\.ts$/, names: names("globalThis Date Math") },
   // `checkMachine` changes the time zone and the default locale while it runs.
   { path: /^src\/env\/real\/simulated-locale\.ts$/, names: names("globalThis Date Intl process") },
+  // The copies of the package in one process have nothing else in common.
+  { path: /^src\/env\/module-copies\.ts$/, names: names("globalThis") },
   // The end of a turn, which is the same in every run.
   { path: /^src\/env\/waits\/end-of-tick\.ts$/, names: names("node:process queueMicrotask") },
   // Virtual time is built on Node's own turns, and detects code that bypasses it.
