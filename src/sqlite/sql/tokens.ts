@@ -1,5 +1,5 @@
 /** The tokens of a statement that mosaik rewrites or runs itself. They decide a command's effect, so changing them needs a new version. */
-import { tokensOf } from "../text/index.ts";
+import { firstWordsOf, tokensOf } from "../text/index.ts";
 
 export interface Token {
   /** In lower case, and with its quotes, so that no quoted name equals a keyword. */
@@ -12,6 +12,21 @@ export interface Token {
 export const foldCase = (name: string): string => name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 
 export const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+
+/** Whether the first statement is of a kind that mosaik may run itself. */
+export const hasInterceptedStart = (sql: string): boolean =>
+  /\b(alter|drop|pragma)\b/i.test(sql) && /^(alter|drop|pragma)$/.test(firstWordsOf(sql, 1)[0] ?? "");
+
+/**
+ * Whether version 3 may have to run or rewrite the statement. Words inside of values must not count, because the tokens of a bulk insert could
+ * exhaust the memory of all members.
+ */
+export function mayBeIntercepted(sql: string): boolean {
+  if (hasInterceptedStart(sql)) return true;
+  if (!/\b(sqlite|pragma)_/i.test(sql)) return false;
+  for (const { text } of tokensOf(sql)) if (/^\W?(sqlite|pragma)_\w+\W?$/i.test(text)) return true;
+  return false;
+}
 
 /** Reads up to the semicolon that ends the first statement, which must not create a trigger. */
 export function firstStatementOf(sql: string): Token[] {

@@ -1,5 +1,5 @@
 // What version 3 of the commands allows the tools that inspect and change a schema, next to what version 2 still does.
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { it } from "node:test";
 import { withUpgradeHint } from "../../../src/sqlite/calls/upgrade-hints.ts";
 import { OUTBOX_MIGRATION } from "../../../src/sqlite/index.ts";
@@ -122,4 +122,20 @@ it("a rejection of version 2 says when the statement will work", () => {
   ])
     match(messageOf(sql), /works once all members have run 0\.7\.0/);
   equal(messageOf("SELECT x"), "no such column: x");
+});
+
+it("a bulk insert is not split into tokens, which would take 50 times its size on every member", (t) => {
+  const replica = new Replica("CREATE TABLE t (a)");
+  const rows = `VALUES ('a pragmatic price drop')${", (1)".repeat(1_000)}`;
+  const { matchAll } = String.prototype;
+  let tokens = 0;
+  t.mock.method(String.prototype, "matchAll", function* (this: string, pattern: RegExp) {
+    for (const token of matchAll.call(this, pattern)) {
+      tokens++;
+      yield token;
+    }
+  });
+  equal(reasonOf(replica.run(`INSERT INTO t ${rows}`, CONNECTION)), "ok");
+  equal(reasonOf(replica.run(`INSERT INTO missing ${rows}`, { migration: 2 })), "sql");
+  ok(tokens > 0 && tokens < 100, `read ${tokens} tokens`);
 });
