@@ -5,6 +5,7 @@ import { RunViolation } from "../../invariants/index.ts";
 import { expectService, pickExpendable } from "../bare-majority.ts";
 import { shuffled } from "../scaling/fleet.ts";
 import { insertOf, readEverything } from "./bank.ts";
+import { FIRST_VERSION_WITH_EXTRAS, largeWrite } from "./extras.ts";
 import type { Attempt, Ledger } from "./ledger.ts";
 import { agreedVersionOf, type Home, type Members } from "./members.ts";
 import type { SqlitePlan } from "./plan.ts";
@@ -47,11 +48,22 @@ export class Liveness {
     const nodes = shuffled(this.#random, members.simulation.nodes);
     await members.expect("the group can lose any member", () => nodes.every((node) => members.canLose([node])));
     const lost = pickExpendable(nodes, (some) => members.canLose(some));
+    await this.#writeInParts(this.#random.pick(members.homes));
     await this.#killWithLock(members.homes.filter(({ node }) => lost.includes(node)));
     await this.#expectService();
     if (!plan.isDurable) return;
     await this.#changeMajority(lost);
     await this.#expectService();
+  }
+
+  /** Sends a large write that must succeed, because those of the tellers may all have failed. */
+  async #writeInParts({ node, db }: Home): Promise<void> {
+    if ((agreedVersionOf(node.network) ?? 0) < FIRST_VERSION_WITH_EXTRAS) return;
+    const attempt = this.#newAttempt();
+    const { name, statement } = largeWrite(this.#random);
+    await db.batch([insertOf(attempt.transfer, true), statement]);
+    Object.assign(attempt, { isApplied: true, evidence: "it was acknowledged" });
+    this.#context.members.simulation.trace.add(node.name, `has committed ${name}`);
   }
 
   /** Kills these members while one of them holds the writer lock, if the group's version has that lock. */

@@ -47,8 +47,8 @@ export interface BankContext {
   phase: "faults" | "healed" | "calm" | "over";
   /** `none` lets minutes pass cheaply. `transactions` keeps some open at almost any moment. */
   workload: "all" | "none" | "transactions";
-  /** Large writes are expensive to simulate, so each phase has only a few. */
-  readonly largeWritesLeft: Record<BankContext["phase"], number>;
+  /** Large writes are expensive to simulate, so a run has only a few. */
+  largeWritesLeft: number;
 }
 
 type Ended<T> = { readonly value: T } | { readonly error: unknown };
@@ -171,13 +171,13 @@ export class Teller {
   }
 
   async #transferWithExtra(): Promise<void> {
-    const { members, phase, largeWritesLeft } = this.#context;
+    const { members, largeWritesLeft } = this.#context;
     const { node } = this.#home;
     const isAgreed = (agreedVersionOf(node.network) ?? 0) >= FIRST_VERSION_WITH_EXTRAS;
-    const isLarge = largeWritesLeft[phase] > 0 && this.#random.chance(1, 2);
+    const isLarge = largeWritesLeft > 0 && this.#random.chance(1, 2);
     const { name, statement, isTooEarly } = (isLarge ? largeWrite : alteredColumn)(this.#random);
     if (isLarge && isAgreed) {
-      largeWritesLeft[phase]--;
+      this.#context.largeWritesLeft--;
       members.holder = node;
     }
     const write: Write = async (transfer, options) => {
