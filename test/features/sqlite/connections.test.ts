@@ -271,7 +271,7 @@ describe("a connection", () => {
   const ENDINGS = {
     "`OR ROLLBACK`": "INSERT OR ROLLBACK INTO users (name) VALUES ('a')",
     "a failed commit": "INSERT INTO posts VALUES (99); COMMIT",
-    "its limit": "SELECT 1;".repeat(1_000),
+    "its limit": `SELECT 1 /* ${"x".repeat(16 * 2 ** 20)} */`,
     "its deadline": "",
   };
   for (const [ending, script] of Object.entries(ENDINGS))
