@@ -41,7 +41,9 @@ export function copyPages(apiIndex) {
 }
 
 function pageOf(path) {
-  return path.endsWith(".md") || IMAGE.test(path) ? path : `${path}.md`;
+  if (path.endsWith(".md") || IMAGE.test(path)) return path;
+  // VitePress would drop `.html` from a link.
+  return `${path.replace(/\.html$/, "-html")}.md`;
 }
 
 function markdownOf(path) {
