@@ -4,7 +4,7 @@ import { debianProgram, type Program } from "../../../bench/installed.ts";
 import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findDeno, findHaproxy, findNginx } from "./proxy-programs.ts";
 import { withCheckers } from "./python-checkers.ts";
-import { findSqlTools } from "./sql-packages.ts";
+import { findMigrationTools, findSqlTools } from "./sql-packages.ts";
 
 /** A program that is no part of Node or npm, and the tests that need it. */
 export interface Tool {
@@ -48,6 +48,11 @@ export const TOOLS: readonly Tool[] = [
     find: () => withCheckers(tool("python")),
   },
   { name: "libsql", tests: "test/system/tools/sql-tools.tools.ts", find: () => findSqlTools(tool("python")) },
+  {
+    name: "migration tools",
+    tests: "test/system/tools/sql-migrations.tools.ts",
+    find: () => findMigrationTools(tool("python")).python,
+  },
   { name: "zeroconf", tests: "test/system/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/system/namespaces/namespaces.tools.ts", find: findNamespaces },
   { name: "libtorrent", tests: "test/system/namespaces/dht.tools.ts", find: findLibtorrent },
