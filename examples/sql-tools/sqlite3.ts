@@ -49,12 +49,6 @@ export function sqlite3Of(db: Database): object {
     }
 
     async #query(sql: string, params: Parameter[]): Promise<Result> {
-      // Knex rebuilds a table even if it could not turn foreign keys off, and dropping the old one would then cascade.
-      if (/^create table\W+_knex_temp_alter/i.test(sql)) {
-        const { rows } = await this.#connection.query("PRAGMA foreign_keys");
-        if (rows[0]?.["foreign_keys"] === 1)
-          throw new Error("cannot rebuild a table while foreign keys are on: migrate with `disableTransactions: true`");
-      }
       try {
         const result = await this.#connection.query(sql, params);
         for (const row of result.rows)

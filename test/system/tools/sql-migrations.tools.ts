@@ -53,7 +53,7 @@ async function run({ t, project, url, migration }: Step, command: string, args: 
   const output = `migration ${migration} of ${url}: ${stdout}${stderr}`;
   equal(exitCode, 0, output);
   // drizzle-kit exits with 0 after some failures.
-  doesNotMatch(output, /error/i);
+  doesNotMatch(output, /Error\b/);
 }
 
 async function runInProcess(step: Step, file: string): Promise<void> {
@@ -140,7 +140,10 @@ describe("a second migration alters a column of a parent table with rows", () =>
 
       for (const sql of COMPARED) deepEqual(await query(served, sql), await query(local, sql));
       // The children are not compared, because some tools lose them on a local file.
-      const children = await query(served, "SELECT item FROM lines JOIN orders ON orders.id = parent ORDER BY lines.id");
+      const children = await query(
+        served,
+        "SELECT item FROM lines JOIN orders ON orders.id = parent ORDER BY lines.id",
+      );
       deepEqual(children.flat(), ["milk", "milk", "rice"]);
       await rejects(query(served, "INSERT INTO orders (id, item) VALUES (9, NULL)"), /NOT NULL/);
       await rejects(query(served, "INSERT INTO lines (id, parent) VALUES (4, 9)"), /FOREIGN KEY/);

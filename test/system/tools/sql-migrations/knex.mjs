@@ -14,7 +14,8 @@ const MIGRATIONS = {
         table.increments();
         table.integer("parent").references("orders.id").onDelete("CASCADE");
       }),
-  alter: ({ schema }) => schema.alterTable("orders", (table) => table.text("item").notNullable().defaultTo("tea").alter()),
+  alter: ({ schema }) =>
+    schema.alterTable("orders", (table) => table.text("item").notNullable().defaultTo("tea").alter()),
 };
 
 class Local extends BetterSqlite {
