@@ -114,7 +114,8 @@ async function query({ url }: Target, sql: string): Promise<unknown[][]> {
 }
 
 const COMPARED = [
-  "SELECT type, name, tbl_name, sql FROM sqlite_master ORDER BY name",
+  // libsql's native client changes the case of keywords that it sends, and its ALTER COLUMN drops a line break.
+  "SELECT type, name, tbl_name, lower(replace(sql, char(10), '')) FROM sqlite_master ORDER BY name",
   "SELECT * FROM orders ORDER BY id",
   "PRAGMA foreign_key_check",
   "PRAGMA integrity_check",
