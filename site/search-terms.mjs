@@ -99,6 +99,7 @@ const TERMS = {
   "reference/gateway": "rest api, http api, openapi",
   "reference/formats#values": "serialization, class instance",
   "reference/options": "configuration, config",
+  "reference/package#operating-systems": "on windows, macos",
   "reference/package#runtimes": "bun, deno, node version, node.js version",
 };
 

@@ -45,7 +45,7 @@ export default defineConfig({
     nav: [
       { text: "Manual", link: "/docs/start/five-minutes" },
       { text: "API", link: "/docs/reference/api" },
-      { text: "Examples", link: "/examples" },
+      { text: "Examples", link: "/examples/README" },
       { text: "Internals", link: "/docs/internals/README" },
       { text: version, link: "/CHANGELOG" },
     ],
