@@ -17,7 +17,7 @@ describe("a wrong option is answered with the right one", () => {
     ["datadir", { datadir: "/data" }, /did you mean `dataDir`/],
     ["port", { port: 7000 }, /set the host and port with `listen`/],
     ["peers", { peers: ["a:1"] }, /pass the addresses of other nodes in `bootstrap`/],
-    ["expect", { expect: 3 }, /pass it to `network\.groups\.join\(name, options\)`/],
+    ["maxVoters", { maxVoters: 3 }, /pass it to `network\.groups\.join\(name, options\)`/],
     ["colour", { colour: "red" }, /valid options are secret, listen/],
     ["secret", { secret: "" }, /empty string; check for an empty environment variable/],
     ["secret", { secret: "short" }, /at least 16 characters, got 5/],
