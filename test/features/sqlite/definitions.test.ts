@@ -120,7 +120,8 @@ it("a member with an outbox serves weak reads after a restart without a quorum",
     };
     await start().query("INSERT INTO orders VALUES ('tea')");
     await sim.sleep(60_000);
-    for (const node of nodes) node.crash();
+    for (const node of nodes.slice(1)) node.crash();
+    await nodes[0].network.close();
     await nodes[0].restart();
     deepEqual((await start().query("SELECT item FROM orders", [], { consistency: "weak" })).rows, [{ item: "tea" }]);
   }));
