@@ -140,7 +140,9 @@ class Run {
     await this.leader.sync();
     deepEqual(this.#contents(this.leader), expected(), "the leader has different contents");
     await this.group.close();
-    for (const model of Object.values(this.#models))
+    // A write-once value cannot be deleted, so it stays until its lease expires.
+    const { defineOnce: _, ...deletable } = this.#models;
+    for (const model of Object.values(deletable))
       model.removeAll(model.items.filter((item) => item.lifetime?.isLeased));
     deepEqual(this.#contents(this.leader), expected(), "closing did not remove exactly the leased entries");
   }
