@@ -29,6 +29,11 @@ export function folderFiles(folder: string): SyncFiles {
   };
 }
 
+/** Opens an existing file for reading. */
+export function openToRead(folder: string, name: string): SyncFile {
+  return fileOf(fs.openSync(`${folder}/${name}`, "r"));
+}
+
 /** Deletes the folder, after its thread has ended. On Windows, a virus scanner may briefly hold its files. */
 export function removeFolder(folder: string): Promise<void> {
   return fs.promises.rm(folder, { recursive: true, force: true, maxRetries: 5 });

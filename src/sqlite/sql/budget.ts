@@ -42,6 +42,9 @@ const [CONFIG_MALLOC, CONFIG_GETMALLOC] = [4, 5];
 /** The fields of `sqlite3_mem_methods`. */
 const ALLOCATOR = { malloc: 0, free: 4, realloc: 8, bytes: 32 };
 
+/** The outcome of a read that `shouldStop` has ended. It never reaches the application. */
+export const STOPPED = new SqlRefusal("stopped", "the read was stopped");
+
 const isPowerOfTwo = (count: number): boolean => (count & (count - 1)) === 0;
 
 type Phase = "idle" | "compiling" | "running";
@@ -55,6 +58,8 @@ export interface Limits {
 export class Budget {
   /** Why the statement was stopped. */
   refusal: SqlRefusal | undefined;
+  /** Set only during a read, whose outcome no other member shares. */
+  shouldStop: (() => boolean) | undefined;
   readonly #box: Sandbox;
   #connection: { readonly internals: Internals; readonly space: SpaceLimit } | undefined;
   #phase: Phase = "idle";
@@ -135,7 +140,13 @@ export class Budget {
       this.#steps += STEPS_PER_TICK;
       if (this.#connection?.space.onTick() === false) this.#interrupt(NO_SPACE);
     }
+    this.checkStop();
     return this.#hasStepsLeft();
+  }
+
+  /** Stops a read if `shouldStop` asks for it. Call it for each page too, because `count(*)` scans a table in one step. */
+  checkStop(): void {
+    if (this.#phase === "running" && this.shouldStop?.() === true) this.#interrupt(STOPPED);
   }
 
   /** Call it before SQLite writes a row. */
@@ -146,6 +157,7 @@ export class Budget {
   /** Call it only while `chargesValues` is true. */
   chargeValues(ns: number): void {
     this.#valueNs += ns;
+    this.checkStop();
     if (this.#valueNs <= VALUE_NS.min || this.#valueNs <= VALUE_NS.perStep * this.#maxSteps) return;
     const message = "interrupted, because it reads large values too often: add an index, or raise `maxSteps`";
     this.#interrupt(new SqlRefusal("too-many-steps", message));

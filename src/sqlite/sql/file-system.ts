@@ -138,6 +138,7 @@ export class SqliteFileSystem {
       iVersion: 1,
       xClose: this.#method("ii", (handle) => this.#close(handle)),
       xRead: this.#method("iiiij", (handle, into, length, at) => {
+        box.budget.checkStop();
         const count = fileAt(handle).read(box.bytes.subarray(into, into + length), Number(at));
         if (count === length) return CODES.ok;
         box.bytes.fill(0, into + count, into + length);

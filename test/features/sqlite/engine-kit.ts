@@ -1,6 +1,6 @@
 /** An engine that is driven by hand, on files that can fail at any call. */
 import { SeededRandom } from "../../../src/env/index.ts";
-import { Engine } from "../../../src/sqlite/file/engine.ts";
+import { Engine, type EngineOptions } from "../../../src/sqlite/file/engine.ts";
 import type { Apply, Calls, EngineReply, EngineRequest, FileHealth } from "../../../src/sqlite/file/messages.ts";
 import { sqliteModule } from "../../../src/sqlite/member/load-sqlite.ts";
 import { CALLER_BYTES, encodeCommand, LATEST_VERSION, SEED_BYTES } from "../../../src/sqlite/sql/command-format.ts";
@@ -125,7 +125,7 @@ export class TestEngine {
   readonly #retries: (() => void)[] = [];
   #lastId = 0;
 
-  constructor(files: SyncFiles, frozenBytesMax = 2 ** 28) {
+  constructor(files: SyncFiles, frozenBytesMax = 2 ** 28, options: Partial<EngineOptions> = {}) {
     const random = new SeededRandom(1);
     this.engine = new Engine({
       module: sqliteModule(),
@@ -135,6 +135,7 @@ export class TestEngine {
       random: (length) => random.bytes(length),
       send: (replies) => this.replies.push(...replies),
       after: (_ms, run) => this.#retries.push(run),
+      ...options,
     });
   }
 

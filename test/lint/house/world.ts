@@ -146,7 +146,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/sqlite\/handle\/drizzle\.ts$/, names: names("drizzle-orm/sqlite-core drizzle-orm/sqlite-proxy") },
   { path: /^src\/sqlite\/member\/load-sqlite\.ts$/, names: names("node:worker_threads WebAssembly") },
   { path: /^src\/sqlite\/sql\/sandbox\.ts$/, names: names("globalThis WebAssembly Date") },
-  { path: /^src\/sqlite\/file\/command-watch\.ts$/, names: names("Atomics SharedArrayBuffer") },
+  { path: /^src\/sqlite\/file\/(command-watch|read-views)\.ts$/, names: names("Atomics SharedArrayBuffer") },
   { path: /^src\/sqlite\/file\/folder-files\.ts$/, names: names("node:fs process") },
   {
     path: /^src\/sqlite-thread\//,
