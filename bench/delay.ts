@@ -1,6 +1,9 @@
 /** Links with a delay, as between the zones of a data center. They need no privileges, unlike `tc netem`, which many kernels also lack. */
 import type { Hosts } from "./hosts.ts";
 
+/** In each direction. */
+export const DELAY_US = 1_000;
+
 /** Returns the port at which others reach a server that listens on `port`. */
 export type Route = (port: number) => Promise<number>;
 

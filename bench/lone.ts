@@ -1,5 +1,5 @@
 /** Measures one operation at a time on a follower, as most requests of an application run: over loopback, and with a delay on every link. */
-import { type DelayedLinks, type Route, startDelayedLinks } from "./delay.ts";
+import { DELAY_US, type DelayedLinks, type Route, startDelayedLinks } from "./delay.ts";
 import {
   caseName,
   isChosen,
@@ -17,8 +17,6 @@ import { KEPT_JOBS, MAX_BYTES, timeLoneJobs } from "./jobs.ts";
 import { type KeyedSide, keyedGroup, serverSide } from "./keyed-sides.ts";
 import { BULLMQ, ifAvailable, REDIS_REPLICATED, REDLOCK, rawPair, rawPingPong } from "./peers.ts";
 import { startRedlock, startReplicatedRedis } from "./redis.ts";
-
-const DELAY_US = 1_000;
 
 /** One system, ready for the operations that it is compared on. */
 interface Side {

@@ -4,13 +4,14 @@ import { appendFileSync, chownSync, existsSync, mkdtempSync, readdirSync, readFi
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts, kill } from "../test/support/children.ts";
+import { DIRECT_ROUTE, type Route } from "./delay.ts";
 import { type Meter, MissingPeer } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { npmPackage, startProgram } from "./installed.ts";
 import { POSTGRES } from "./peers.ts";
 import { meterOf } from "./processor.ts";
 
-const CLIENT = { name: "pg", version: "8.23.1" } as const;
+export const POSTGRES_CLIENT = { name: "pg", version: "8.23.1" } as const;
 const VERSIONS = "/usr/lib/postgresql";
 const REPLICAS = 2;
 /** Like mosaik, it acknowledges a write once two of three nodes have synced it, and it has checksums on its pages. */
@@ -28,19 +29,21 @@ export interface Postgres {
   /** The name, with the versions of server and client. */
   readonly name: string;
   readonly client: Part;
+  /** Where clients and replicas reach the primary. */
+  readonly port: number;
   readonly meter: Meter;
   stop(): Promise<void>;
 }
 
 /** @throws MissingPeer */
-export async function startPostgres(hosts: Hosts): Promise<Postgres> {
+export async function startPostgres(hosts: Hosts, route: Route = DIRECT_ROUTE): Promise<Postgres> {
   const version = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
     .filter((name) => existsSync(join(VERSIONS, name, "bin", "postgres")))
     .sort((a, b) => Number(a) - Number(b))
     .at(-1);
   if (version === undefined) throw new MissingPeer("postgres was not found: install the Debian package postgresql");
   const pathOf = (program: string): string => join(VERSIONS, version, "bin", program);
-  const folder = npmPackage(CLIENT.name, CLIENT.version);
+  const folder = npmPackage(POSTGRES_CLIENT.name, POSTGRES_CLIENT.version);
   const data = mkdtempSync(join(tmpdir(), "mosaik-bench-postgres-"));
   const user = unprivilegedUser();
   if (user !== undefined) chownSync(data, user.uid, user.gid);
@@ -57,10 +60,11 @@ export async function startPostgres(hosts: Hosts): Promise<Postgres> {
     rmSync(data, { recursive: true, force: true });
   };
   try {
-    const [port = 0, ...replicaPorts] = await freePorts(1 + REPLICAS);
+    const [primaryPort = 0, ...replicaPorts] = await freePorts(1 + REPLICAS);
     run("initdb", "-D", "primary", "-U", "bench", "--auth=trust", "--locale=C", "--data-checksums", "--no-sync");
     appendFileSync(join(data, "primary", "postgresql.conf"), SETTINGS);
-    start("primary", port);
+    start("primary", primaryPort);
+    const port = await route(primaryPort);
     const client = await hosts.start().make("postgres", "PostgresClient", { folder, port });
     await client.call("untilReplicas", 0);
     for (const replicaPort of replicaPorts) {
@@ -70,7 +74,13 @@ export async function startPostgres(hosts: Hosts): Promise<Postgres> {
     }
     await client.call("untilReplicas", REPLICAS);
     const meter: Meter = () => meterOf([client], servers.flatMap(withChildren))();
-    return { name: `${POSTGRES} ${version} + ${CLIENT.name} ${CLIENT.version}`, client, meter, stop };
+    return {
+      name: `${POSTGRES} ${version} + ${POSTGRES_CLIENT.name} ${POSTGRES_CLIENT.version}`,
+      client,
+      port,
+      meter,
+      stop,
+    };
   } catch (error) {
     await stop();
     throw error;

@@ -1,8 +1,5 @@
 /** A database of three members on disk, compared with PostgreSQL and two replicas, or with another build. The workloads are in `nodes/sql.mjs`. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { closeCluster, makeCluster, rolesOf } from "./cluster.ts";
+import { startDatabase } from "./database-cluster.ts";
 import {
   type Case,
   caseName,
@@ -22,8 +19,7 @@ import type { Hosts, Part } from "./hosts.ts";
 import { ifAvailable, POSTGRES } from "./peers.ts";
 import { startPostgres } from "./postgres.ts";
 import { meterOf } from "./processor.ts";
-
-const MEMBERS = 3;
+import { sqliteApp } from "./sqlite-app.ts";
 
 interface Workload {
   readonly case: string;
@@ -56,13 +52,19 @@ interface Side {
 }
 
 export async function* sqlite(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
+  if (!plan.layouts.includes("processes")) return;
+  yield* plainStatements(plan, hosts);
+  yield* sqliteApp(plan, hosts);
+}
+
+async function* plainStatements(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   // The cold cases come first, while the processes are new.
   const cases = WARMTHS.flatMap((warmth) =>
     WORKLOADS.filter((one) => (warmth === "warm" || one.isLone) && isChosen(plan, caseName(one.case, warmth))).map(
       (workload) => ({ workload, warmth }),
     ),
   );
-  if (cases.length === 0 || !plan.layouts.includes("processes")) return;
+  if (cases.length === 0) return;
   const { otherBuild } = plan;
   const peer =
     otherBuild === undefined
@@ -82,20 +84,8 @@ export async function* sqlite(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
 }
 
 async function startMembers(hosts: Hosts, name: string): Promise<Side> {
-  const folder = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
-  const removeFolder = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
-  try {
-    const cluster = await makeCluster(hosts.places(MEMBERS, "processes"), (number) => ({
-      module: "sqlite",
-      part: "DatabaseMember",
-      options: { dataDir: join(folder, `member-${number}`) },
-    }));
-    const stop = (): Promise<void> => closeCluster(cluster).finally(removeFolder);
-    return { name, client: (await rolesOf(cluster)).leader, meter: meterOf(cluster.members), stop };
-  } catch (error) {
-    removeFolder();
-    throw error;
-  }
+  const { members, leader, stop } = await startDatabase(hosts, { module: "sqlite", part: "DatabaseMember" });
+  return { name, client: leader, meter: meterOf(members), stop };
 }
 
 async function compare(plan: Plan, workload: Workload, warmth: Warmth, ours: Side, peer: Side): Promise<Row> {

@@ -9,12 +9,19 @@ const WEAK = { consistency: "weak" };
 
 export class DatabaseMember extends SqlWorkloads {
   #options;
+  #schema;
   #network;
   #db;
 
-  constructor({ secret, dataDir }) {
+  /** @param options - of the network */
+  constructor(options, schema = SCHEMA) {
     super();
-    this.#options = { secret, dataDir, listen: "127.0.0.1:0", logger: false };
+    this.#options = { listen: "127.0.0.1:0", logger: false, ...options };
+    this.#schema = schema;
+  }
+
+  get db() {
+    return this.#db;
   }
 
   /** Creates the network. @returns the address at which others reach it */
@@ -24,7 +31,7 @@ export class DatabaseMember extends SqlWorkloads {
   }
 
   async join(expect) {
-    this.#db = openDatabase(this.#network, "bench", { expect, migrations: [SCHEMA] });
+    this.#db = openDatabase(this.#network, "bench", { expect, migrations: [this.#schema] });
     await this.#db.when.online();
     return nowUs();
   }
