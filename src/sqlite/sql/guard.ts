@@ -7,6 +7,8 @@ export type Mode = "own" | "read" | "command" | "migration";
 export class Traits {
   /** Includes the statistics, which SQLite loads with the schema. */
   changesSchema = false;
+  /** It is a `CREATE INDEX` with a name that is not reserved, so no check has to compare the whole schema before and after. */
+  onlyAddsIndex = false;
   changesRows = false;
   isPragma = false;
   rollsBack = false;
@@ -145,6 +147,9 @@ function note(traits: Traits, action: number, a: string, b: string | undefined):
   const changesRows = ROW_ACTIONS.has(action);
   const controls = action === ACTION.transaction || action === ACTION.savepoint;
   traits.changesRows ||= changesRows;
+  // A new table reports its own action first, and then the indexes of its constraints.
+  if (SCHEMA_ACTIONS.has(action))
+    traits.onlyAddsIndex = action === ACTION.createIndex && !traits.changesSchema && !OWN_TABLE.test(a);
   traits.changesSchema ||= SCHEMA_ACTIONS.has(action) || (changesRows && a.startsWith("sqlite_stat"));
   traits.changesSchema ||= TEMPORARY_ACTIONS.has(action);
   if (action === ACTION.alterTable) traits.altered = b;
