@@ -150,7 +150,7 @@ export class GatewayCore {
     const body = await this.#readBody(open);
     if (!open.tryHold(SQL_REPLY_BYTES)) throw gatewayFull();
     if (!isUtf8(body)) throw wrongCall("body", "the body must be JSON in UTF-8, without compression");
-    const { status, contentType, text } = await serve(body.toString(), open.interruption);
+    const { status, contentType, text } = await serve(body.toString(), () => open.interruption);
     open.hold(text.length);
     this.#send(exchange, status, text, contentType);
   }

@@ -48,13 +48,21 @@ export class SqlRoutes {
     { name, path, isReadOnly }: SqlRoute,
     { databases = {} }: Grant,
     token: string,
-  ): ((body: string, signal: AbortSignal) => Promise<SqlResponse>) | undefined {
+  ): ((body: string, signalOf: () => AbortSignal) => Promise<SqlResponse>) | undefined {
     const access = name !== undefined && Object.hasOwn(databases, name) ? databases[name] : undefined;
     const endpoint = this.endpoints.get(name as string);
     if (access === undefined || endpoint === undefined || path === undefined) return undefined;
     const caller = createHash("sha256").update(token).digest("base64");
-    return (body, signal) =>
-      endpoint.serve({ path, body, caller, signal, isReadOnly: isReadOnly || access !== "write" });
+    return (body, signalOf) =>
+      endpoint.serve({
+        path,
+        body,
+        caller,
+        isReadOnly: isReadOnly || access !== "write",
+        get signal() {
+          return signalOf();
+        },
+      });
   }
 }
 

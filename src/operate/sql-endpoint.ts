@@ -9,7 +9,7 @@ export interface SqlRequest {
   /** Only the same caller can continue a connection. */
   readonly caller: string;
   readonly isReadOnly: boolean;
-  /** Aborts once the reply can no longer be delivered. */
+  /** Aborts once the reply can no longer be delivered. A gateway creates it on first use, so read it only when it is needed. */
   readonly signal?: AbortSignal | undefined;
 }
 

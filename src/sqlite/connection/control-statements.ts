@@ -15,11 +15,13 @@ const END = /^(commit|end|rollback)( transaction)?$/;
 const SAVEPOINT = /^(?:(savepoint)|(release)(?: savepoint)?|rollback(?: transaction)? to(?: savepoint)?) (.+)$/s;
 const PRAGMA = /^pragma (?:main \. )?(\w+)(?: = (.+)| \( (.+) \))?$/s;
 const FIRST_WORD = /^(begin|commit|end|rollback|savepoint|release|pragma)$/;
+/** Most statements start like this, and need no tokens. */
+const ORDINARY_START = /^(select|insert|update|delete)/i;
 const WORDS_MAX = 10;
 
 /** Undefined for an ordinary statement, and for anything malformed, which SQLite then rejects. */
 export function controlOf(sql: string): Control | undefined {
-  if (!FIRST_WORD.test(firstWordsOf(sql, 1)[0] ?? "")) return undefined;
+  if (ORDINARY_START.test(sql) || !FIRST_WORD.test(firstWordsOf(sql, 1)[0] ?? "")) return undefined;
   const words = firstWordsOf(sql, WORDS_MAX);
   const { statements, rest } = splitScript(sql);
   if (words.length === WORDS_MAX || statements.length + Number(rest !== "") > 1) return undefined;

@@ -1,5 +1,5 @@
 /** What libsql calls a stream: a connection, and the texts that its client has stored. */
-import { type Env, LIMITS, mosaikError } from "../../env/index.ts";
+import { type Env, LIMITS, mosaikError, type Wait } from "../../env/index.ts";
 import { rejection } from "../calls/results.ts";
 import type { ConnectionHandle } from "../connection/connection.ts";
 import { controlOf, endsInTransaction, isOwnPragma, statementsOf } from "../connection/control-statements.ts";
@@ -50,8 +50,8 @@ export class Stream implements StepRunner {
   #replyCharacters = 0;
   /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
   #failedBegin: { readonly cause: unknown } | undefined;
-  /** Of this request. It ends only a wait for the writer lock. */
-  #signal: AbortSignal | undefined;
+  /** Of this request. Its signal ends only a wait for the writer lock. */
+  #wait: Wait = {};
 
   constructor(env: Env, connection: ConnectionHandle, budgets: readonly TextBudget[], isOnline: () => boolean) {
     this.#isOnline = isOnline;
@@ -70,8 +70,8 @@ export class Stream implements StepRunner {
   }
 
   /** Runs all requests, even after an error. @returns the JSON of each result */
-  async pipeline(requests: readonly JsonFields[], signal: AbortSignal | undefined): Promise<string[]> {
-    this.#startRequest(signal);
+  async pipeline(requests: readonly JsonFields[], wait: Wait): Promise<string[]> {
+    this.#startRequest(wait);
     const results: string[] = [];
     for (const request of requests) {
       try {
@@ -85,8 +85,8 @@ export class Stream implements StepRunner {
   }
 
   /** Runs a request of Hrana 1, and closes the stream. @returns the JSON of the response @throws the request's error */
-  async runOnce(request: JsonFields, signal: AbortSignal | undefined): Promise<string> {
-    this.#startRequest(signal);
+  async runOnce(request: JsonFields, wait: Wait): Promise<string> {
+    this.#startRequest(wait);
     try {
       return `{${await this.#answer(request)}}`;
     } finally {
@@ -95,8 +95,8 @@ export class Stream implements StepRunner {
   }
 
   /** @returns the lines of JSON */
-  async cursor(batch: unknown, signal: AbortSignal | undefined): Promise<string[]> {
-    this.#startRequest(signal);
+  async cursor(batch: unknown, wait: Wait): Promise<string[]> {
+    this.#startRequest(wait);
     try {
       return (await runSteps(this, stepsOf(batch, this.#textOf))).flatMap(entriesOf);
     } catch (error) {
@@ -108,14 +108,14 @@ export class Stream implements StepRunner {
     const control = controlOf(sql);
     const type = control?.type;
     const isBegin = !this.isInTransaction && (type === "begin" || type === "savepoint");
-    const options = isBegin ? { ...OPTIONS, signal: this.#signal } : OPTIONS;
+    const options = isBegin ? { ...OPTIONS, signal: this.#wait.signal } : OPTIONS;
     this.#checkMayRun(type);
     try {
       const result = await this.#track(this.#connection.query(sql, params, options), !isOwnPragma(control));
       return this.#count(await encodeResult(this.#env, result, wantsRows));
     } catch (error) {
       // The client is still there if the gateway is closing.
-      const isInterrupted = isBegin && this.#signal?.aborted === true && error === this.#signal.reason;
+      const isInterrupted = isBegin && this.#wait.signal?.aborted === true && error === this.#wait.signal.reason;
       const cause = isInterrupted
         ? rejection("conflict", "database is locked: the wait was interrupted", "SQLITE_BUSY")
         : error;
@@ -133,14 +133,15 @@ export class Stream implements StepRunner {
     return encoded;
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.isClosed = true;
     for (const id of this.#texts.keys()) this.#forget(id);
-    return this.#connection.close();
+    // Between its calls, a connection holds nothing but a transaction.
+    if (this.isInTransaction) await this.#connection.close();
   }
 
-  #startRequest(signal: AbortSignal | undefined): void {
-    this.#signal = signal;
+  #startRequest(wait: Wait): void {
+    this.#wait = wait;
     this.#requestCount++;
     this.#replyCharacters = this.#usedCharacters = 0;
     this.#failedBegin = undefined;
