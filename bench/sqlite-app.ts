@@ -161,14 +161,14 @@ class Comparison {
   async *measureShortCalls(): AsyncGenerator<Row> {
     const requests = ["read", "insert"] as const;
     for (const request of requests) await this.#warmUp("direct", request);
-    for (const hasReport of [false, true]) {
+    for (const reportPairs of [0, this.#plan.isQuick ? 100_000 : 2_000_000]) {
       const time = ({ shops }: Side): Promise<ShortCallTimes> =>
-        shops.direct.call("timeShortCalls", { durationMs: this.#durationMs, hasReport });
+        shops.direct.call("timeShortCalls", { durationMs: this.#durationMs, reportPairs });
       const samples: Record<"ours" | "peer", ShortCallTimes>[] = [];
       while (samples.length < this.#plan.repeats)
         samples.push({ ours: await time(this.#ours), peer: await time(this.#peer) });
       for (const request of requests) {
-        const metric = `${request} ${hasReport ? "next to a report" : "alone"}, p50`;
+        const metric = `${request} ${reportPairs > 0 ? "next to a report" : "alone"}, p50`;
         yield rowOf(
           { ...this.#common, case: REPORT, metric, unit: "us", better: "lower" },
           samples.map(({ ours }) => ours[request]),

@@ -99,10 +99,10 @@ export class Shop {
     this.#counts.orders++;
   }
 
-  /** Compares each product with all of its category, which makes two million pairs. */
-  async report() {
-    const pairs = await this.#count("products a JOIN products b ON a.category = b.category AND a.price + b.price > 0");
-    if (pairs !== ROWS ** 2 / CATEGORIES) this.#counts.wrongReads++;
+  /** Compares products with all others of their category, until it has seen this many pairs. */
+  async report(pairs) {
+    const join = "products a JOIN products b ON a.category = b.category AND a.price + b.price > 0";
+    if ((await this.#count(`${join} WHERE a.id < ${(pairs * CATEGORIES) / ROWS}`)) !== pairs) this.#counts.wrongReads++;
   }
 
   /**
@@ -110,11 +110,11 @@ export class Shop {
    *
    * @returns the median time of each, in microseconds
    */
-  async timeShortCalls({ durationMs, hasReport }) {
+  async timeShortCalls({ durationMs, reportPairs }) {
     const times = { read: [], insert: [] };
     const endMs = performance.now() + durationMs;
     const runReports = async () => {
-      while (hasReport && performance.now() < endMs) await this.report();
+      while (reportPairs > 0 && performance.now() < endMs) await this.report(reportPairs);
     };
     const time = async (_, at) => {
       const request = at % 2 === 0 ? "read" : "insert";
