@@ -107,6 +107,15 @@ for (const migrations of [COMPACTING.migrations, []])
       deepEqual(await column(db, "SELECT n FROM t"), [0, 1, 2, 8]);
     }));
 
+it("the holder of the writer lock does not read a file with writes that the log lacks", () =>
+  withDatabase({ members: 1 }, async (cluster) => {
+    await cluster.dbs[0].query("CREATE TABLE t (n)");
+    await crashAhead(cluster, 0, 3);
+    const db = await restart(cluster, 0);
+    await db.when.online();
+    await rejects(db.connect().exec("BEGIN; SELECT n FROM t"), { outcome: "not-applied" });
+  }));
+
 it("members that are ahead by different amounts keep their files for a recovery", () =>
   withDatabase(UNCOMPACTED, async (cluster) => {
     await Promise.all([crashAhead(cluster, 0, 4), crashAhead(cluster, 1, 2), crashAhead(cluster, 2, 1)]);
