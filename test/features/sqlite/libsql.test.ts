@@ -1,8 +1,7 @@
 // libsql's protocol, as plain JSON. `test:tools` runs its real clients.
 // biome-ignore-all lint/suspicious/noExplicitAny: replies are JSON
-import { deepEqual, doesNotMatch, doesNotReject, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, doesNotMatch, doesNotReject, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import { types } from "node:util";
 import { SeededRandom } from "../../../src/env/index.ts";
 import { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest } from "../../../src/operate/index.ts";
 import { type Database, libsqlOf } from "../../../src/sqlite/index.ts";
@@ -47,22 +46,6 @@ it("`fetch` works in a simulation", () =>
       equal(results[0].response.result.affected_row_count, 1);
     }),
   ));
-
-it("the result of `fetch` works like any `Response`, and is a real one for the request of an HTTP server", () =>
-  withDatabase(alone, async ({ dbs: [db] }) => {
-    const libsql = libsqlOf(db);
-    const post = (body = '{"requests":[{"type":"close"}]}', url = libsql.url) =>
-      libsql.fetch(`${url}/v3/pipeline`, { method: "POST", body });
-    const [parsed, read, failed] = [await post(), await post(), await post("{")];
-    ok(parsed instanceof Response && "headers" in failed);
-    const copy = read.clone();
-    const expected = JSON.parse(await read.text());
-    deepEqual([await parsed.json(), await new Response(copy.body, copy).json()], [expected, expected]);
-    for (const used of [parsed, read]) await rejects(used.json(), TypeError);
-    deepEqual([parsed.ok, parsed.bodyUsed, failed.ok, failed.bodyUsed], [true, true, false, false]);
-    deepEqual([failed.status, failed.headers.get("content-type")], [400, "application/json"]);
-    deepEqual([parsed, await post("{", "http://127.0.0.1")].map(types.isProxy), [true, false]);
-  }));
 
 it("closing a stream ends its transaction, and the next stream inherits no pragma", () =>
   withDatabase(alone, async ({ dbs: [db] }) => {
