@@ -99,7 +99,13 @@ local("what the board cannot do fails with a reason, and `readOnly` rejects chan
   await using board = await openBoard(mails);
   for (const [method, path, body, reason] of [
     ["GET", "redis/stats", undefined, /hideRedisDetails/],
-    ["GET", "queues?activeQueue=mails&jobsPerPage=1000000", undefined, /from 1 to 1000, got 1000000/],
+    // Since 9.10.2, the board rejects this size before it reaches the adapter.
+    [
+      "GET",
+      "queues?activeQueue=mails&jobsPerPage=1000000",
+      undefined,
+      /from 1 to 1000, got 1000000|INVALID_QUERY_PARAM/,
+    ],
     ["PUT", "queues/mails/concurrency", { concurrency: 2 }, /pass `limit`/],
     ["PUT", "queues/mails/rate-limit", { max: 1, duration: 1 }, /NOT_SUPPORTED/],
     ["PUT", "queues/mails/clean/paused", {}, /must be one of active/],
