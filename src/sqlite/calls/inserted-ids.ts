@@ -4,7 +4,7 @@
  */
 import { mosaikError, wrongCall } from "../../env/index.ts";
 import { digestOfResult, type Statement } from "../sql/command-format.ts";
-import type { Rowid, Table } from "../sql/outcome.ts";
+import type { Rowid } from "../sql/outcome.ts";
 
 const CHECK = { sql: "SELECT last_insert_rowid() AS id", params: [] };
 
@@ -12,18 +12,10 @@ export class InsertedIds {
   /** By the index of the statement, as of its last run. */
   #ids: Rowid[] = [];
   readonly #read = new Set<number>();
-  #isAnyReturned = false;
   #state: "open" | "committing" | "ended" | { readonly appliedAt: number } = "open";
 
-  /** The callback has seen the id of a new row, through `RETURNING` or `lastInsertRowid`. An equal value in another column counts too. */
-  get isAnySeen(): boolean {
-    return this.#isAnyReturned || this.#read.size > 0;
-  }
-
   /** @returns a function that reads the id */
-  add(index: number, { lastRowid: id = 0, isRead, rows }: Table): () => Rowid {
-    const isId = (value: unknown): boolean => value === id || (typeof value === "bigint" && value === BigInt(id));
-    this.#isAnyReturned ||= !isRead && id !== 0 && rows.at(-1)?.some(isId) === true;
+  add(index: number, id: Rowid): () => Rowid {
     this.#ids[index] = id;
     return () => this.#idAt(index);
   }

@@ -66,20 +66,25 @@ describe("an order with `RETURNING id`", () => {
       equal(db.group.position, position + 1);
     }));
 
-  it("runs at most twice next to those of all members, with one strong read", () =>
+  it("needs no strong read in its third run, which holds the lock", () =>
     withDatabase(options, async ({ dbs }) => {
       const ids: number[] = [];
+      const total = { optimistic: 0, locked: 0 };
       const placeOrders = async (db: Database): Promise<void> => {
         for (let n = 0; n < 3; n++) {
           let runs = 0;
           const counted = (tx: Queryable): Promise<number> => {
-            ok(++runs <= 2, "the callback runs a third time");
+            total[++runs <= 2 ? "optimistic" : "locked"]++;
             return order(tx);
           };
           ids.push(await db.transaction(counted));
         }
       };
-      equal(await strongReadsDuring(() => Promise.all(dbs.flatMap((db) => times(5, () => placeOrders(db))))), 45);
+      equal(
+        await strongReadsDuring(() => Promise.all(dbs.flatMap((db) => times(5, () => placeOrders(db))))),
+        total.optimistic,
+      );
+      ok(total.locked > 0);
       ids.sort((one, other) => one - other);
       deepEqual(await column(dbs[0], "SELECT id FROM orders JOIN items ON id = order_id ORDER BY id"), ids);
     }));
@@ -101,16 +106,6 @@ describe("an order with `RETURNING id`", () => {
         deepEqual(await column(db, "SELECT count(*) FROM orders"), [16]);
       }));
 });
-
-for (const [seen, read, strongReads] of [
-  ["`lastInsertRowid`", async (tx: Queryable) => (await tx.query(INSERT)).lastInsertRowid, 2],
-  ["a typed id", (tx: Queryable) => tx.query(`${INSERT} RETURNING id`, [], { types: true }), 2],
-  ["only a count", (tx: Queryable) => tx.batch([[`${INSERT} RETURNING item`], ["SELECT count(*) FROM orders"]]), 3],
-] as const)
-  it(`the first retry of a callback that has seen ${seen} ${strongReads === 2 ? "takes the" : "takes no"} lock`, () =>
-    withDatabase({ ...options, members: 1 }, async ({ dbs: [db] }) => {
-      equal(await strongReadsDuring(() => Promise.all(times(2, () => db.transaction<unknown>(read)))), strongReads);
-    }));
 
 for (const pauseMs of [0, 5])
   it(`an aggregate next to a reader is replayed at most once, with ${pauseMs} ms between statements`, () =>
