@@ -84,9 +84,9 @@ scenario("that follower shares syncs between writes that are 20 ms apart", async
 
 scenario("members that write in turn are not delayed by the syncs that they have postponed", async (nodes) => {
   const members = await onDisks(nodes);
-  for (let count = 0; count < 90; count++) equal(await lateWrites(nodes, members[count % 3] as OnDisk, 2), 0);
+  for (let count = 0; count < 270; count++) equal(await lateWrites(nodes, members[count % 3] as OnDisk, 2), 0);
   const syncs = members.reduce((sum, member) => sum + member.syncs, 0);
-  ok(syncs < 2.3 * 180, `${syncs} syncs for 180 writes`);
+  ok(syncs < 2.3 * 540, `${syncs} syncs for 540 writes`);
 });
 
 for (const [writer, slow] of [0, 1].flatMap((writer) => [0, 1, 2].map((slow) => [writer, slow] as const))) {
