@@ -208,6 +208,7 @@ scenario("no key of a live process expires because the group had no leader", asy
   const [ada, bob, cyd, dan] = await open(nodes);
   for (const { states, name } of [ada, bob, cyd, dan]) await states.set(name, "here", LEASE);
   const positions = (): readonly unknown[] => [...ada.states.keys()].map((name) => ada.states.entry(name)?.position);
+  await ada.group.sync();
   const written = positions();
   equal(written.length, 4);
   nodes.cut(["ada"], ["bob", "cyd", "dan"]);
