@@ -1,6 +1,7 @@
 // node scripts/ci-plan.mjs seed | quick | long
 //
 // Prints the seed of `.ci/run` for this commit, or the test files of a tier that it runs with that seed.
+import { createHash } from "node:crypto";
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ROOT } from "./ensure-dependencies.mjs";
@@ -37,9 +38,14 @@ export function selectForCommit(tier, seed, changed) {
   });
 }
 
-/** The seed comes from the commit's files, so rewording a commit cannot hide a failure. It is never 1, the seed of `npm test`. */
+/**
+ * The seed comes from the commit's product code, so a failure stays until it is fixed: a change to a page cannot hide it, and a corrected test runs
+ * with the seed that it failed with. It is never 1, the seed of `npm test`.
+ */
 function seedOfCommit() {
-  return 2 + Number.parseInt(git("rev-parse", "HEAD^{tree}").slice(0, 7), 16);
+  const files = git("ls-tree", "-r", "HEAD", "src").split("\n");
+  const product = files.filter((line) => !line.endsWith(".test.ts")).join("\n");
+  return 2 + Number.parseInt(createHash("sha256").update(product).digest("hex").slice(0, 7), 16);
 }
 
 /** A branch is compared with main. A clone of main does not know what was checked last, so the last day of its commits counts as the change. */
