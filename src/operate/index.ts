@@ -7,6 +7,15 @@
 export type { CheckedBackup } from "../groups/index.ts";
 export { askNode } from "./admin-client.ts";
 export { AdminServer } from "./admin-server.ts";
+export {
+  type BackupGroup,
+  type BackupListing,
+  type BackupSummary,
+  backUp,
+  backupGroupOf,
+  type DeliveryMarks,
+  type OutboxRequest,
+} from "./backup.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
 export { type OperatedNode, performTask } from "./perform-task.ts";
 export { performRemoteRecovery, type RecoveryPlan } from "./recover.ts";

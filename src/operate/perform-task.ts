@@ -1,5 +1,6 @@
 import type { GroupRegistry, JoinedMember } from "../groups/index.ts";
 import type { UniqueId } from "../identity/index.ts";
+import { backUp } from "./backup.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
 import { planRecovery, recover } from "./recover.ts";
 import { planRemoval, remove } from "./remove-voter.ts";
@@ -61,9 +62,4 @@ async function* runSql(
   const { status, text } = await endpoint.serve({ path: "pipeline", body, caller: "operator", isReadOnly });
   yield Buffer.from(text);
   return { status };
-}
-
-async function* backUp({ name, member }: JoinedMember, signal: AbortSignal): AsyncGenerator<Uint8Array, object, void> {
-  const { position, entriesLeftOut } = yield* member.export(signal);
-  return { group: name, position, ...(entriesLeftOut === undefined ? {} : { entriesLeftOut }) };
 }

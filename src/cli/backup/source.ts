@@ -1,0 +1,12 @@
+import type { BackupListing, BackupSummary, DeliveryMarks, OutboxRequest } from "../../operate/index.ts";
+
+/** The node that `mosaik backup` talks to. It reads one group at a time, but calls `controlOutbox` during a read. */
+export interface BackupSource {
+  list(): Promise<BackupListing>;
+  /** Runs the node's `controlOutbox` for a group of the kind `state`. */
+  controlOutbox(group: string, request: OutboxRequest): Promise<DeliveryMarks>;
+  /** Yields a group's backup, whose content is fixed once the first byte has arrived. */
+  read(group: string): AsyncGenerator<Uint8Array, BackupSummary, void>;
+  /** Reports that the backups of these groups are stored. */
+  complete(groups: readonly string[]): Promise<void>;
+}
