@@ -96,12 +96,15 @@ describe("alerts and dashboard", () => {
     equal(read(DASHBOARD), dashboardText());
   });
 
-  it("docs/operating/monitoring.md has a section for each alert, and for no other", () => {
+  it("docs/operating/monitoring.md has a section or a row for each alert, and for no other", () => {
     const alerts = [...read(RULES).matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name);
     const page = read("docs/operating/monitoring.md");
-    deepEqual([...page.matchAll(/^### (Mosaik\w+)$/gm)].map(([, name]) => name).sort(), alerts.sort());
+    const headings = page.matchAll(/^### (Mosaik\w+)$/gm);
+    const rows = [...page.matchAll(/^\| <a .*<\/a>(Mosaik\w+) \| \[.*\(problems\.md#/gm)];
+    deepEqual([...headings, ...rows].map(([, name]) => name).sort(), alerts.sort());
+    for (const [row, name = ""] of rows) ok(row.includes(`id="${name.toLowerCase()}"`), `runbooks link to ${name}`);
     for (const section of page.split(/^### (?=Mosaik)/m).slice(1)) {
-      ok(/\*\*Cause\*\*: .*\*\*Fix\*\*: |^See \[.*\(problems\.md#/ms.test(section), section.split("\n")[0]);
+      ok(/\*\*Cause\*\*: .*\*\*Fix\*\*: /s.test(section), section.split("\n")[0]);
     }
   });
 });
