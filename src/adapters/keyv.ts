@@ -11,8 +11,7 @@ export type KeyvOptions = StoreOptions &
      * nothing is evicted.
      *
      * Other collections then also evict entries as they grow. A write that still has no room removes the key's old value. Existing entries stay
-     * evictable if you remove the option, so change the namespace too. Until an upgrade from 0.2.0 has finished, nothing is evicted, and a write
-     * beyond this size or three quarters of `maxBytes` is rejected.
+     * evictable if you remove the option, so change the namespace too.
      */
     evictAboveBytes: number;
   }>;

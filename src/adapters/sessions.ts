@@ -18,8 +18,6 @@ import { DATE_MS_MAX, type ExpiringWrite, ttlUntil, writeUntil } from "./write-w
  * - A slower request keeps another request's renewal or change of `maxAge`, unless both end at about the same time, before its node has applied the
  *   other write. Then the session may expire after the old `maxAge`.
  * - `__proto__` keys are not stored.
- * - Until a group is upgraded from 0.2.0, sessions get a TTL, which pauses during an outage. They stay valid, and switch to the wall clock when they
- *   are first renewed after the upgrade.
  *
  * With `@fastify/session`:
  *

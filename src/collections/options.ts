@@ -59,8 +59,7 @@ export type Lifetime = Options<{
   /** The entry lives as long as this process, and expires this long after the group last heard from it. Time counts as for `ttlMs`. */
   leaseMs: number;
   /**
-   * A wall-clock time, as a `Date` or in milliseconds since 1970, so the entry does not outlive an outage or come back with a backup. Such a write
-   * fails with `command-unsupported` until the group has been upgraded to 0.3.0.
+   * A wall-clock time, as a `Date` or in milliseconds since 1970, so the entry does not outlive an outage or come back with a backup.
    */
   expiresAt: number | Date;
 }>;

@@ -16,8 +16,8 @@ export interface SimNode {
   /** Kills the process. Calls in flight never settle. */
   crash(): void;
   /**
-   * Crashes the node first if it is running, and gives it a new `network`, so earlier handles are dead. It keeps its disk, unless `keepDisk` is
-   * false.
+   * Restarts the node, and crashes it first if it is running. The node gets a new `network`, so earlier handles are
+   * dead. It keeps its disk, unless `keepDisk` is false.
    */
   restart(options?: Options<{ keepDisk: boolean }>): Promise<void>;
   /** Freezes the process like `SIGSTOP`: its clocks keep running, but its timers and input wait until `resume`. */
@@ -75,7 +75,8 @@ export interface Sim {
   /** Heals all partitions. */
   heal(): void;
   /**
-   * Belongs to no node, so it continues after a crash: in a node's own code, use `network.clock.sleep`. Waits in virtual time, while all nodes run.
+   * Waits in virtual time, while all nodes run. The wait belongs to no node, so it continues after a crash: in a node's
+   * own code, use `network.clock.sleep`.
    */
   sleep(ms: number): Promise<void>;
   /** A random number in [0, 1). The same seed produces the same numbers. */

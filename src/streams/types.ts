@@ -116,8 +116,8 @@ export type StreamWhen = {
    */
   readonly online: (options?: Deadline) => Promise<void>;
   /**
-   * Waits until the connected peers no longer meet `onlineWhen`, by default forever. Resolves immediately on a producer
-   * that is not online yet, and also when the handle closes.
+   * Resolves once the connected peers do not meet `onlineWhen`, or the handle closes. A new producer starts offline, so
+   * await `online` first. Waits forever without `timeoutMs`.
    */
   readonly offline: (options?: Deadline) => Promise<void>;
   /**

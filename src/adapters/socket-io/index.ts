@@ -18,7 +18,7 @@ import { Cluster } from "./cluster.ts";
  *   reply for 5 seconds.
  * - Values travel as JSON does, plus binary data, which arrives as a `Buffer`. Emitting a circular value throws. Fields of `socket.data` with a
  *   circular reference, such as timers, are left out with a warning. Errors in `serverSideEmit` listeners are logged.
- * - A message can be up to 128 MiB, or 4 MiB for a server that still runs 0.2.0. A server that is disconnected, or 262,144 messages or 256 MiB
+ * - A message can be up to 128 MiB. A server that is disconnected, or 262,144 messages or 256 MiB
  *   behind, misses messages and logs a warning.
  * - `io.close()` waits up to 5 seconds for pending requests. After that, broadcasts and requests no longer reach other servers, and log a warning.
  */
@@ -30,7 +30,7 @@ export type SocketOptions = Options<{
    *
    * Each server keeps its latest 8 MiB of events there, and delivery does not wait for these writes. A client starts a new session
    * (`socket.recovered` is false) if its server crashed, the group has no quorum, or any event since the last one that it received, even one for
-   * another room, is unavailable: expired, beyond the 8 MiB, above 1 MiB, or sent by 0.2.0. If some clients rarely get events, broadcast a small one
+   * another room, is unavailable: expired, beyond the 8 MiB, or above 1 MiB. If some clients rarely get events, broadcast a small one
    * to everyone regularly.
    */
   group: CollectionGroup;

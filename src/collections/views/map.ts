@@ -131,8 +131,7 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    * about 20,000 keys of a prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds
    * a little further, and until then visits all keys.
    *
-   * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to
-   *   0.5.0
+   * @throws `bad-option` if `prefix` is present, but empty or undefined
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /**

@@ -72,8 +72,7 @@ export interface ReplicatedSet<K> extends Iterable<K> {
    * about 20,000 keys of a prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds
    * a little further, and until then visits all keys.
    *
-   * @throws `bad-option` if `prefix` is present, but empty or undefined; `command-unsupported` for a `prefix` until the group has been upgraded to
-   *   0.5.0
+   * @throws `bad-option` if `prefix` is present, but empty or undefined
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /** Like a plain `watch`, and marks the end of the initial keys. */

@@ -7,7 +7,7 @@ export type Synced = Readonly<{ type: "synced"; position: number }>;
 export type SyncedOption = Readonly<{
   /**
    * Yields a `synced` event after the initial entries, even if there are none, and again after the entries that follow each `reset`. A map's watcher that
-   * falls 32 MiB behind before that gets it once it has caught up. A client needs a gateway of 0.5.0 or newer, and otherwise throws `bad-option`.
+   * falls 32 MiB behind before that gets it once it has caught up.
    */
   synced: boolean;
 }>;
