@@ -50,12 +50,12 @@ export function textOf(page: string, heading?: string): string {
   return section;
 }
 
-/** Blocks of `js` that begin with the name of their file, and blocks of `console`. */
+/** Blocks of `js` or `ts` that begin with the name of their file, and blocks of `console`. */
 export function stepsOf(page: string, heading?: string): readonly Step[] {
-  const blocks = textOf(page, heading).matchAll(/^```(js|console)\n(.*?)^```$/gms);
+  const blocks = textOf(page, heading).matchAll(/^```(js|ts|console)\n(.*?)^```$/gms);
   return [...blocks].flatMap(([, language, text = ""]): readonly Step[] => {
     if (language === "console") return typedIn(text);
-    const file = /^\/\/ (\S+\.[cm]js)\n/.exec(text)?.[1];
+    const file = /^\/\/ (\S+\.(?:cjs|mjs|mts))\n/.exec(text)?.[1];
     return file === undefined ? [] : [{ file, program: text }];
   });
 }

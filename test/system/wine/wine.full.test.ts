@@ -5,10 +5,10 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { build } from "esbuild";
+import { build, transformSync } from "esbuild";
 import { pack } from "../../compat/package/pack.ts";
 import { run } from "../../compat/package/run.ts";
-import { stepsOf } from "../../lint/docs/programs.ts";
+import { type Step, stepsOf } from "../../lint/docs/programs.ts";
 import { endOf } from "../../support/children.ts";
 import { ROOT } from "../../support/root.ts";
 import { ADMIN_ENV } from "../namespaces/namespaces.ts";
@@ -27,12 +27,19 @@ wine package/bin/node.exe ../scenarios.mjs`;
 const folder = mkdtempSync(join(tmpdir(), "mosaik-wine-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
+/** Compiles a step's TypeScript in advance, because the installed tsx has no esbuild for Windows. */
+function withoutTypeScript(step: Step): Step {
+  if ("command" in step) return { ...step, command: step.command.replace(/--import tsx (\S+)\.mts/g, "$1.mjs") };
+  if (!step.file.endsWith(".mts")) return step;
+  return { file: step.file.replace(/\.mts$/, ".mjs"), program: transformSync(step.program, { loader: "ts" }).code };
+}
+
 before(async () => {
   findWine();
   await pack(folder);
   mkdirSync(join(folder, "node_modules"));
   renameSync(join(folder, "package"), join(folder, "node_modules", "mosaik"));
-  writeFileSync(join(folder, "readme.json"), JSON.stringify(stepsOf("README.md")));
+  writeFileSync(join(folder, "readme.json"), JSON.stringify(stepsOf("README.md").map(withoutTypeScript)));
   const entryPoints = [join(ROOT, "test/system/wine/scenarios.ts")];
   await build({ entryPoints, outfile: join(folder, "scenarios.mjs"), bundle: true, platform: "node", format: "esm" });
 });
