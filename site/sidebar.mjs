@@ -40,6 +40,7 @@ const MANUAL = {
     "reference/api",
     "reference/options",
     "reference/behavior",
+    "reference/sqlite-differences",
     "reference/errors",
     "reference/command",
     "reference/gateway",

@@ -1,11 +1,11 @@
-/** Every known difference from SQLite. Any other fails the run. Delete an entry once it is fixed. */
+/** Every known difference from SQLite, as docs/reference/sqlite-differences.md lists them. Any other fails the run. Delete an entry once it is fixed. */
 import type { Observation, Table } from "./types.ts";
 
 /** Differences that the reference imitates, so that the rest of the session can still be compared. */
 export const DEPARTURES = {
   failedCommit: "a failed COMMIT ends the transaction, and blocks the connection until ROLLBACK",
   orRollback: "OR ROLLBACK and RAISE(ROLLBACK) block the connection until ROLLBACK",
-  busy: "a conflict or 30 seconds end the transaction",
+  busy: "a conflict or a timeout ends a connection's transaction",
   orFail: "OR FAIL and RAISE(FAIL) keep no rows outside of a transaction",
   changes: "changes() is rejected",
   earlierRowid: "last_insert_rowid() forgets earlier calls",
@@ -42,7 +42,7 @@ export const KNOWN: readonly KnownDifference[] = [
     isFinal: true,
   },
   {
-    name: "calls that wait behind a script that fails before its BEGIN fail too",
+    name: "if a script fails before its BEGIN, the calls that wait behind it fail too",
     // An atomic libsql batch reports that error at its COMMIT, and success until there.
     matches: (_, { batchError, error = batchError }, earlier) =>
       error !== undefined &&
