@@ -116,8 +116,7 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
 /**
  * Defines a replicated list. Open it with `group.collection()`.
  *
- * With `maxLength`, each insert by this process evicts the oldest values beyond that length.
- *
+ * @param options.maxLength - each insert by this process evicts the oldest values beyond this length. Default: no limit
  * @throws `bad-option`
  */
 export function defineList<V, In = V>(

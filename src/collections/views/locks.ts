@@ -63,9 +63,10 @@ export interface Locks<K> {
 }
 
 /**
- * Defines a set of distributed locks. Open it with `group.collection()`. `permits` is how many callers may hold one lock concurrently, as in a semaphore.
- * Default: 1. If callers disagree, the smallest `permits` among the holders and the new caller applies.
+ * Defines a set of distributed locks. Open it with `group.collection()`.
  *
+ * @param options.permits - how many callers may hold one lock concurrently, as in a semaphore. Default: 1. If callers
+ *   disagree, the smallest `permits` among the holders and the new caller applies
  * @throws `bad-option`
  */
 export function defineLocks<K extends Key = string>(

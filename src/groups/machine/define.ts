@@ -97,7 +97,15 @@ export function defineMachine<
   Requests extends SyncHandlers<keyof Requests> = SyncHandlers,
 >(
   name: string,
-  machine: { readonly state: () => State; readonly commands: Commands } & MachineParts<State, Queries, Chunk, Requests>,
+  machine: {
+    /** Returns the initial state. Required. */
+    readonly state: () => State;
+    /**
+     * The functions that change the state, by name. Each gets the state, the input and a context, and changes the state
+     * in place. Its return value is the command's result. Required.
+     */
+    readonly commands: Commands;
+  } & MachineParts<State, Queries, Chunk, Requests>,
 ): Machine<State, Commands, string extends keyof Queries ? Nothing : Queries> {
   if (typeof name === "object")
     throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');

@@ -29,6 +29,10 @@ describe("docs/reference", () => {
 
   it("has the options that people use most", () => {
     const text = pages.get("docs/reference/options.md") ?? "";
-    for (const name of ["ttlMs", "maxBytes", "concurrency", "attempts"]) ok(text.includes(`- **\`${name}\`**`), name);
+    const names = [
+      ...["ttlMs", "maxBytes", "concurrency", "attempts", "leadership", "state", "commands"],
+      ...["permits", "maxLength", "capacity", "synced", "since"],
+    ];
+    for (const name of names) ok(text.includes(`- **\`${name}\`**`), name);
   });
 });
