@@ -81,6 +81,19 @@ export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandle
   readonly sync?: StateSync<NoInfer<State>, Requests> | undefined;
 }
 
+const MACHINE_FIELDS = [
+  "state",
+  "commands",
+  "version",
+  "signature",
+  "previousNames",
+  "previousCodecs",
+  "queries",
+  "snapshot",
+  "restore",
+  "sync",
+];
+
 /**
  * Defines a replicated state machine, whose `state` returns the initial state. A command must depend only on its
  * arguments, because every member runs the same commands in the same order. Commands and queries are synchronous. A
@@ -110,18 +123,7 @@ export function defineMachine<
   if (typeof name === "object")
     throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');
   checkName("name", name);
-  checkFields(machine, "machine", [
-    "state",
-    "commands",
-    "version",
-    "signature",
-    "previousNames",
-    "previousCodecs",
-    "queries",
-    "snapshot",
-    "restore",
-    "sync",
-  ]);
+  checkFields(machine, "machine", MACHINE_FIELDS);
   if (typeof machine.state === "object" && machine.state !== null) {
     throw badOption(
       "state",
