@@ -5,7 +5,6 @@ import { SqlConnection } from "../sql/connection.ts";
 import { TEMPORARY } from "../sql/file-system.ts";
 import type { SqlOutcome } from "../sql/outcome.ts";
 import { PAGE_BYTES } from "../sql/pages.ts";
-import { NO_SPACE } from "../sql/space-limit.ts";
 import { CheckedFiles } from "./checked-files.ts";
 import { MemoryFiles } from "./memory-files.ts";
 import type { ReadView, ReadViews } from "./read-views.ts";
@@ -52,8 +51,7 @@ export class ViewReader {
       // A connection caches more than pages, such as the schema, its statistics and the structure of full-text indexes.
       if (this.#file.moveTo(view)) this.#disconnect();
       this.#db ??= this.#connect(view.slot);
-      const outcome = runStoppableRead(this.#db, { ...read, spaceBytes }, { nowMs, shouldStop });
-      return "reason" in outcome && outcome.reason === NO_SPACE.reason ? undefined : outcome;
+      return runStoppableRead(this.#db, { ...read, spaceBytes }, { nowMs, shouldStop });
     } catch {
       // If the error persists, the engine runs the read, and reports the damage or the failing disk.
       this.#disconnect();

@@ -150,6 +150,22 @@ it("a checkpoint waits for earlier views and retries, and revokes later ones", (
   equal(read(later), undefined);
 });
 
+for (const isRetry of [false, true])
+  it(`a freeze waits ${isRetry ? "until a retry ends" : "three seconds for a view"}, and writes continue`, () => {
+    const { engine, views, open } = setUp();
+    const view = open(1, isRetry);
+    const frozen = engine.start("freeze", 1, true);
+    for (let second = 1; second <= 3; second++) {
+      engine.push(nextRound(2 + second));
+      deepEqual([engine.rows(ROUNDS), frozen()], [[[second, 20]], undefined]);
+      engine.retry();
+    }
+    deepEqual([views.isOpen(view), frozen() === undefined], [isRetry, isRetry]);
+    views.release(1);
+    engine.push();
+    equal(frozen()?.type, "answer");
+  });
+
 it("a view is revoked once the journal takes a quarter of the spare space", () => {
   const { engine, views, files, open } = setUp(60 * MIB);
   const view = open();

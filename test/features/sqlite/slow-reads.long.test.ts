@@ -34,6 +34,8 @@ class Threads extends EventEmitter {
   /** The engine that was last asked for a view. */
   engine: Worker | undefined;
   answers = 0;
+  /** Replaces the disk space that readers are told of. */
+  spaceBytes: number | undefined;
   #onHeld: ((resume: () => void) => void) | undefined;
 
   constructor(context: TestContext) {
@@ -47,6 +49,7 @@ class Threads extends EventEmitter {
         const [message] = args;
         const post = (): void => postMessage.apply(this, args);
         if (Array.isArray(message) && message.some((request) => request?.name === "openView")) threads.engine = this;
+        if (message?.view && threads.spaceBytes) message.read = { ...message.read, spaceBytes: threads.spaceBytes };
         if (message?.view === undefined) post();
         else threads.#onRead(this, post);
       },
@@ -244,6 +247,16 @@ test("results and limits are the same on a reader's thread", async (context) => 
     Array.from({ length: 40_000 }, (_, at) => ({ i: 40_000 - at })),
   );
   deepEqual(readdirSync(dirname(file)).sort(), ["data.sqlite", "data.sqlite.journal"]);
+});
+
+test("a sort that lacks space on a reader's thread goes straight back to the engine", async (context) => {
+  const { db, threads } = await start(context, 1);
+  threads.spaceBytes = MIB;
+  let reads = 0;
+  threads.on("read", () => reads++);
+  const sorted = `${numbers(40_000)} SELECT i FROM n WHERE (${SLOW}) > 0 ORDER BY -i, zeroblob(1000 + i % 2)`;
+  const { rows } = await db.query(sorted);
+  deepEqual([rows.length, reads], [40_000, 1]);
 });
 
 test("endless reports stop no other call, and their threads end once they are abandoned or the database closes", async (context) => {
