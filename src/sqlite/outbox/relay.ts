@@ -2,31 +2,31 @@
  * Turns the outbox's rows into jobs, and then deletes them. The queue's group records how far it has come in the same command as the jobs, so any
  * member may deliver any row at any time, and it still becomes one job.
  */
-import { type CollectionGroup, defineMap, EncodedJobValue, type Queue } from "../../collections/index.ts";
+import {
+  type CollectionGroup,
+  type Delivered,
+  Deliveries,
+  EncodedJobValue,
+  isOutboxPaused,
+  type Queue,
+  ReceivedCounts,
+} from "../../collections/index.ts";
 import { type Env, endsWithin, MosaikError } from "../../env/index.ts";
 import { untagged } from "../../typed-json/index.ts";
 import type { DatabaseInternals } from "../handle/database.ts";
-import { DELETE, FIRST_KEY, FIRST_MESSAGES, type OutboxRow } from "../sql/outbox-table.ts";
+import { DELETE, FIRST_KEY, FIRST_MESSAGES, type OutboxRow, RAISE_COUNT } from "../sql/outbox-table.ts";
 import type { Database } from "../types.ts";
+import { LossDetector } from "./loss-detector.ts";
 
 const DELIVERY_MAX = { messages: 100, bytes: 256 * 1_024 } as const;
 /** The leader delivers. Any other member does if a message has waited this long, because the leader may not have the outbox open. */
 const TAKEOVER_MS = 1_000;
 const RETRY_MS = { first: 100, max: 2_000 } as const;
+const PAUSE_CHECK_MS = 100;
 const STUCK_AFTER_MS = 10_000;
 const INCARNATIONS_MAX = 16;
 const KEYS_MAX = DELIVERY_MAX.messages;
 const PROBLEM_CHARACTERS_MAX = 500;
-
-interface Delivered {
-  /** By incarnation of the database, the id of the last message, for the rows in a restored backup. The latest incarnation comes last. */
-  readonly ids: readonly (readonly [incarnation: string, id: number])[];
-  /** Of the latest messages, whose rows may still exist. Their ids prove nothing, because a reset or an old disk makes SQLite use them again. */
-  readonly keys: readonly string[];
-}
-
-/** By database and queue. */
-const Deliveries = /* @__PURE__ */ defineMap<string, Delivered>("mosaik:outbox");
 
 export interface RelayOptions {
   readonly database: Database;
@@ -43,6 +43,7 @@ export class Relay {
   readonly #env: Env;
   /** The relay's key in `Deliveries`. */
   readonly #record: string;
+  readonly #losses: LossDetector;
   /** The first message, while its delivery fails. */
   #failing: number | undefined;
   /** The number of messages in the next delivery. */
@@ -52,10 +53,26 @@ export class Relay {
     this.#options = options;
     this.#env = options.internals.parts.env;
     this.#record = `${options.database.group.name}/${options.queue.name}`;
+    this.#losses = new LossDetector(options, this.#record);
   }
 
   /** Ends when the signal aborts, or a group closes. Never rejects. */
   async run(): Promise<void> {
+    await Promise.all([this.#deliverUntilClosed(), this.#checkAtStart()]);
+  }
+
+  /** Each delivery checks for lost messages too, but a restored service may have nothing to deliver. */
+  async #checkAtStart(): Promise<void> {
+    while (!this.#options.signal.aborted) {
+      try {
+        return await this.#losses.checkWhenOnline();
+      } catch {
+        await this.#sleep(RETRY_MS.max);
+      }
+    }
+  }
+
+  async #deliverUntilClosed(): Promise<void> {
     const { name, signal, internals } = this.#options;
     const { problems } = internals.member;
     let failed: { readonly sinceMs: number; pauseMs: number } | undefined;
@@ -126,46 +143,75 @@ export class Relay {
 
   /** @returns true if more messages may be waiting */
   async #deliver(count: number): Promise<boolean> {
-    const { internals, group, name, signal } = this.#options;
+    const { internals, name, signal } = this.#options;
+    const { counter } = this.#losses;
     const { member, plainScope } = internals;
-    if (group.state !== "online") await group.sync({ signal });
+    await this.#untilResumed();
     const before = this.#delivered;
     const { incarnation } = member;
-    const { rows } = await plainScope.query<OutboxRow>(FIRST_MESSAGES, [name, count, DELIVERY_MAX.bytes], { signal });
+    const params = [counter, name, count, DELIVERY_MAX.bytes];
+    const { rows, position } = await plainScope.query<OutboxRow>(FIRST_MESSAGES, params, { signal });
     const last = rows.at(-1);
     if (last === undefined || incarnation === undefined || incarnation !== member.incarnation) return false;
     this.#failing = rows[0]?.id;
-    if (!(await this.#addJobs(rows, incarnation, before))) return true;
-    await plainScope.query(DELETE, [name, last.id, JSON.stringify(rows.map(({ key }) => key))], { signal });
+    await this.#losses.check(last.delivered ?? 0);
+    const received = await this.#addJobs(rows, [incarnation, position], before);
+    if (received === undefined) return true;
+    const keys = JSON.stringify(rows.map(({ key }) => key));
+    await plainScope.batch(
+      [
+        [DELETE, [name, last.id, keys]],
+        [RAISE_COUNT, [counter, received, counter]],
+      ],
+      { signal },
+    );
     return rows.length === count;
+  }
+
+  /** Waits while a backup pauses the deliveries. @throws `group-offline` */
+  async #untilResumed(): Promise<void> {
+    const { group, signal } = this.#options;
+    while (!signal.aborted) {
+      if (group.state !== "online") await group.sync({ signal });
+      if (!isOutboxPaused(group)) return;
+      await this.#sleep(PAUSE_CHECK_MS);
+    }
   }
 
   /**
    * A delivery always starts at the first row, so a row that was delivered and still exists is among the latest keys. That holds only for the record as
    * it was when the rows were read.
    *
-   * @returns false if another member has delivered since
+   * @returns the group's count of messages, or undefined if another member has delivered since, or a pause has started
    */
-  async #addJobs(messages: readonly OutboxRow[], incarnation: string, before: Delivered | undefined): Promise<boolean> {
+  async #addJobs(
+    messages: readonly OutboxRow[],
+    readAt: NonNullable<Delivered["readAt"]>,
+    before: Delivered | undefined,
+  ): Promise<number | undefined> {
+    const [incarnation] = readAt;
     const { group, queue, signal } = this.#options;
     const { result } = await group.transaction(
       (on) => {
-        if (JSON.stringify(this.#delivered) !== JSON.stringify(before)) return false;
+        if (JSON.stringify(this.#delivered) !== JSON.stringify(before)) return undefined;
+        // The group validates this read, so a delivery in flight cannot commit after a pause.
+        if (isOutboxPaused(group)) return undefined;
         const ids = new Map(before?.ids);
         const keys = new Set(before?.keys);
-        let isNew = false;
-        for (const { id, key, origin, value, options } of messages) {
-          if (keys.has(key) || (origin !== null && id <= (ids.get(origin) ?? 0))) continue;
+        const fresh = messages.filter((message) => !wasDelivered(message, before));
+        const received = this.#losses.received + fresh.length;
+        if (fresh.length === 0) return received;
+        for (const { id, key, origin, value, options } of fresh) {
           ids.delete(origin ?? incarnation);
           ids.set(origin ?? incarnation, id);
           const job = typeof value === "string" ? parse(value) : new EncodedJobValue(value);
           on(queue).add(job, { id: key, ...(parse(options) as object) });
           keys.add(key);
-          isNew = true;
         }
-        const after = { ids: [...ids].slice(-INCARNATIONS_MAX), keys: [...keys].slice(-KEYS_MAX) };
-        if (isNew) on(group.collection(Deliveries)).set(this.#record, after);
-        return true;
+        const after = { ids: [...ids].slice(-INCARNATIONS_MAX), keys: [...keys].slice(-KEYS_MAX), readAt };
+        on(group.collection(Deliveries)).set(this.#record, after);
+        on(group.collection(ReceivedCounts)).set(this.#record, received);
+        return received;
       },
       { signal },
     );
@@ -189,6 +235,15 @@ export class Relay {
     const { signal } = this.#options;
     await endsWithin(this.#env, timeoutMs, new Promise(() => {}), signal).catch(() => undefined);
   }
+}
+
+function wasDelivered({ id, key, origin, savedAt }: OutboxRow, record: Delivered | undefined): boolean {
+  if (record === undefined) return false;
+  const { keys, ids, readAt } = record;
+  if (keys.includes(key)) return true;
+  // If nothing was delivered after the backup, the keys suffice, and the last id may be from before a reset of the numbers.
+  if (savedAt !== null && readAt?.[0] === origin && readAt[1] <= savedAt) return false;
+  return ids.some(([incarnation, lastId]) => incarnation === origin && id <= lastId);
 }
 
 function parse(json: string): unknown {

@@ -25,13 +25,24 @@ export interface OutboxRow {
   readonly origin: string | null;
   readonly value: string | Uint8Array;
   readonly options: string;
+  /** The position in `origin` at which the backup was taken. Null if 0.6.0 has restored it. */
+  readonly savedAt: number | null;
+  /** The result of `READ_COUNT`. */
+  readonly delivered: number | null;
 }
 
 export const FIND_TABLE = "SELECT 1 FROM sqlite_schema WHERE name = 'mosaik_outbox'";
 export const INSERT = "INSERT INTO mosaik_outbox (queue, value, options) VALUES (?, ?, ?)";
 export const FIRST_KEY = "SELECT key FROM mosaik_outbox WHERE queue = ? ORDER BY id LIMIT 1";
-/** The parameters are the queue, a count, and the bytes after which no further message is read. */
-export const FIRST_MESSAGES = `SELECT id, key, origin, value, options FROM mosaik_outbox WHERE id IN (
+// The outbox keeps its counters in `sqlite_sequence`, which exists wherever its table does, so they need no migration. SQLite ignores the extra rows.
+export const READ_COUNT = "SELECT seq FROM sqlite_sequence WHERE name = ?";
+/** The parameters are the counter's name, its new value, and its name again. */
+export const RAISE_COUNT = `REPLACE INTO sqlite_sequence (rowid, name, seq)
+  SELECT max(rowid), ?, max(CAST(? AS INTEGER), coalesce(max(seq), 0)) FROM sqlite_sequence WHERE name = ?`;
+/** The parameters are the counter's name, the queue, a count, and the bytes after which no further message is read. */
+export const FIRST_MESSAGES = `SELECT id, key, origin, value, options, (${READ_COUNT}) AS delivered,
+  (SELECT seq FROM sqlite_sequence WHERE name = '_mosaik_saved:' || origin) AS savedAt
+FROM mosaik_outbox WHERE id IN (
   SELECT id FROM (
     SELECT id, sum(bytes) OVER (ORDER BY id) - bytes AS earlier
     FROM (SELECT id, octet_length(value) + octet_length(options) AS bytes FROM mosaik_outbox WHERE queue = ? ORDER BY id LIMIT ?)
@@ -42,3 +53,6 @@ export const DELETE =
   "DELETE FROM mosaik_outbox WHERE queue = ? AND id <= ? AND key IN (SELECT value FROM json_each(?))";
 /** Runs when a backup is restored. The messages in it may have been delivered since. */
 export const STAMP_ORIGIN = "UPDATE mosaik_outbox SET origin = (SELECT history FROM _mosaik) WHERE origin IS NULL";
+/** Runs after `STAMP_ORIGIN`. */
+export const STAMP_POSITION = `INSERT INTO sqlite_sequence
+  SELECT '_mosaik_saved:' || history, position FROM _mosaik WHERE history IN (SELECT origin FROM mosaik_outbox)`;
