@@ -1,5 +1,8 @@
 /** The node's side of a backup, for the operator socket and for the network. */
+import { MosaikError } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
+import { OperatorError } from "./messages.ts";
+import type { OperatedNode } from "./perform-task.ts";
 
 export interface BackupGroup {
   readonly name: string;
@@ -18,7 +21,6 @@ export interface BackupSummary {
   readonly entriesLeftOut?: number;
 }
 
-/** The argument of `controlOutbox(node: OperatedNode, joined, request, signal)`, which validates it. */
 export interface OutboxRequest {
   readonly action: "read" | "pause" | "resume";
   /** Identifies the backup, so that it ends only its own pause. */
@@ -38,4 +40,29 @@ export async function* backUp(
 ): AsyncGenerator<Uint8Array, BackupSummary & { readonly group: string }, void> {
   const { position, entriesLeftOut } = yield* member.export(signal);
   return { group: name, position, ...(entriesLeftOut === undefined ? {} : { entriesLeftOut }) };
+}
+
+/**
+ * Pauses or resumes the deliveries of all outboxes to a group, on all members, and returns the group's current marks.
+ *
+ * @param request - an `OutboxRequest`, as the caller sent it
+ * @throws OperatorError, MosaikError
+ */
+export async function controlOutbox(
+  { collections }: Pick<OperatedNode, "collections">,
+  joined: JoinedMember,
+  request: unknown,
+  signal: AbortSignal,
+): Promise<DeliveryMarks> {
+  const { action, id }: Record<string, unknown> = Object(request);
+  const isAction = action === "read" || action === "pause" || action === "resume";
+  if (!isAction || typeof id !== "string" || !/^[\w-]{1,64}$/.test(id))
+    throw new OperatorError("bad-request", "malformed request");
+  try {
+    return await collections.controlOutbox(joined.id, { action, id }, signal);
+  } catch (cause) {
+    if (!MosaikError.is(cause, "group-offline")) throw cause;
+    const reason = `group \`${joined.name}\` is offline, so it cannot confirm that it agrees with the databases`;
+    throw new OperatorError(cause.code, `${reason}: see \`mosaik status\`, or back up each group by name`);
+  }
 }

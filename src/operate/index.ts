@@ -13,6 +13,7 @@ export {
   type BackupSummary,
   backUp,
   backupGroupOf,
+  controlOutbox,
   type DeliveryMarks,
   type OutboxRequest,
 } from "./backup.ts";

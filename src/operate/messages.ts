@@ -7,6 +7,9 @@ import { DecodeError } from "../wire/index.ts";
 const VERSION = 1;
 const TASKS = [
   "backup",
+  "complete-backup",
+  "list-groups",
+  "control-outbox",
   "find-for-restore",
   "lead",
   "plan-recovery",
@@ -24,7 +27,7 @@ export const OPERATOR_SOCKET = "node.sock";
 
 export interface OperatorRequest {
   readonly task: (typeof TASKS)[number];
-  /** The name of a group. */
+  /** The name of a group. `list-groups` ignores it. */
   readonly group: string;
   /** For `lead` and `remove`: the name, address or id of a voter. Default of `lead`: the one with the longest log. */
   readonly node?: string | undefined;
@@ -34,6 +37,8 @@ export interface OperatorRequest {
   readonly timeoutMs?: number | undefined;
   /** For the SQL tasks: a pipeline request of libsql's protocol. The answer's bytes are its response. Since 0.6.0. */
   readonly body?: string;
+  /** For `control-outbox`, which validates it. Since 0.7.0. */
+  readonly outbox?: unknown;
 }
 
 /** What ends a task that waits for other nodes. */
@@ -62,7 +67,7 @@ export function encodeRequest(request: OperatorRequest): string {
 
 /** @throws OperatorError */
 export function decodeRequest(line: string): OperatorRequest {
-  const { version, task, group, node, isForced, timeoutMs, body } = fieldsOf(line);
+  const { version, task, group, node, isForced, timeoutMs, body, outbox } = fieldsOf(line);
   const known = TASKS.find((one) => one === task);
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
@@ -72,11 +77,12 @@ export function decodeRequest(line: string): OperatorRequest {
   }
   return {
     task: known,
-    group: textOf(group),
+    group: known === "list-groups" ? "" : textOf(group),
     node: node === undefined ? undefined : textOf(node),
     isForced: isForced === true,
     ...(Number.isSafeInteger(timeoutMs) && { timeoutMs: timeoutMs as number }),
     ...(typeof body === "string" && { body }),
+    ...(outbox !== undefined && { outbox }),
   };
 }
 

@@ -1,6 +1,6 @@
 import type { GroupRegistry, JoinedMember } from "../groups/index.ts";
 import type { UniqueId } from "../identity/index.ts";
-import { backUp } from "./backup.ts";
+import { backUp, backupGroupOf, controlOutbox, type DeliveryMarks, type OutboxRequest } from "./backup.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
 import { planRecovery, recover } from "./recover.ts";
 import { planRemoval, remove } from "./remove-voter.ts";
@@ -13,19 +13,28 @@ import type { Voters } from "./voter-lookup.ts";
 export interface OperatedNode extends Voters {
   readonly networkId: UniqueId;
   readonly groups: GroupRegistry;
+  readonly networkName: string;
+  readonly collections: {
+    controlOutbox(group: UniqueId, request: OutboxRequest, signal: AbortSignal): Promise<DeliveryMarks>;
+  };
 }
 
 /** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
 export async function* performTask(
   node: OperatedNode,
-  { task, group, node: voter, isForced = false, timeoutMs = 0, body = "" }: OperatorRequest,
+  { task, group, node: voter, isForced = false, timeoutMs = 0, body = "", outbox }: OperatorRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, object, void> {
   if (task === "find-for-restore") return findForRestore(node, group);
+  if (task === "list-groups") return { network: node.networkName, groups: node.groups.members.map(backupGroupOf) };
   const joined = findGroup(node, group);
   switch (task) {
     case "backup":
       return yield* backUp(joined, signal);
+    case "complete-backup":
+      return { group };
+    case "control-outbox":
+      return controlOutbox(node, joined, outbox, signal);
     case "read-sql":
     case "write-sql":
       return yield* runSql(joined, body, task === "read-sql");

@@ -1,64 +1,129 @@
 import { orAborted } from "../../env/index.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
+import { localSource } from "../backup/local-source.ts";
+import type { BackupSource } from "../backup/source.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, failureOf, wrongUsage } from "../cli-failure.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
-import { operateNode } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
 import { isBrokenPipe } from "../signals.ts";
 
 export const backup = defineCommand({
   name: "backup",
-  parameters: "GROUP [FILE]",
-  summary: "writes the state of a running group to a file",
+  parameters: "[GROUP] [FILE]",
+  summary: "writes the state of a running group to a file, or of all groups to a folder",
   details: `
 Run it on a node's host, as the service's user. FILE appears only once it is
 complete. It may also be a pipe. Without FILE, or with \`-\`, the backup goes to
 standard output.
 It also works without a quorum. The backup is not encrypted.
-The backup of a database is an ordinary SQLite file.`,
+The backup of a database is an ordinary SQLite file.
+
+\`--all FOLDER\` saves every group of the node into a new or empty folder, so
+that databases agree with the queues of their outboxes. That needs a quorum.
+The folder is complete once it has a \`manifest.json\`.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,
-  options: OPERATOR_OPTIONS,
+  options: {
+    all: { type: "boolean", help: "save all groups into the folder that is the only argument" },
+    keep: { type: "string", value: "N", help: "with --all: add a dated subfolder, and keep the latest N" },
+    ...OPERATOR_OPTIONS,
+  },
   async run(call) {
-    const { output } = call;
-    const [group = "", path = "-"] = call.arguments;
-    const isToOutput = isStandardOutput(path);
-    if (isToOutput && output.isJson) {
-      throw wrongUsage("`--json` requires a FILE, because otherwise the backup itself goes to standard output");
-    }
-    if (isToOutput && process.stdout.isTTY)
-      throw wrongUsage("cannot write a binary backup to a terminal: pass a FILE, or use a pipe");
-    const pieces = withProgress(output, "backing up", operateNode(call, { task: "backup", group }));
+    const { all, keep } = call.values;
+    if (keep !== undefined && !all) throw wrongUsage("`--keep` requires `--all`");
+    const backUp = all ? planAll(call, keep) : planOne(call);
+    return backUp(localSource(call));
+  },
+});
+
+/** A backup whose arguments are valid. @returns the exit code */
+type PlannedBackup = (source: BackupSource) => Promise<number>;
+type Call = Pick<CliCall, "arguments" | "signals" | "output">;
+
+function planOne(call: Call): PlannedBackup {
+  const { output } = call;
+  const [group, path = "-"] = call.arguments;
+  if (group === undefined)
+    throw wrongUsage("GROUP is missing: mosaik backup GROUP [FILE], or mosaik backup --all FOLDER");
+  const isToOutput = isStandardOutput(path);
+  if (isToOutput && output.isJson)
+    throw wrongUsage("`--json` requires a FILE, because otherwise the backup itself goes to standard output");
+  if (isToOutput && process.stdout.isTTY)
+    throw wrongUsage("cannot write a binary backup to a terminal: pass a FILE, or use a pipe");
+  return async (source) => {
+    const pieces = withProgress(output, "backing up", source.read(group));
     const written = isPipe(path)
       ? await writeToPipe(call, path, pieces)
       : await writeWholeFile(await followLinks(path), (write) => writeAll(pieces, write));
     if (written === undefined) return EXIT.no;
     const { bytes, result } = written;
-    const { position, entriesLeftOut } = result as { readonly position?: unknown; readonly entriesLeftOut?: number };
+    const { position, entriesLeftOut } = result;
     const text = `${group} at position ${position}, ${bytes} bytes`;
     if (isToOutput) output.note(text);
     else output.print({ group, position, bytes, file: path, entriesLeftOut }, text);
-    if (entriesLeftOut === 0) {
-      output.note("mosaik: the backup may lack acknowledged writes, because the leader did not confirm it in time.");
-      output.note("Back up again, or on a different node.");
-    } else if (entriesLeftOut !== undefined) {
-      const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
-      output.note(`mosaik: the backup leaves out ${entries}, which may hold acknowledged writes.`);
-      output.note("To include them, back up again. If the quorum is lost, first restore it or run `mosaik recover`.");
-      output.note("If a command blocks the database, see the problem `database-behind`.");
-    }
+    if (entriesLeftOut === undefined) await reportComplete(call, source, [group]);
+    else warnOfMissingWrites(call, "the backup", entriesLeftOut);
     return EXIT.done;
-  },
-});
+  };
+}
+
+function planAll(call: Call, keep: string | undefined): PlannedBackup {
+  const { output } = call;
+  const [path = "", ...more] = call.arguments;
+  if (path === "" || more.length > 0 || isStandardOutput(path))
+    throw wrongUsage("`--all` takes one folder, and no group or pipe: mosaik backup --all FOLDER");
+  if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) throw wrongUsage("`--keep` must be a whole number, at least 1");
+  return async (source) => {
+    const { writeFolder } = await import("../backup/write-folder.ts");
+    const { rotate } = await import("../backup/rotation.ts");
+    const write = (folder: string): ReturnType<typeof writeFolder> => writeFolder(source, folder, output);
+    const written = await (keep === undefined ? write(path) : rotate(path, Number(keep), write)).catch((error) => {
+      const { syscall, message } = Object(error) as NodeJS.ErrnoException;
+      throw syscall === undefined
+        ? error
+        : new CliFailure(EXIT.no, "not-written", `cannot write the folder: ${message}`);
+    });
+    const lines = written.groups.map(({ name, position, bytes }) => `${name} at position ${position}, ${bytes} bytes`);
+    output.print(written, [...lines, `saved in ${written.folder}`].join("\n"));
+    const current: string[] = [];
+    for (const { name, entriesLeftOut } of written.groups) {
+      if (entriesLeftOut === undefined) current.push(name);
+      else warnOfMissingWrites(call, `the backup of \`${name}\``, entriesLeftOut);
+    }
+    await reportComplete(call, source, current);
+    return EXIT.done;
+  };
+}
+
+/** Only warns if it fails, because the backup is already stored. */
+async function reportComplete({ output }: Call, source: BackupSource, groups: readonly string[]): Promise<void> {
+  try {
+    await source.complete(groups);
+  } catch (error) {
+    output.note(`mosaik: the backup is complete, but the node did not record its time: ${failureOf(error).message}`);
+  }
+}
+
+function warnOfMissingWrites({ output }: Call, subject: string, entriesLeftOut: number): void {
+  if (entriesLeftOut === 0) {
+    output.note(`mosaik: ${subject} may lack acknowledged writes, because the leader did not confirm it in time.`);
+    output.note("Back up again, or on a different node.");
+    return;
+  }
+  const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
+  output.note(`mosaik: ${subject} leaves out ${entries}, which may hold acknowledged writes.`);
+  output.note("To include them, back up again. If the quorum is lost, first restore it or run `mosaik recover`.");
+  output.note("If a command blocks the database, see the problem `database-behind`.");
+}
 
 /** @returns undefined if the pipe was closed early, which leaves the backup incomplete */
-async function writeToPipe(
+async function writeToPipe<T>(
   { signals, output }: Pick<CliCall, "signals" | "output">,
   path: string,
-  pieces: AsyncGenerator<Uint8Array, unknown, void>,
-): Promise<WrittenBytes<unknown> | undefined> {
+  pieces: AsyncGenerator<Uint8Array, T, void>,
+): Promise<WrittenBytes<T> | undefined> {
   try {
     const pipe = await openToWrite(path, signals.asked);
     const write = (bytes: Uint8Array): Promise<void> =>

@@ -1,0 +1,36 @@
+import type { BackupListing, DeliveryMarks } from "../../operate/index.ts";
+import type { CliCall } from "../cli-command.ts";
+import { CliFailure } from "../cli-failure.ts";
+import { operateGroup, operateNode } from "../send-admin-task.ts";
+import type { BackupSource } from "./source.ts";
+
+/** Talks to the node in the call's data directory. */
+export function localSource(call: Pick<CliCall, "settings" | "signals">): BackupSource {
+  return {
+    async list() {
+      try {
+        return (await operateGroup(call, { task: "list-groups", group: "" })) as BackupListing;
+      } catch (error) {
+        if (!isUnknownTask(error)) throw error;
+        const message =
+          "`--all` needs a node that runs 0.7.0 or newer: upgrade this one, or back up each group by name";
+        throw new CliFailure(error.exitCode, error.code, message);
+      }
+    },
+    controlOutbox: (group, outbox) =>
+      operateGroup(call, { task: "control-outbox", group, outbox }) as Promise<DeliveryMarks>,
+    read: (group) => operateNode(call, { task: "backup", group }) as ReturnType<BackupSource["read"]>,
+    async complete(groups) {
+      try {
+        for (const group of groups) await operateGroup(call, { task: "complete-backup", group });
+      } catch (error) {
+        // A node before 0.7.0 does not record its backups.
+        if (!isUnknownTask(error)) throw error;
+      }
+    },
+  };
+}
+
+function isUnknownTask(error: unknown): error is CliFailure {
+  return error instanceof CliFailure && error.code === "unknown-task";
+}

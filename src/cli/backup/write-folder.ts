@@ -1,0 +1,74 @@
+/** Writes all groups of a node into a folder, and the manifest last. */
+import { createHash } from "node:crypto";
+import { promises as files } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { realEnv } from "../../env/index.ts";
+import type { BackupGroup, BackupSummary } from "../../operate/index.ts";
+import { realFileSystem } from "../../storage/file/index.ts";
+import { writeAll, writeWholeFile } from "../atomic-file.ts";
+import { EXIT } from "../cli-command.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import type { Output } from "../output.ts";
+import { withProgress } from "../progress.ts";
+import { encodeManifest, fileNameOf, MANIFEST_FILE, type Manifest, type ManifestGroup } from "./manifest.ts";
+import { saveGroups } from "./save-groups.ts";
+import type { BackupSource } from "./source.ts";
+
+/** Exists while the backup is written, so that a second command cannot use the same folder. */
+const CLAIM_FILE = `${MANIFEST_FILE}.part`;
+
+type SavedGroup = ManifestGroup & BackupSummary;
+
+export interface WrittenBackup extends Omit<Manifest, "version"> {
+  readonly folder: string;
+  readonly groups: readonly SavedGroup[];
+}
+
+/** Removes what it has written if it fails. @throws `CliFailure`; errors of `source` and the file system */
+export async function writeFolder(
+  source: BackupSource,
+  folder: string,
+  output: Pick<Output, "progress">,
+): Promise<WrittenBackup> {
+  const createdAt = new Date().toISOString();
+  const { network, groups } = await source.list();
+  if (groups.length === 0)
+    throw new CliFailure(EXIT.no, "no-group", "the node has joined no group, so there is nothing to back up");
+  const names: string[] = [];
+  for (const group of groups) names.push(fileNameOf(group, names));
+  const save = async (group: BackupGroup, pieces: ReturnType<BackupSource["read"]>): Promise<SavedGroup> => {
+    const { name, kind } = group;
+    const file = names[groups.indexOf(group)] as string;
+    const hash = createHash("sha256");
+    const { bytes, result } = await writeWholeFile(join(folder, file), (write) =>
+      writeAll(withProgress(output, `backing up ${name}`, pieces), (piece) => {
+        hash.update(piece);
+        return write(piece);
+      }),
+    );
+    const { position, entriesLeftOut } = result;
+    const sha256 = hash.digest("hex");
+    return { name, kind, file, bytes, sha256, position, ...(entriesLeftOut !== undefined && { entriesLeftOut }) };
+  };
+  const isNew = await claim(folder);
+  try {
+    const saved = await saveGroups({ env: realEnv(), source, groups, save });
+    const manifest = encodeManifest({ version: 1, network, createdAt, groups: saved });
+    await writeWholeFile(join(folder, MANIFEST_FILE), (write) => write(Buffer.from(manifest)));
+    if (isNew) await realFileSystem().syncDirectory(dirname(resolve(folder)));
+    return { folder, network, createdAt, groups: saved };
+  } catch (error) {
+    for (const name of [MANIFEST_FILE, ...names, CLAIM_FILE]) await files.rm(join(folder, name), { force: true });
+    if (isNew) await files.rmdir(folder).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** @returns true if it has created the folder */
+async function claim(folder: string): Promise<boolean> {
+  const created = await files.mkdir(folder, { recursive: true, mode: 0o700 });
+  if ((await files.readdir(folder)).length > 0)
+    throw wrongUsage("the folder is not empty: choose a new one, or pass `--keep N` to store several backups in it");
+  await files.writeFile(join(folder, CLAIM_FILE), "", { flag: "wx" });
+  return created !== undefined;
+}
