@@ -2,7 +2,7 @@ import { stat } from "node:fs/promises";
 import { isNodeName } from "../discovery/index.ts";
 import { type Env, hostName, memoryBytes, stderrLogger } from "../env/index.ts";
 import { Identity } from "../identity/index.ts";
-import { RestoreFolder } from "../operate/index.ts";
+import { checkFinished, RestoreFolder } from "../operate/index.ts";
 import { memoryStorageFactory, openDataDirectory, realFileSystem } from "../storage/index.ts";
 import { tlsTransport } from "../transport/index.ts";
 import { checkRuntime } from "./check-runtime.ts";
@@ -32,6 +32,7 @@ async function realWorld(env: Env, { dataDir, identity: seed, slot }: CheckedOpt
   }
   const directory = await openDataDirectory(env, dataDir);
   try {
+    await checkFinished(realFileSystem(), directory.path);
     const identity = Identity.fromSeed(await directory.loadOrCreateSecret());
     const { storage, disk } = directory;
     const stored = { storage, hasLastingIdentity: true, notes: directory.notes("voters"), disk, dataDir: directory };

@@ -24,4 +24,5 @@ export type { RemovalPlan } from "./remove-voter.ts";
 export { checkBackup, checkKind, checkRoomFor, type FoundGroup } from "./restore.ts";
 export { isPendingBackup, RESTORE_FOLDER, RestoreFolder, readPieces } from "./restore-folder.ts";
 export { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse, serveSqlTo } from "./sql-endpoint.ts";
+export { checkFinished, UNFINISHED } from "./unfinished-command.ts";
 export type { VoterReport } from "./voter-lookup.ts";

@@ -1,12 +1,12 @@
-import { resolve } from "node:path";
-import { defineCommand, EXIT } from "../cli-command.ts";
+import { join, resolve } from "node:path";
+import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { wrongUsage } from "../cli-failure.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 
 export const discard = defineCommand({
   name: "discard",
-  parameters: "GROUP",
-  summary: "moves one group out of a stopped node's data directory",
+  parameters: "[GROUP]",
+  summary: "moves groups out of a stopped node's data directory",
   details: `
 Use it on every node before you restore a backup of a group that still exists, or to
 start a group empty. The other groups and the node's identity stay. By default it changes
@@ -14,18 +14,25 @@ nothing, and lists the group's directories. With \`--yes GROUP\` it moves them t
 \`aside/\`, and deletes nothing. Run it as the service's user, while the node is stopped.
 If other nodes still have the group, this one joins it again as a new member.
 
+\`mosaik discard --all --yes NETWORK\` moves all groups. Run it on every node except the
+one on which you ran \`mosaik restore --all\`. If it is interrupted, run it again.
+
 Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--yes\`.`,
   example: "mosaik discard orders --data-dir data",
   usesNetwork: false,
   options: {
-    yes: { type: "string", value: "GROUP", help: "confirm the move" },
+    all: { type: "boolean", help: "discard all groups" },
+    yes: { type: "string", value: "NAME", help: "confirm with the group's or the network's name" },
     "data-dir": OPERATOR_OPTIONS["data-dir"],
     network: NETWORK_OPTIONS.network,
   },
-  async run({ arguments: [group = ""], values, output, settings }) {
+  async run({ arguments: [group], values, output, settings }) {
+    if (values.all && group !== undefined) throw wrongUsage("pass either GROUP or `--all`, not both");
+    if (values.all) return discardEverything({ output, settings }, values.yes);
+    if (group === undefined) throw wrongUsage("GROUP is missing: mosaik discard GROUP, or mosaik discard --all");
     if (values.yes !== undefined && values.yes !== group)
       throw wrongUsage("`--yes` does not match GROUP: nothing was changed");
-    const { discardGroup, findGroupFolders } = await import("../discard-group.ts");
+    const { discardGroup, findGroupFolders } = await import("../restore/discard-groups.ts");
     const dataDir = resolve(settings.requireDataDir());
     if (values.yes === undefined) {
       const { folders } = findGroupFolders(dataDir, settings.requireNetwork(), group);
@@ -40,3 +47,23 @@ Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--ye
     return EXIT.done;
   },
 });
+
+async function discardEverything(
+  { output, settings }: Pick<CliCall, "output" | "settings">,
+  confirmed: string | undefined,
+): Promise<number> {
+  const { discardAll, findAllFolders } = await import("../restore/discard-groups.ts");
+  const dataDir = resolve(settings.requireDataDir());
+  const none = `${dataDir} has no groups`;
+  if (confirmed === undefined) {
+    const folders = findAllFolders(dataDir);
+    output.print({ folders }, folders.join("\n") || none);
+    if (!output.isJson) output.note("mosaik: nothing was changed, because `--yes NETWORK` is missing");
+    return process.stdin.isTTY ? EXIT.done : EXIT.usage;
+  }
+  if (settings.withDefaultNetwork(confirmed).requireNetwork() !== confirmed)
+    throw wrongUsage("`--yes` does not match the network's name: nothing was changed");
+  const aside = await discardAll(dataDir);
+  output.print({ aside }, aside.length === 0 ? none : `all groups were moved to ${join(dataDir, "aside")}`);
+  return EXIT.done;
+}

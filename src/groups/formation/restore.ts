@@ -127,7 +127,7 @@ export class Restore {
       return version;
     }
     try {
-      const state = await readImport(this.#context, storage, read());
+      const state = await readImport(this.#context, storage, read(), path);
       // The store may have been bound meanwhile, in which case the state is not needed.
       if (round === this.#round) this.#read = { state, version };
       return version;
@@ -205,6 +205,8 @@ export class Restore {
     const backup = await this.#backups?.find(name);
     // A process that died before this line does not know the version any more.
     const isAnother = this.#formedWith !== undefined && backup?.version !== this.#formedWith;
+    // The state may still be in the backup, so a failure must stop the member. Its next start tries again.
+    if (outcome === "restored" && backup !== undefined && !isAnother) this.#context.runtime.file?.adopt(backup.path);
     try {
       if (outcome === "restored" && (backup === undefined || !isAnother)) {
         await backup?.remove();

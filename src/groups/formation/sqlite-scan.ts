@@ -14,6 +14,19 @@ export function isSqliteFile(start: Uint8Array): boolean {
   return String.fromCharCode(...start.subarray(0, MAGIC.length)) === MAGIC;
 }
 
+/** Returns the size that a SQLite file has according to its header, or 0 if `start` has no such header. */
+export function declaredBytes(start: Uint8Array): number {
+  if (start.length < HEADER.bytes || !isSqliteFile(start)) return 0;
+  const header = Buffer.from(start.subarray(0, HEADER.bytes));
+  const hasCount = header.readUInt32BE(HEADER.changeCount) === header.readUInt32BE(HEADER.pageCountValidFor);
+  return hasCount ? header.readUInt32BE(HEADER.pageCount) * pageBytesOf(header) : 0;
+}
+
+function pageBytesOf(header: Buffer): number {
+  const stored = header.readUInt16BE(HEADER.pageBytes);
+  return stored === 1 ? PAGE_BYTES_MAX : stored;
+}
+
 /** Reads a backup in pieces of any size. */
 export class SqliteScan {
   readonly #hash = createHash("sha256");
@@ -36,11 +49,7 @@ export class SqliteScan {
 
   /** Returns what identifies the file, in place of the incarnation that an export names. @throws `snapshot-refused` */
   end(): IncarnationId {
-    const header = this.#header;
-    const stored = header.readUInt16BE(HEADER.pageBytes);
-    const pages = this.#bytes / (stored === 1 ? PAGE_BYTES_MAX : stored);
-    const hasCount = header.readUInt32BE(HEADER.changeCount) === header.readUInt32BE(HEADER.pageCountValidFor);
-    if (!Number.isInteger(pages) || (hasCount && pages < header.readUInt32BE(HEADER.pageCount)))
+    if (!Number.isInteger(this.#bytes / pageBytesOf(this.#header)) || this.#bytes < declaredBytes(this.#header))
       throw damaged("the SQLite file is damaged or truncated");
     return this.#hash.digest("hex") as IncarnationId;
   }

@@ -17,23 +17,27 @@ export function acceptMissingWrites(folder: string, name: string): boolean {
 }
 
 /**
- * Imports the file as a member would, and keeps nothing.
+ * Checks the file as a member would, and keeps nothing. An unchanged backup is only read, and any other file is imported.
  *
- * @param scratch - a folder that this replaces and deletes
+ * @param source - the bytes of the file at `path`
+ * @param scratch - a folder for the import, which this replaces and deletes. Without one, the import is left out
  * @throws `snapshot-refused`, `storage-full`, the reason of `signal`
  */
-export async function tryImport(
+export async function tryRestore(
+  path: string,
   source: AsyncIterable<Uint8Array>,
-  scratch: string,
+  scratch: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  await removeFolder(scratch);
+  if (scratch !== undefined) await removeFolder(scratch);
   const file = new DatabaseFile(realEnv(), () => {});
   try {
-    file.open({ directory: scratch, groupId: "check" });
+    // A directory gives the engine a thread, so that a signal can stop it. Only an import creates that directory.
+    file.open({ directory: scratch ?? `${path}.check`, groupId: "check" });
+    if ((await orAborted(file.isAdoptable(path), signal)) || scratch === undefined) return;
     await orAborted(file.import(source).next(), signal);
   } finally {
     await file.close();
-    await removeFolder(scratch);
+    if (scratch !== undefined) await removeFolder(scratch);
   }
 }

@@ -1,5 +1,6 @@
 /** The files of a database in the data directory. */
 import * as fs from "node:fs";
+import { dirname } from "node:path";
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
 
 export function folderFiles(folder: string): SyncFiles {
@@ -31,7 +32,31 @@ export function folderFiles(folder: string): SyncFiles {
 
 /** Opens an existing file for reading. */
 export function openToRead(folder: string, name: string): SyncFile {
-  return fileOf(fs.openSync(`${folder}/${name}`, "r"));
+  return openPath(`${folder}/${name}`);
+}
+
+/** Opens an existing file outside the folder for reading. */
+export function openPath(path: string): SyncFile {
+  return fileOf(fs.openSync(path, "r"));
+}
+
+/** True if `moveFile` can make this file a writable one in the folder, and no link would see the writes. Creates the folder. */
+export function canMoveInto(folder: string, path: string): boolean {
+  try {
+    fs.accessSync(path, fs.constants.W_OK);
+    fs.accessSync(dirname(path), fs.constants.W_OK);
+    fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const found = fs.lstatSync(path);
+    return found.isFile() && found.nlink === 1 && found.dev === fs.statSync(folder).dev;
+  } catch {
+    return false;
+  }
+}
+
+/** Renames a file durably. */
+export function moveFile(from: string, to: string): void {
+  fs.renameSync(from, to);
+  for (const path of [to, from]) syncFolder(dirname(path));
 }
 
 /** Deletes the folder, after its thread has ended. On Windows, a virus scanner may briefly hold its files. */

@@ -22,17 +22,24 @@ const ABOUT_INDEX = /^index (.*) stores an imprecise|^(?:row|wrong #|non-unique)
 const DUMP_ADVICE = "if `sqlite3` finds no fault, copy it with `.dump`";
 const FINDINGS_MAX = 2 ** 31 - 1;
 
-/** @param isBackup - its rows and full-text indexes are accepted as the database had them. @throws UnusableFile */
-export function checkIntegrity(db: PlainConnection, isBackup: boolean): void {
+/**
+ * @param isBackup - its rows and full-text indexes are accepted as the database had them
+ * @returns false if an index of computed values must be rebuilt
+ * @throws UnusableFile
+ */
+export function checkIntegrity(db: PlainConnection, isBackup: boolean): boolean {
+  let isCurrent = true;
   const computed = new Set(computedIndexesOf(db));
   for (const finding of db.values(`PRAGMA integrity_check(${FINDINGS_MAX})`)) {
     const match = ABOUT_INDEX.exec(finding);
     const index = match?.[1] ?? match?.[2];
+    isCurrent &&= index === undefined;
     if (finding === "ok" || (index !== undefined && computed.has(index))) continue;
     if (isBackup && index === undefined && !ABOUT_PAGES.test(finding)) continue;
     const fix = /fts5/i.test(finding) ? "run its `rebuild` command, or drop it" : DUMP_ADVICE;
     throw new UnusableFile(`is corrupt: ${finding.split("\n", 2).join(" ")}: ${fix}`);
   }
+  return isCurrent;
 }
 
 /** @throws UnusableFile - for example, if this build computes duplicates for a unique index */

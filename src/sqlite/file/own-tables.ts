@@ -41,6 +41,7 @@ export const startOf = (history: string): readonly string[] => [
 
 /** Before `startOf`, it returns 1 for a file that has tables and is not a backup. Nothing shows which migrations such a file has had. */
 export const IS_FOREIGN = `SELECT max(name = '_mosaik_migrations') IS 0 FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*'`;
+export const HAS_OWN_FORMAT: string = `SELECT format = ${FORMAT} FROM _mosaik`;
 /** The row stays forever, also in backups. */
 export const MARK_FOREIGN = "INSERT INTO _mosaik_migrations VALUES (0, 'imported')";
 

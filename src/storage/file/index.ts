@@ -15,7 +15,7 @@ export { type DataDirectory, type DiskStats, fileStorageFactory, openDataDirecto
 export { lockDirectory } from "./directory-lock.ts";
 export { type FileLocation, type FileSystem, isNoRoom, type OpenFile, type OpenMode } from "./file-system.ts";
 export { groupsIn, hasBegun } from "./list-stored-groups.ts";
-export { isSameFile, realFileSystem } from "./real-file-system.ts";
+export { freeBytes, isSameFile, realFileSystem } from "./real-file-system.ts";
 export type { SegmentSizes } from "./segment-write-planner.ts";
 export { type SocketFolder, socketFolder } from "./short-socket-path.ts";
 export { GROUPS } from "./store-folder.ts";

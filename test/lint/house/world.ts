@@ -147,7 +147,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/sqlite\/member\/load-sqlite\.ts$/, names: names("node:worker_threads WebAssembly") },
   { path: /^src\/sqlite\/sql\/sandbox\.ts$/, names: names("globalThis WebAssembly Date") },
   { path: /^src\/sqlite\/file\/(command-watch|read-views)\.ts$/, names: names("Atomics SharedArrayBuffer") },
-  { path: /^src\/sqlite\/file\/folder-files\.ts$/, names: names("node:fs process") },
+  { path: /^src\/sqlite\/file\/folder-files\.ts$/, names: names("node:fs node:path process") },
   {
     path: /^src\/sqlite-thread\//,
     names: names("node:crypto node:worker_threads performance setTimeout setInterval"),
@@ -173,6 +173,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   },
   // A `Socket` wraps the descriptor of a pipe, and connects to nothing.
   { path: /^src\/cli\/pipes\.ts$/, names: names("node:net node:stream") },
+  { path: /^src\/cli\/restore\/entries\.ts$/, names: names("modern-tar") },
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
   { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },

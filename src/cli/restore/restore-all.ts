@@ -1,0 +1,113 @@
+/** `mosaik restore --all`: replaces all groups of a stopped node with those of a backup. */
+import { promises as files } from "node:fs";
+import { join, resolve } from "node:path";
+import { idOfName, UniqueId } from "../../identity/index.ts";
+import { RESTORE_FOLDER } from "../../operate/index.ts";
+import { realFileSystem } from "../../storage/file/index.ts";
+import type { Manifest } from "../backup/manifest.ts";
+import { type CliCall, EXIT } from "../cli-command.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import { shellWord } from "../shell-quoting.ts";
+import {
+  checkNotShared,
+  checkOwner,
+  giveToOwner,
+  inFolders,
+  listPending,
+  makeFolder,
+  whileLocked,
+  whileUnfinished,
+} from "./data-dir.ts";
+import { listGroupIds, moveAllAside } from "./discard-groups.ts";
+import { checkFreeSpace, spaceFor } from "./free-space.ts";
+import { type BackupInput, type StagedBackup, stageAll, verifyAll } from "./verify-all.ts";
+
+type Call = Pick<CliCall, "output" | "settings" | "signals">;
+
+/** @param confirmed - the value of `--yes`. @returns the exit code */
+export async function restoreAll(call: Call, source: string, confirmed: string | undefined): Promise<number> {
+  const { settings, output } = call;
+  const onManifest = ({ network }: Manifest): void => {
+    const text = `the backup is of network \`${network}\``;
+    if (settings.withDefaultNetwork(network).requireNetwork() !== network)
+      throw wrongUsage(`${text}, but \`--network\` or MOSAIK_NETWORK names a different one: nothing was changed`);
+    if ((confirmed ?? network) !== network)
+      throw wrongUsage(`${text}, which \`--yes\` does not match: nothing was changed`);
+  };
+  if (confirmed === undefined) return dryRun(call, { source, onManifest });
+
+  const dataDir = resolve(settings.requireDataDir());
+  await checkNotShared(dataDir);
+  await checkOwner(dataDir);
+  const folder = join(dataDir, RESTORE_FOLDER);
+  const staging = join(folder, "all.groups.part");
+  const replace = async (): Promise<void> => {
+    await giveToOwner(dataDir, [folder]);
+    // A killed process may have left one.
+    await files.rm(staging, { recursive: true, force: true });
+    await makeFolder(staging);
+    try {
+      const staged = await stageAll(call, { source, onManifest }, dataDir, staging);
+      call.signals.asked.throwIfAborted();
+      const notInBackup = warnOfOtherGroups(call, dataDir, staged.manifest);
+      const aside = await whileUnfinished(dataDir, "restore", async () => {
+        await putInPlace(dataDir, staged);
+        return moveAllAside(dataDir);
+      });
+      const next = "run `mosaik discard --all` on every other node, and then start the service to restore these groups";
+      output.print({ ...staged.manifest, aside, notInBackup }, `${describe(staged.manifest)}\n${next}`);
+    } finally {
+      await files.rm(staging, { recursive: true, force: true });
+    }
+  };
+  await inFolders([dataDir, folder], () => whileLocked(dataDir, replace));
+  return EXIT.done;
+}
+
+async function dryRun(call: Call, input: BackupInput): Promise<number> {
+  const { settings, output } = call;
+  const manifest = await verifyAll(call, input);
+  if (settings.given("MOSAIK_DATA_DIR", "data-dir") === undefined) {
+    output.print(manifest, `${describe(manifest)}\nthe backup is complete`);
+    return EXIT.done;
+  }
+  const dataDir = resolve(settings.requireDataDir());
+  await checkNotShared(dataDir);
+  const needed = manifest.groups.reduce((sum, { bytes, kind }) => sum + spaceFor(bytes, kind === "database"), 0);
+  await checkFreeSpace(dataDir, needed);
+  const notInBackup = warnOfOtherGroups(call, dataDir, manifest);
+  const plan = `the backup is complete, and would replace all groups in ${dataDir}`;
+  output.print({ ...manifest, notInBackup }, `${describe(manifest)}\n${plan}`);
+  const option = `--yes ${shellWord(manifest.network) ?? "NETWORK"}`;
+  if (!output.isJson) output.note(`mosaik: nothing was changed, because \`${option}\` is missing`);
+  // A script that omits the option must not mistake the check for a restore.
+  return process.stdin.isTTY ? EXIT.done : EXIT.usage;
+}
+
+async function putInPlace(dataDir: string, { moves }: StagedBackup): Promise<void> {
+  const real = realFileSystem();
+  const wanted = new Set(moves.map(({ to }) => resolve(to)));
+  // These are from a different backup.
+  for (const path of listPending(dataDir)) if (!wanted.has(path)) await real.rename(path, `${path}.refused`);
+  for (const { from, to } of moves) {
+    await giveToOwner(dataDir, [from]);
+    if (from !== to) await real.rename(from, to);
+  }
+  await real.syncDirectory(join(dataDir, RESTORE_FOLDER));
+}
+
+/** Warns of the groups in the directory that the backup lacks. @returns their ids, because a directory does not record names */
+function warnOfOtherGroups({ output }: Call, dataDir: string, { network, groups }: Manifest): readonly string[] {
+  const saved = new Set<string>(groups.map(({ name }) => idOfName(UniqueId.from(network), name)));
+  const others = listGroupIds(dataDir).filter((id) => !saved.has(id));
+  for (const id of others)
+    output.note(
+      `mosaik: the backup lacks the group with the id ${id}, which starts empty if the service still joins it`,
+    );
+  return others;
+}
+
+function describe({ network, createdAt, groups }: Manifest): string {
+  const lines = groups.map(({ name, position, bytes }) => `  ${name} at position ${position}, ${bytes} bytes`);
+  return [`backup of ${network} from ${createdAt}`, ...lines].join("\n");
+}
