@@ -80,14 +80,18 @@ export class Secret {
 
 /** The secret without what saving it may have added. */
 export function plainSecret(text: string): string {
-  // Windows PowerShell writes UTF-16. Read as UTF-8, it starts with two invalid bytes, and has a null byte next to each ASCII character.
-  const decoded = /^\ufffd{2}[^\ufffd]*$/.test(text) ? text.slice(2).replaceAll("\0", "") : text;
   // `trim` also removes a byte order mark.
-  return decoded
+  return decodeUtf16(text)
     .trim()
     .replace(/^(["'])(.*)\1$/s, "$2")
     .trim()
     .replaceAll("\r\n", "\n");
+}
+
+/** Recovers ASCII text that was saved as UTF-16 and read as UTF-8. Returns other text unchanged. */
+export function decodeUtf16(text: string): string {
+  // Windows PowerShell writes UTF-16. Read as UTF-8, it starts with two invalid bytes, and has a null byte next to each ASCII character.
+  return /^\ufffd{2}[^\ufffd]*$/.test(text) ? text.slice(2).replaceAll("\0", "") : text;
 }
 
 function isLongEnough(text: string): boolean {

@@ -3,9 +3,9 @@ import { type Env, LIMITS, type Logger, mosaikError, orAborted, Problems, silent
 import type { Identity, PeerId, Secret, UniqueId } from "../identity/index.ts";
 import {
   type Circuit,
+  type CountingEndpoint,
   createEndpoint,
   DialError,
-  type Endpoint,
   LinkRefused,
   type Transport,
 } from "../transport/index.ts";
@@ -84,7 +84,7 @@ interface Waiting {
  * node counts it.
  */
 export class InspectionClient {
-  readonly #endpoint: Endpoint;
+  readonly #endpoint: CountingEndpoint;
   readonly #selfId: PeerId;
   readonly #renewal: TicketRenewal;
   /** For each dial through relays that is in flight, the links to those relays. */
@@ -132,6 +132,12 @@ export class InspectionClient {
     this.#setCredentials({ tickets, tags: this.#tags });
     this.#renewal.hold(sources, tickets);
     return tickets;
+  }
+
+  /** Whether a linked node has proved the first of this client's secrets. Undefined unless the client has several. */
+  acceptsFirstSecret(node: PeerId): boolean | undefined {
+    const { secrets, peersWithoutFirstSecret } = this.#endpoint;
+    return secrets.length > 1 ? !peersWithoutFirstSecret.includes(node) : undefined;
   }
 
   #setCredentials(shown: ShownTickets): void {

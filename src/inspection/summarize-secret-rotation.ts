@@ -20,11 +20,11 @@ const LAST_STEP = "the secret is being rotated, and the last step";
  * Nodes send nothing derived from a secret, so secrets are compared through the one that the client proved: each node reports whether that is
  * its first one. The comparison assumes two secrets, and needs only one node that knows which is new.
  */
-export function summarizeRotation(
-  { reports, unasked, leftOut }: Survey,
-  nameOf: (id: string) => string,
-): RotationSummary | null {
+export function summarizeRotation(survey: Survey, nameOf: (id: string) => string): RotationSummary | null {
+  const { reports } = survey;
   if (reports.every(({ rotation }) => rotation === undefined)) return null;
+  if (reports.some(({ acceptsFirstSecret }) => acceptsFirstSecret !== undefined))
+    return summarizeAcceptance(survey, nameOf);
   const isOursNew = isInspectorsSecretNew(reports);
   const isAgreed = new Set(reports.map(prefersOurs)).size === 1;
   const prefersNew = (report: ReceivedReport): boolean => {
@@ -35,18 +35,13 @@ export function summarizeRotation(
   const ahead = reports.filter(prefersNew);
   const lacking = new Set<string>(ahead.flatMap(({ rotation }) => rotation?.peersWithoutFirst ?? []));
   const behind = reports.filter((report) => !prefersNew(report)).map(({ id }) => id);
-  const silent = unasked.flatMap(({ id, failure }) => (id === undefined || failure === "replaced" ? [] : [id]));
   const namesOf = (ids: readonly string[]): readonly string[] => ids.map(nameOf).sort();
   const others = (ids: readonly string[]): readonly string[] => namesOf(ids.filter((id) => !lacking.has(id)));
   const secret = isOursNew !== undefined ? "the new secret" : isAgreed ? "the first secret" : "this command's secret";
   const clauses: readonly Clause[] = [
     [namesOf([...lacking]), `has not proved ${secret}`, `have not proved ${secret}`],
     [others(behind), `does not prefer ${secret}`, `do not prefer ${secret}`],
-    [
-      [...others(silent), ...(leftOut > 0 ? [`${leftOut} more nodes`] : [])],
-      "could not be queried",
-      "could not be queried",
-    ],
+    unqueriedClause(survey, others),
   ];
   return rotationOf(
     clauses.filter(([names]) => names.length > 0),
@@ -57,12 +52,41 @@ export function summarizeRotation(
 
 type Clause = readonly [names: readonly string[], ofOne: string, ofSeveral: string];
 
+/**
+ * Summarizes a rotation for a client with several secrets. It proves all of them, so the reports do not show which one a node prefers. But the
+ * nodes prove theirs too, and the other secrets can be removed once all nodes accept the client's first one.
+ */
+function summarizeAcceptance(survey: Survey, nameOf: (id: string) => string): RotationSummary {
+  const namesOf = (ids: readonly string[]): readonly string[] => ids.map(nameOf).sort();
+  const lacking = survey.reports.flatMap(({ id, acceptsFirstSecret }) => (acceptsFirstSecret === true ? [] : [id]));
+  const secret = "this command's first secret";
+  const all: readonly Clause[] = [
+    [namesOf(lacking), `does not accept ${secret}`, `do not accept ${secret}`],
+    unqueriedClause(survey, namesOf),
+  ];
+  const clauses = all.filter(([names]) => names.length > 0);
+  if (clauses.length > 0) return notSafeYet(clauses);
+  return {
+    isSafe: null,
+    waitsFor: [],
+    message: `${LAST_STEP} is safe if ${secret} is the new one: every node accepts it`,
+  };
+}
+
+function unqueriedClause({ unasked, leftOut }: Survey, namesOf: (ids: readonly string[]) => readonly string[]): Clause {
+  const silent = unasked.flatMap(({ id, failure }) => (id === undefined || failure === "replaced" ? [] : [id]));
+  const names = [...namesOf(silent), ...(leftOut > 0 ? [`${leftOut} more nodes`] : [])];
+  return [names, "could not be queried", "could not be queried"];
+}
+
+function notSafeYet(clauses: readonly Clause[]): RotationSummary {
+  const reasons = clauses.map(([names, one, several]) => `${listed(names)} ${names.length === 1 ? one : several}`);
+  const waitsFor = clauses.flatMap(([names]) => names);
+  return { isSafe: false, waitsFor, message: `${LAST_STEP} is not safe yet: ${reasons.join("; ")}` };
+}
+
 function rotationOf(clauses: readonly Clause[], isNewKnown: boolean, isOursFirst: boolean): RotationSummary {
-  if (clauses.length > 0) {
-    const reasons = clauses.map(([names, one, several]) => `${listed(names)} ${names.length === 1 ? one : several}`);
-    const waitsFor = clauses.flatMap(([names]) => names);
-    return { isSafe: false, waitsFor, message: `${LAST_STEP} is not safe yet: ${reasons.join("; ")}` };
-  }
+  if (clauses.length > 0) return notSafeYet(clauses);
   if (isNewKnown) {
     const message = `${LAST_STEP} is safe: every node prefers the new secret, so the old one can be removed`;
     return { isSafe: true, waitsFor: [], message };

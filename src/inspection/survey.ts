@@ -35,6 +35,8 @@ export interface Survey {
 export interface ReceivedReport extends NodeReport {
   /** The wall clock of the visitor when the report came. */
   readonly receivedMs: number;
+  /** See `InspectionClient.acceptsFirstSecret`. */
+  readonly acceptsFirstSecret?: boolean | undefined;
   /** The relay through which the report came. */
   readonly relay?: string | undefined;
   /** Empty unless events were asked for. */
@@ -376,7 +378,8 @@ class Round {
   async #fetchReport(visit: InspectionLink, signal: AbortSignal): Promise<void> {
     const endListening = whenAborted(signal, () => visit.destroy());
     try {
-      const report = readReport(await visit.ask(TOPIC.report));
+      const answer = readReport(await visit.ask(TOPIC.report));
+      const report = { ...answer, acceptsFirstSecret: this.#options.inspector.acceptsFirstSecret(visit.id) };
       // A node may only report under its own id.
       const receivedMs = this.#options.env.clock.wallMs();
       const { hasEvents, historySince } = this.#wanted;

@@ -202,3 +202,48 @@ test("MOSAIK_FORMATION takes a word, or the ordinal or name of a pod", async () 
     await rejects(formationOf(text), { code: "bad-option", message: /MOSAIK_FORMATION must be/ });
   equal((await optionsFromEnv({ formation: "allowed" }, { MOSAIK_FORMATION: "wrong" })).options.formation, "allowed");
 });
+
+const NEWER = "fedcba9876543210";
+
+test("MOSAIK_SECRETS_FILE has one secret on each line, however it was saved", async () => {
+  const utf16 = (): Buffer => Buffer.from(`\ufeff${NEWER}\r\n${SECRET}\r\n`, "utf16le");
+  for (const content of [
+    `${NEWER}\n${SECRET}`,
+    `${NEWER}\r${SECRET}\r`,
+    `\ufeff${NEWER}\r\n\r\n \t\r\n  ${SECRET} \r\n\r\n`,
+    `\ufeff# the new secret comes first\n${NEWER}\n  # remove this one next week\n\ufeff${SECRET}\n`,
+    `"${NEWER}"\n"${SECRET}"\n`,
+    utf16(),
+    utf16().swap16(),
+  ]) {
+    const { options, warnings } = await optionsFromEnv({}, { MOSAIK_SECRETS_FILE: saved(content) });
+    deepEqual([options.secret, warnings], [[NEWER, SECRET], []]);
+  }
+  deepEqual(new NodeSettings({ MOSAIK_SECRETS_FILE: saved(`"#${SECRET}"`) }).secret, [`#${SECRET}`]);
+});
+
+test("MOSAIK_SECRETS_FILE replaces the other variables, unless it is empty", async () => {
+  const others = { MOSAIK_SECRET: SECRET, MOSAIK_SECRET_FILE: saved(SECRET, "single") };
+  const { options, warnings } = await optionsFromEnv({}, { ...others, MOSAIK_SECRETS_FILE: saved(NEWER) });
+  deepEqual(options.secret, [NEWER]);
+  match(warnings.join(), /MOSAIK_SECRET_FILE is ignored.*MOSAIK_SECRET is ignored/);
+  equal(new NodeSettings({ ...others, MOSAIK_SECRETS_FILE: "" }).secret, SECRET);
+  match((await optionsFromEnv({}, { MOSAIK_SECRETS_FILE: "" })).warnings.join(), /has no secret/);
+});
+
+test("a mistake in MOSAIK_SECRETS_FILE is reported without the secret", async () => {
+  const read = (content: string) => optionsFromEnv({}, { MOSAIK_SECRETS_FILE: saved(content) });
+  for (const [content, message] of [
+    ["\ufeff\r\n", /names an empty file/],
+    ["# the secrets of production\n", /has no secret/],
+    [`${SECRET}\r\n\r\nold:`, /line 3 of MOSAIK_SECRETS_FILE must have at least 16 characters, got 4:/],
+    [`${SECRET}\n${Buffer.from(NEWER, "utf16le")}`, /line 2 .* is not UTF-8/],
+    [`${SECRET}\n`.repeat(9), /at most 8 secrets, got 9/],
+  ] as const)
+    await rejects(read(content), { code: "bad-option", message });
+  for (const line of [`${SECRET} # old`, `${SECRET},${NEWER}`, `MOSAIK_SECRET=${SECRET}`, "$THE_PREVIOUS_SECRET"]) {
+    const warning = (await read(`${NEWER}\n${line}\n`)).warnings.join();
+    match(warning, /line 2 of MOSAIK_SECRETS_FILE/);
+    ok(!warning.includes(SECRET));
+  }
+});

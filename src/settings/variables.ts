@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
-import { MosaikError, wrongCall } from "../env/index.ts";
-import { plainSecret, problemWithSecret } from "../identity/index.ts";
+import { LIMITS, MosaikError, type OneOrMore, wrongCall } from "../env/index.ts";
+import { decodeUtf16, plainSecret, problemWithSecret } from "../identity/index.ts";
 
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -43,7 +43,7 @@ export class NodeSettings {
   readonly #variables: Variables;
   readonly #options: Readonly<Record<string, unknown>>;
   /** Cached, because a file may be a pipe, which can be read only once. */
-  #secret: string | undefined;
+  #secret: OneOrMore<string> | undefined;
   #groupSecret: string | undefined;
 
   /** @param options - command-line options, which take precedence */
@@ -102,10 +102,10 @@ export class NodeSettings {
     return path;
   }
 
-  /** The network's secret. It is never read from an argument, which other users on the host could see. */
-  get secret(): string | undefined {
-    this.#secret ??= this.#readSecret("MOSAIK_SECRET");
-    for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
+  /** The network's secret, or several during a rotation. It is never read from an argument, which other users on the host could see. */
+  get secret(): OneOrMore<string> | undefined {
+    this.#secret ??= this.#readSecretList() ?? this.#readSecret("MOSAIK_SECRET");
+    for (const name of ["MOSAIK_SECRETS_FILE", "MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
       if (this.#secret === undefined && this.isEmpty(name))
         this.warnings.add(`${name} is empty, so this node has no secret`);
     }
@@ -145,12 +145,55 @@ export class NodeSettings {
     return this.#variables[variable]?.trim() === "";
   }
 
+  #readFile(name: string, path: string): string {
+    return readSecretFile(name, existsSync(path) ? path : this.#checkQuotes(name, path.trim()));
+  }
+
+  /** Reads one secret from each line. A comment must never count as a secret, because it would be easy to guess. */
+  #readSecretList(): readonly string[] | undefined {
+    const name = "MOSAIK_SECRETS_FILE";
+    const path = this.#variables[name];
+    if (!path) return undefined;
+    const secrets = decodeUtf16(this.#readFile(name, path))
+      .split(/\r\n|[\r\n]/)
+      .flatMap((line, at) =>
+        /^\s*(#|$)/.test(line) ? [] : [this.#parseSecretLine(line, `line ${at + 1} of ${name}`)],
+      );
+    if (secrets.length === 0) throw wrongSetting(`${name} has no secret: add the output of \`mosaik secret\` to it`);
+    if (secrets.length > LIMITS.secretProofsMax)
+      throw wrongSetting(
+        `${name} must have at most ${LIMITS.secretProofsMax} secrets, got ${secrets.length}: remove the old ones`,
+      );
+    for (const other of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
+      if (this.#variables[other])
+        this.warnings.add(`${other} is ignored, because ${name} is set; set only one of them`);
+    }
+    return secrets;
+  }
+
+  /** Returns the secret on a line. A weak one is only a warning, because it must be listed in order to be replaced. */
+  #parseSecretLine(line: string, place: string): string {
+    // PowerShell's `>>` appends UTF-16 to a UTF-8 file.
+    if (line.includes("\0")) throw wrongSetting(`${place} is not UTF-8 text: save the file as UTF-8`);
+    const secret = plainSecret(line);
+    const { length } = [...secret];
+    if (length < LIMITS.secretCharactersMin) {
+      const fix = "generate a secret with `mosaik secret`, or start a comment with `#`";
+      throw wrongSetting(`${place} must have at least ${LIMITS.secretCharactersMin} characters, got ${length}: ${fix}`);
+    }
+    const problem = problemWithSecret(secret);
+    if (problem !== undefined) this.warnings.add(`the secret on ${place} ${problem}`);
+    if (/\s#|SECRETS?=|\S{16}[,\s]+\S{16}/.test(secret))
+      this.warnings.add(`all of ${place} counts as one secret; if peers reject it, keep only one value on each line`);
+    return secret;
+  }
+
   /** Returns the text unchanged, because 0.2.0 nodes use it that way. `Secret` also accepts it without a BOM, quotes and white space. */
   #readSecret(variable: string): string | undefined {
     const path = this.#variables[`${variable}_FILE`];
     const name = path ? `${variable}_FILE` : variable;
     const inline = this.#variables[variable] || undefined;
-    const text = path ? readSecretFile(name, existsSync(path) ? path : this.#checkQuotes(name, path.trim())) : inline;
+    const text = path ? this.#readFile(name, path) : inline;
     if (text === undefined) return undefined;
     if (inline !== undefined && plainSecret(inline) !== plainSecret(text))
       this.warnings.add(`${variable} is ignored, because ${name} names a different secret; set only one of them`);
@@ -159,7 +202,8 @@ export class NodeSettings {
     const lines = text.split("\n").filter((line) => /[^\s\0]/.test(line)).length;
     if (lines > 1) {
       const fix = "if peers reject it, remove comments and all other lines but the secret";
-      this.warnings.add(`${name} has ${lines} lines, which together count as one secret; ${fix}`);
+      const list = variable === "MOSAIK_SECRET" ? ". For one secret on each line, use MOSAIK_SECRETS_FILE" : "";
+      this.warnings.add(`${name} has ${lines} lines, which together count as one secret; ${fix}${list}`);
     } else if (text.includes(`${variable}=`)) {
       this.warnings.add(`${name} contains \`${variable}=\`, which counts as part of the secret; keep only the value`);
     }

@@ -9,7 +9,8 @@ export const secret = defineCommand({
   summary: "generates a secret for a network",
   details: `
 All nodes of a network share one secret, and peers without it cannot connect. Write it to
-a file that only your service can read, and set MOSAIK_SECRET_FILE to its path.`,
+a file that only your service can read, and set MOSAIK_SECRET_FILE to its path. To rotate
+it, use MOSAIK_SECRETS_FILE, which has one secret on each line, the preferred one first.`,
   example: "(umask 077 && mosaik secret > secret)",
   usesNetwork: false,
   options: {},

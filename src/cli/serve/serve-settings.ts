@@ -145,7 +145,7 @@ export function tokensOf(settings: Settings, variable: string): readonly string[
     .map((token) => token.replace(/^[\s"']+|[\s"']+$/g, ""))
     .filter(Boolean);
   if (tokens.length === 0) throw wrongUsage(`${name} has no token: ${generate}`);
-  const secrets = [settings.secret, settings.groupSecret].map((secret) => plainSecret(secret ?? ""));
+  const secrets = [settings.secret, settings.groupSecret].flat().map((secret) => plainSecret(secret ?? ""));
   for (const token of tokens) {
     const subject = `a token in ${name}`;
     if (token.includes(variable)) throw wrongUsage(`${subject} contains the variable's name: keep only the value`);

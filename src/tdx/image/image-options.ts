@@ -62,7 +62,7 @@ const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"
 /** Linux starts no program that has an argument or a variable of 128 KiB. */
 const TEXT_BYTES_MAX = 120 * 1_024;
 
-const SECRET_NAME = /^MOSAIK_(.*SECRET|TOKEN|CERTIFICATE_KEY|ISSUER_KEY)(_FILE)?$/;
+const SECRET_NAME = /^MOSAIK_(.*SECRETS?|TOKEN|CERTIFICATE_KEY|ISSUER_KEY)(_FILE)?$/;
 
 /** Variables with which the host could load code, redirect files, weaken TLS or replace the rules for admission. */
 const UNSAFE_FROM_HOST = [
@@ -109,10 +109,11 @@ function checkHostName(name: string, env: object): void {
   // The message omits the name, because `NAME=secret` is the likely mistake.
   if (!/^[A-Z][A-Z0-9_]*$/.test(name))
     throw badOption("hostEnv", "must list only names of upper-case letters, digits and underscores, without values");
+  const inline = name === "MOSAIK_SECRETS_FILE" ? "use MOSAIK_SECRET" : "use the variable without `_FILE`";
   if (UNSAFE_FROM_HOST.some((pattern) => pattern.test(name)))
     throw badOption(
       "hostEnv",
-      `must not include ${name}, which would let the host control the guest: ${SECRET_NAME.test(name) ? "use the variable without `_FILE`" : "set it in `env`"}`,
+      `must not include ${name}, which would let the host control the guest: ${SECRET_NAME.test(name) ? inline : "set it in `env`"}`,
     );
   if (Object.hasOwn(env, name))
     throw badOption("hostEnv", `includes ${name}, which \`env\` also sets: remove it from one of them`);

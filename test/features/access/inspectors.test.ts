@@ -30,7 +30,7 @@ const NOT_ADMITTED = { failure: "not-admitted" };
 interface Guest {
   readonly tickets?: TicketSource;
   readonly tags?: readonly string[];
-  readonly secret?: string;
+  readonly secret?: string | readonly string[];
   readonly host?: string;
 }
 
@@ -291,3 +291,20 @@ check("nodes that were started with both secrets cannot tell which one is new", 
   await bob.update({ secret: [OLD, NEW] });
   match((await fresh.look()).rotation?.message ?? "", /not safe yet: bob does not prefer this command's secret$/);
 });
+
+check(
+  "a command with both secrets reaches all nodes, and names those that lack its first one",
+  async (nodes, guests) => {
+    const [, bob] = await startAll(nodes, () => ({ secret: [OLD, NEW] }), ["ada", "bob"]);
+    await bob.update({ secret: OLD });
+    const both = await guests.come({ secret: [NEW, OLD] });
+    match(
+      (await both.look()).rotation?.message ?? "",
+      /not safe yet: bob does not accept this command's first secret$/,
+    );
+    await bob.update({ secret: [OLD, NEW] });
+    match((await both.look()).rotation?.message ?? "", /safe if this command's first secret is the new one/);
+    await bob.update({ secret: NEW });
+    deepEqual((await both.look()).rotation?.waitsFor, []);
+  },
+);

@@ -166,6 +166,7 @@ describe("mosaik serve", () => {
       [{ MOSAIK_HTTP_TOKEN: `${TOKEN},short` }, /at least 16/],
       [{ MOSAIK_HTTP_TOKEN: `${TOKEN} # old` }, /contains a space/],
       [{ MOSAIK_SECRET: `${TOKEN}\n` }, /also the members' secret/],
+      [{ MOSAIK_SECRETS_FILE: saved("secrets", `a different secret\r\n${TOKEN}\r\n`) }, /also the members' secret/],
       [{ MOSAIK_HTTP_TOKEN_FILE: TOKEN }, /cannot read MOSAIK_HTTP_TOKEN_FILE \(ENOENT\)/],
       [{ MOSAIK_HTTP_TOKEN_FILE: saved("empty", "\ufeff\r\n") }, /has no token/],
       [{ MOSAIK_HTTP_TOKEN_FILE: saved("env", `MOSAIK_HTTP_TOKEN=${TOKEN}`) }, /keep only the value/],

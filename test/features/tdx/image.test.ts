@@ -155,6 +155,7 @@ describe("buildImage", () => {
       [{ node: folder.path("kernel") }, /`node` must be a Linux executable/],
       [{ files: { "/bin/sh": "x" } }, /is reserved/],
       [{ files: { "/sbin": folder.path("tools") } }, /\/sbin\/init, which is reserved/],
+      [{ env: { MOSAIK_SECRETS_FILE: "/x" } }, /through `hostEnv`/],
       [{ env: { MOSAIK_SECRET: "x" } }, /through `hostEnv`/],
       [{ env: { MOSAIK_TOKEN_FILE: "x" } }, /through `hostEnv`/],
       [{ env: { MOSAIK_ISSUER_KEY_FILE: "x" } }, /through `hostEnv`/],
