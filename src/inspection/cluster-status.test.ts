@@ -367,3 +367,20 @@ test("a dead voter is not said to be back when it is replaced, or when a node of
     "ada: the group lost its quorum",
   ]);
 });
+
+test("a problem names a node as the tables do", () => {
+  const peers = NAMES.map((name, at) => ({ id: idOf(name), name: "vm", addresses: [`[::1]:${7 * 10 ** at}`] }));
+  const problem = lost("cyd", { message: "group `vm` lacks `vm` at [::1]:70, `vm` at [::1]:700; `vm` at other:1" });
+  const ada = { ...report("ada", [orders(["bob", "cyd"])], [problem]), ...peers[0], peers: peers.slice(1) };
+  const { problems, groups } = clusterStatusOf(survey([ada]));
+  deepEqual(groups[0]?.missing, ["vm:70", "vm:700"]);
+  equal(problems[0]?.message, "group `vm` lacks `vm:70` at [::1]:70, `vm:700` at [::1]:700; `vm` at other:1");
+});
+
+test("under a 0.6.0 leader, the version comes from newer members, and the time of the switch is unknown", () => {
+  const leader = report("ada", [orders([])]);
+  equal(clusterStatusOf(survey([leader])).groups[0]?.version, undefined);
+  const newer = report("bob", [orders([], { version: 2, pendingVersion: { version: 3, waitsFor: [], inMs: 5 } })]);
+  const [group] = clusterStatusOf(survey([leader, newer])).groups;
+  deepEqual([group?.version, group?.pendingVersion], [2, { version: 3, waitsFor: [], inMs: null }]);
+});

@@ -2,7 +2,7 @@ import { problemKind } from "../env/index.ts";
 import { pairText } from "../groups/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import type { ReportedEvent } from "./event-schema.ts";
-import { nodeNames } from "./node-names.ts";
+import { nodeNames, withDisplayNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report-schema.ts";
 import { type AdmissionSummary, summarizeAdmissions } from "./summarize-admissions.ts";
 import { type CollectionsSummary, summarizeCollections } from "./summarize-collections.ts";
@@ -10,6 +10,7 @@ import { type DatabaseSummary, summarizeDatabase } from "./summarize-database.ts
 import { type RotationSummary, summarizeRotation } from "./summarize-secret-rotation.ts";
 import { type ServiceSummary, summarizeServices } from "./summarize-services.ts";
 import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
+import { summarizeVersion, type VersionSummary } from "./summarize-version.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
 /** Two nodes that have at least one link through a relay. All three are given by name. */
@@ -70,7 +71,7 @@ export interface ProblemSummary {
   readonly groups: readonly string[];
 }
 
-export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "votersConnected"> {
+export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "votersConnected">, VersionSummary {
   /** The short id if the group has its own secret. */
   readonly name: string;
   readonly takesWrites: boolean;
@@ -244,6 +245,11 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
       names.of,
     ),
     ...(database && { database }),
+    ...summarizeVersion(
+      views.map(({ view }) => view),
+      leading?.view,
+      names.of,
+    ),
   };
 }
 
@@ -341,7 +347,8 @@ function sentenceWithout({ message }: ReportedProblem, group: GroupSummary | und
 function messageOf(reported: NodeProblem, groups: readonly GroupSummary[], names: Names): string {
   const others = groups.filter(({ id }) => id !== reported.group).map(({ name }) => `\`${name}\``);
   const same = others.length === 0 ? "" : `. The same applies to ${listed(others)}`;
-  return `${isShared(reported, groups[0]) ? "" : `${names.of(reported.by.id)}: `}${reported.message}${same}`;
+  const message = withDisplayNames(reported, reported.by, names.of);
+  return `${isShared(reported, groups[0]) ? "" : `${names.of(reported.by.id)}: `}${message}${same}`;
 }
 
 function summaryOf(verdict: NetworkVerdict, groups: readonly GroupSummary[]): string {

@@ -119,6 +119,10 @@ const groupReport = object({
   collections: optional(collectionsReport),
   /** Only for a SQLite database. Since 0.5.0. */
   database: optional(databaseReport),
+  /** The state machine version that the group uses. Since 0.7.0. */
+  version: optional(number),
+  /** A newer version that some member has. Only the leader's `waitsFor` and `inMs` count, because it decides on the switch. Since 0.7.0. */
+  pendingVersion: optional(object({ version: number, waitsFor: list(peerId), inMs: optional(number) })),
 });
 
 export type PeerReport = ReturnType<typeof peerReport>;

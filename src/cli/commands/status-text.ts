@@ -18,6 +18,9 @@ const EVENTS_MAX = 12;
 const SERVERS_MAX = 3;
 /** `--json` has all relayed links. */
 const RELAYED_LINKS_MAX = 10;
+/** `--json` has more of the nodes that a version waits for. */
+const AWAITED_MAX = 3;
+const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 /** All states of a job. */
 export const JOB_COLUMNS = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
@@ -37,7 +40,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   );
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
-  if (groups.length > 0) parts.push(table([["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S"], ...groups.map(groupRow)]));
+  if (groups.length > 0) parts.push(table([GROUP_COLUMNS, ...groups.map(groupRow)]));
   const databases = databasesOf(groups).map(({ name, bytes, copies }) => [
     name,
     sizeOf(bytes),
@@ -64,16 +67,8 @@ export function verdictText({ verdict, summary, problems: { length } }: ClusterS
   return `${summary}, but ${length === 1 ? "1 problem needs" : `${length} problems need`} attention`;
 }
 
-function groupRow({
-  name,
-  takesWrites,
-  leader,
-  voters,
-  votersConnected,
-  missing,
-  lag,
-  perSecond,
-}: GroupSummary): readonly string[] {
+function groupRow(group: GroupSummary): readonly string[] {
+  const { name, takesWrites, leader, voters, votersConnected, missing, lag, perSecond } = group;
   const without = missing.length === 0 ? "" : `, missing ${missing.join(", ")}`;
   const rate = perSecond === null ? "" : perSecond.toFixed(0);
   return [
@@ -82,7 +77,17 @@ function groupRow({
     `${votersConnected} of ${voters}${without}`,
     `${lag ?? ""}`,
     rate,
+    versionText(group),
   ];
+}
+
+function versionText({ version, pendingVersion }: GroupSummary): string {
+  if (pendingVersion === undefined) return `${version ?? ""}`;
+  const { version: next, waitsFor, inMs } = pendingVersion;
+  if (inMs !== null) return `${version} (switches to ${next} in ${lengthOf(inMs)})`;
+  if (waitsFor.length === 0) return `${version} (${next} is pending)`;
+  const more = waitsFor.length > AWAITED_MAX ? " and others" : "";
+  return `${version} (${next} waits for ${waitsFor.slice(0, AWAITED_MAX).join(", ")}${more})`;
 }
 
 export function databasesOf(groups: readonly GroupSummary[]): (DatabaseSummary & { readonly name: string })[] {

@@ -38,6 +38,15 @@ export interface AgreedLog {
   readonly replica: { readonly agreed: Support | undefined; readonly restoredVersion?: number | undefined };
 }
 
+/** A state machine version that some member has, and that the group does not use yet. */
+interface PendingVersion {
+  readonly version: number;
+  /** The peers that lack it, and the voters that are unreachable. */
+  readonly waitsFor: readonly PeerId[];
+  /** The time until the switch. Undefined while the group waits for a peer. */
+  readonly inMs: number | undefined;
+}
+
 const NONE: ReadonlySet<string> = new Set();
 
 /** A voter or learner, and the commands that it can apply. */
@@ -139,9 +148,23 @@ export class CommandCompatibility {
     const areAllReachable = members.every(({ isReachable }) => isReachable);
     const isSettled = (what: "format" | "version", value: number): boolean =>
       areAllReachable &&
-      !this.#hasObserverBelow(what, value) &&
+      this.#observersBelow(what, value).length === 0 &&
       (this.#emulatesLegacyMember || this.#options.connections().memberVersions.settlesInMs(what, value) === 0);
     return decideVersion(agreed, known, { commands, isSettled });
+  }
+
+  /** Predicts when `next` will raise the version, if this member leads until then. */
+  get pendingVersion(): PendingVersion | undefined {
+    const current = this.#options.raftNode()?.replica.agreed?.version;
+    if (current === undefined) return undefined;
+    const members = this.#members();
+    const newer = members.map(({ support }) => support?.version ?? 0).filter((version) => version > current);
+    if (newer.length === 0) return undefined;
+    const version = Math.min(...newer);
+    const behind = members.filter(({ support, isReachable }) => !isReachable || (support?.version ?? 0) < version);
+    const peers = new Set([...behind, ...this.#observersBelow("version", version)].map(({ peer }) => peer));
+    const inMs = Math.ceil(this.#options.connections().memberVersions.settlesInMs("version", version));
+    return { version, waitsFor: [...peers].slice(0, UNSUPPORTED_MEMBERS_MAX), inMs: peers.size > 0 ? undefined : inMs };
   }
 
   /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
@@ -207,10 +230,10 @@ export class CommandCompatibility {
   }
 
   /** An observer stays connected to the leader while it writes or reads strongly. If it is too old already, it does not delay an agreement. */
-  #hasObserverBelow(what: "format" | "version", value: number): boolean {
+  #observersBelow(what: "format" | "version", value: number): readonly MemberConnection[] {
     return this.#options
       .connections()
-      .all.some((one) => !one.status.canVote && (one.machine?.[what] ?? value) < value && this.canApplyLog(one));
+      .all.filter((one) => !one.status.canVote && (one.machine?.[what] ?? value) < value && this.canApplyLog(one));
   }
 
   /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */

@@ -96,6 +96,8 @@ export class Health {
   readonly #fileProblems: FileProblems;
   readonly #pair: TwoVoterWarning;
   #leader: PeerId | undefined;
+  /** The group's state machine version when this member was last online. */
+  #version: number | undefined;
 
   constructor(options: HealthOptions) {
     this.#options = options;
@@ -241,6 +243,8 @@ export class Health {
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
     if (state !== undefined) this.#roleProblems.refresh();
     this.#pair.refresh(isOffline || state === undefined ? undefined : this.#options.member.raftNode);
+    // A member that is not online may be replaying an earlier switch from its log.
+    if (state === "online") this.#logVersionSwitch();
     this.#reportSplitBrain();
     this.#reportDiskProblem();
     this.#fileProblems.refresh(text);
@@ -251,6 +255,15 @@ export class Health {
     // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
     const isWitness = state !== undefined && !this.#options.isObserver && this.#hasMajority && code !== "no-candidate";
     this.#reportLostVoters(isWitness);
+  }
+
+  #logVersionSwitch(): void {
+    const { logger, group, member } = this.#options;
+    const [previous, version] = [this.#version, member.raftNode?.replica.agreed?.version];
+    this.#version = version;
+    if (previous === undefined || version === undefined || version <= previous) return;
+    const switched = `group \`${group}\` switched from version ${previous} to version ${version} of its state machine`;
+    logger.info({ group, previous, version }, `${switched}, so it can no longer be rolled back`);
   }
 
   #reportDiskProblem(): void {

@@ -124,6 +124,8 @@ export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: 
     lag: lagOf(member),
     collections: reportCollections(id, node),
     database: reportDatabase(member),
+    version: raftNode?.replica.agreed?.version,
+    pendingVersion: member.compatibility.pendingVersion,
   };
 }
 
