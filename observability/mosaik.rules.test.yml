@@ -174,7 +174,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "Split brain: two groups named orders are accepting commands"
-              description: "Choose the group to keep, then rejoin the nodes of the other group with the `discard` option."
+              description: "Choose the group to keep, then stop all members of the other one, run `mosaik discard` on each, and start them again."
       - { eval_time: 20m, alertname: MosaikMemberBehind, exp_alerts: [] }
       - eval_time: 30m
         alertname: MosaikMemberBehind

@@ -36,7 +36,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Split brain: two groups named {{ $labels.group }} are accepting commands"
-          description: "Choose the group to keep, then rejoin the nodes of the other group with the `discard` option."
+          description: "Choose the group to keep, then stop all members of the other one, run `mosaik discard` on each, and start them again."
       - alert: MosaikMachineHalted
         expr: max by (cluster, namespace, job, network, group, instance) (mosaik_group_machine_halted) > 0
         labels: { severity: critical }

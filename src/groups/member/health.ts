@@ -28,6 +28,7 @@ import {
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import {
+  HOW_TO_DISCARD,
   heldByObserver,
   type MissingVoter,
   type OfflineReason,
@@ -460,7 +461,7 @@ export class Health {
       const there = connections.all.find(({ status }) => status.incarnation === theirs);
       const who = there === undefined ? "elsewhere" : `on ${this.#peerDisplayName(there.peer)}`;
       const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#options.member.raftNode?.incarnation} here, ${theirs} ${who}`;
-      const fix = "choose an incarnation to drop, then rejoin its members with `discard` set to that incarnation's ID";
+      const fix = `choose an incarnation to drop, then ${HOW_TO_DISCARD}`;
       const hasLeader = connections.all.some(
         ({ status }) => status.incarnation === theirs && status.leader !== undefined,
       );

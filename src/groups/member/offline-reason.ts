@@ -49,11 +49,18 @@ export interface OfflineReason {
   readonly text: string;
 }
 
+/** The steps that drop an incarnation of a group. */
+export const HOW_TO_DISCARD =
+  "stop all its members, run `mosaik discard` on each one that has a data directory, and start them again";
+
 const NEVER_FORMING = ". Members whose `formation` forbids them to form the group do not count";
 const UNANSWERED =
   "has not answered: it may be overloaded or unreachable, or waiting for a write that no majority can store";
 const FIX_IN_MEMORY =
-  "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover` or call `recover`";
+  "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover`";
+/** An unreachable voter may be running behind a partition or with an empty disk, where a restart does not help. */
+const FIX_ON_DISK =
+  "start those that are down, scaling up if need be, and check the network to those that are running. If they or their disks are permanently lost, run `mosaik recover`";
 
 /** Explains why the group has no leader, as far as this member knows. */
 export function whyOffline(view: OfflineView): OfflineReason {
@@ -100,13 +107,10 @@ export function whyOffline(view: OfflineView): OfflineReason {
 function adviceWithoutQuorum({ rival, isInMemory, isDormant }: OfflineView): string {
   if (isDormant === true && rival === undefined)
     return "they are running without this group: deploy a release that joins it";
-  if (rival === undefined)
-    return isInMemory === true
-      ? FIX_IN_MEMORY
-      : "restart them, scaling up if need be, or call `recover` if they are permanently lost";
+  if (rival === undefined) return isInMemory === true ? FIX_IN_MEMORY : FIX_ON_DISK;
   const serves = `${rival.who} serves a different incarnation of the group`;
-  const rejoin = `rejoin this member with \`discard\` set to ${rival.own}, or stop it and run \`mosaik discard\``;
-  if (rival.hasState) return `${serves}, which was restored or recovered: ${rejoin}`;
+  const rejoin = `drop this member's incarnation (${rival.own}): ${HOW_TO_DISCARD}`;
+  if (rival.hasState) return `${serves}, which was restored or recovered, so ${rejoin}`;
   const backUp = "back this member up first (`mosaik backup`), because it may have the only copy of its data";
   return `${serves}, which started empty: ${backUp}. Then restore that backup, or ${rejoin}`;
 }

@@ -5,6 +5,7 @@ import type { PrecedenceStatus } from "../peers/precedence-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { DeployReadiness } from "./deploy-readiness.ts";
+import { HOW_TO_DISCARD } from "./offline-reason.ts";
 
 /** A member that has just joined sees a successor before it hears from its own leader. */
 const QUIET_MS = 1_000;
@@ -40,7 +41,7 @@ export class Precedence {
     if (this.#isYielding) return `${group} was recovered on another node, and this member is about to join it: wait`;
     if (senior === undefined) return `this member is joining the incarnation of ${group} that has the data: wait`;
     const cause = `this member is not ready, because its ${group} started empty while an older one with data (${senior}) was serving`;
-    return `${cause}: keep the older members running, and rejoin the newer ones with \`discard\` set to ${this.#raftNode?.incarnation}`;
+    return `${cause}. Keep the older members running, and drop the newer group (${this.#raftNode?.incarnation}): ${HOW_TO_DISCARD}`;
   }
 
   /** @param raftNode - may be newer than the last view */

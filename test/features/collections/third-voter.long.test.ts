@@ -87,7 +87,7 @@ scenario("on disk, the group continues after a stop of both replicas", async (no
 
 scenario("after a stop of both in-memory replicas, `recover` on the third voter keeps the data", async (nodes) => {
   const { orders, voter } = await restartBoth(nodes, service(nodes, 3));
-  await told(nodes, "voter", "no-quorum", /call `recover`/);
+  await told(nodes, "voter", "no-quorum", /run `mosaik recover`/);
   await nodes.sleep(31_000);
   await voter.recover({ acceptDataLoss: true });
   await orders.set("2", "new", LIMIT);

@@ -50,7 +50,7 @@ scenario("next to a restored group, `recover` is rejected and the problem advise
     "ada",
     "no-quorum",
     new RegExp(
-      `restored or recovered: rejoin this member with \`discard\` set to ${discard}, or stop it and run \`mosaik discard\`$`,
+      `restored or recovered, so drop this member's incarnation \\(${discard}\\): stop all its members, run \`mosaik discard\``,
     ),
   );
   await told(nodes, "dan", "rival", /which has no leader .*follow the advice of that node's `no-quorum` problem$/);

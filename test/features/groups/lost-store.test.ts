@@ -237,7 +237,12 @@ scenario("members that lost their stores say so while the survivor has no quorum
   for (const name of THREE) await cluster.start(name);
   await nodes.sleep(20_000);
   await told(nodes, "ada", "store-lost", /a recovery keeps only the survivor's writes\. To restore instead, stop all/);
-  await told(nodes, "ada", "no-quorum", /call `recover` if they are permanently lost/);
+  await told(
+    nodes,
+    "ada",
+    "no-quorum",
+    /; start those that are down.*their disks are permanently lost, run `mosaik recover`$/,
+  );
   await cluster.groups.get("cyd")?.recover({ acceptDataLoss: true });
   await over(nodes, "ada", "store-lost", 60_000);
 });

@@ -37,7 +37,12 @@ scenario(
       /^voter `cyd` at .* has been unreachable since .*; one more failure would stop group/,
     );
     kill("bob");
-    await told(nodes, "ada", "no-quorum", /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob`.*`cyd`.*`recover`/);
+    await told(
+      nodes,
+      "ada",
+      "no-quorum",
+      /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob`.*`cyd`.*`mosaik recover`/,
+    );
     await start("bob");
     await over(nodes, "ada", "no-quorum");
     await told(nodes, "ada", "voter-lost", /^voter `cyd`/);
@@ -51,7 +56,7 @@ scenario(
   "rival names both, and ends once one of them is discarded",
   async (nodes) => {
     const error =
-      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
+      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
     expectErrors(nodes, error, error);
     nodes.invariants.allowRivals();
     const groups: Counters[] = [];
@@ -66,7 +71,7 @@ scenario(
     const idOf = (name: string): string =>
       (nodes.network(name).inspect().groups as [{ incarnation: string }])[0].incarnation;
     const sentence = new RegExp(
-      `has a split brain, and both incarnations are serving: ${idOf("ada")} here, ${idOf("bob")} on \`bob\`.*\`discard\``,
+      `has a split brain, and both incarnations are serving: ${idOf("ada")} here, ${idOf("bob")} on \`bob\`.*\`mosaik discard\``,
     );
     await told(nodes, "ada", "rival", sentence);
     const discard = idOf("bob") as Counters["id"];

@@ -63,7 +63,7 @@ scenario("a dead voter, and then a lost majority, are reported by name, with the
   const [{ message } = { message: "" }] = ada.status().problems;
   match(
     message,
-    /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob` at .* has been unreachable since .*`cyd` at .* `recover`/,
+    /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob` at .* has been unreachable since .*`cyd` at .* `mosaik recover`/,
   );
   equal((error.cause as Error).message.startsWith(message), true);
   equal(lines(nodes, "ada", "warn").at(-1), message);

@@ -249,7 +249,8 @@ play("forced, it waits for its own store all the same, and for no longer than it
   await nodes.within(10_000, (await cast.start("ada")).recover({ ...ACCEPTED, force: true }));
 });
 
-const RIVAL = "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
+const RIVAL =
+  "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
 const FIVE = ["ada", "bob", "cyd", "dan", "eve"] as const;
 
 /** Starts a group of five voters. */

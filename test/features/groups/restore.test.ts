@@ -460,7 +460,7 @@ scenario(
     equal(incarnationAt(nodes, first.name), incarnation);
     await told(nodes, first.name, "rival", /has a split brain/);
     const rival =
-      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
+      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
     expectErrors(nodes, rival, rival, rival, rival);
   },
   SEEDS,

@@ -98,7 +98,12 @@ scenario("a young group with a command keeps it and is not ready, until the oper
   await meetAsRivals(nodes, fleet);
   deepEqual(fleet.ready(ALL), OLD);
   const discard = fleet.inspect("dan").incarnation;
-  await told(nodes, "dan", "outranked", new RegExp(`started empty while an older one.*\`discard\` set to ${discard}`));
+  await told(
+    nodes,
+    "dan",
+    "outranked",
+    new RegExp(`started empty while an older one.*newer group \\(${discard}\\).*\`mosaik discard\``),
+  );
   const controller = new AbortController();
   const ready = nodes.network("eve").when.ready({ signal: controller.signal });
   await nodes.sleep(1_000);
