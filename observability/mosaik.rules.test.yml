@@ -527,6 +527,52 @@ tests:
               summary: "The collections of orders, which has job queues, use 72% of their memory limit"
               description: "At 75%, `add` fails. Add workers, delete failed jobs, or raise `maxBytes` on all voters."
 
+  - name: one member has no quorum while its group serves, and a stopped group does not count
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_online{job="live",network="shop",group="orders",instance="a"}'
+        values: "1x9"
+      - series: 'mosaik_group_online{job="live",network="shop",group="orders",instance="b"}'
+        values: "0x4 1x4"
+      - series: 'mosaik_problems{job="live",network="shop",group="orders",instance="b",code="no-quorum",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_group_online{job="staging",network="shop",group="orders",instance="c"}'
+        values: "0x9"
+      - series: 'mosaik_problems{job="staging",network="shop",group="orders",instance="c",code="no-quorum",level="problem"}'
+        values: "1x9"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikMemberHasNoQuorum, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikMemberHasNoQuorum
+        exp_alerts:
+          - exp_labels: { job: live, network: shop, group: orders, instance: b, severity: warning }
+            exp_annotations:
+              summary: "b is cut off from orders"
+              description: "The group has a leader, but calls on this node fail. Check the network between it and the voters. `mosaik status` and its log have the details."
+      - { eval_time: 6m, alertname: MosaikMemberHasNoQuorum, exp_alerts: [] }
+
+  - name: a key server is down, and an overdue renewal does not count
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="ticket",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_ticket_overdue{network="shop",instance="a"}'
+        values: "0x9"
+      - series: 'mosaik_problems{network="shop",instance="b",code="ticket",level="problem"}'
+        values: "1x9"
+      - series: 'mosaik_ticket_overdue{network="shop",instance="b"}'
+        values: "0 1x8"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikTicketValidationFailing, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikTicketValidationFailing
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a cannot validate tickets"
+              description: "New and restarted peers cannot join, and admitted ones stay only until their tickets expire. Restore the key server. The node's log has the reason."
+      - { eval_time: 6m, alertname: MosaikTicketValidationFailing, exp_alerts: [] }
+
   - name: problems without an alert of their own share one, and a note has to last longer
     interval: 1m
     input_series:

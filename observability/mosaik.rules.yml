@@ -15,6 +15,16 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is not accepting commands"
           description: "No member of {{ $labels.group }} in {{ $labels.network }} has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+      - alert: MosaikMemberHasNoQuorum
+        # If no member has a leader, MosaikGroupStopped fires instead.
+        expr: |
+          max by (cluster, namespace, job, network, group, instance) (mosaik_problems{code=~"no-quorum|no-candidate"})
+            and on (cluster, namespace, job, network, group) mosaik_group_online == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is cut off from {{ $labels.group }}"
+          description: "The group has a leader, but calls on this node fail. Check the network between it and the voters. `mosaik status` and its log have the details."
       - alert: MosaikVoterMissing
         # Long enough for a rolling restart, during which Prometheus may never see all voters up at the same time.
         expr: max by (cluster, namespace, job, network, group) (mosaik_group_voters) - max by (cluster, namespace, job, network, group) (mosaik_group_voters_connected) > 0
@@ -166,6 +176,16 @@ groups:
         annotations:
           summary: "The ticket of {{ $labels.instance }} has not been renewed and expires in {{ $value | humanizeDuration }}"
           description: "Other nodes will disconnect this node when its ticket expires. Check its log for the reason, then fix the issuer or the ticket files."
+      - alert: MosaikTicketValidationFailing
+        # A failed renewal has the same problem code, and raises MosaikTicketEnds instead.
+        expr: |
+          max by (cluster, namespace, job, network, instance) (mosaik_problems{code="ticket"})
+            unless on (cluster, namespace, job, network, instance) mosaik_ticket_overdue == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot validate tickets"
+          description: "New and restarted peers cannot join, and admitted ones stay only until their tickets expire. Restore the key server. The node's log has the reason."
       - alert: MosaikProblem
         # Every problem that is not advisory, except those with an alert above. A note is common during a deploy, so it must last ten minutes longer.
         expr: |
