@@ -67,7 +67,8 @@ metadata:
 spec:
   serviceName: checkout
   # There is no `replicas`, because each `kubectl apply` would reset the number that the autoscaler chose.
-  # Start all pods together, or the first one would wait forever for a quorum. Updates still replace one pod at a time.
+  # Start all pods together, or the first one would wait forever for a quorum.
+  # A rollout can then delete a pod while another one is down, despite the disruption budget, so deploy only if `mosaik status` is healthy.
   podManagementPolicy: Parallel
   # Keep the volumes of removed pods, because a pod that was killed may still have a vote. This is the default.
   persistentVolumeClaimRetentionPolicy:

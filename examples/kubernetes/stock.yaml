@@ -47,7 +47,8 @@ metadata:
 spec:
   serviceName: stock
   replicas: 3
-  # Start all pods together, or the first one would wait forever for a quorum. Updates still replace one pod at a time.
+  # Start all pods together, or the first one would wait forever for a quorum.
+  # A rollout can then delete a pod while another one is down, despite the disruption budget, so deploy only if `mosaik status` is healthy.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
