@@ -8,7 +8,7 @@ import { simulate } from "../../support/simulate.ts";
 import { backUpAll } from "./backup-kit.ts";
 import { problemOf } from "./member-kit.ts";
 
-const release = await releaseWith<Build & { openOutbox: typeof openOutbox }>(
+const release = await releaseWith<Build & { openOutbox: typeof openOutbox; defineQueue: typeof defineQueue }>(
   "0.6.0",
   'export { openOutbox } from "./src/sqlite/index.ts";',
 );
@@ -31,7 +31,9 @@ test("a backup fails while 0.6.0 delivers, and the versions take turns without a
       const order = () => outbox.add(ada.db, count++).then(() => sim.sleep(3_000));
       await order();
       await outbox.close();
-      const oldOutbox = release.openOutbox(old.db, old.jobs, Shipments);
+      // The wrapper from `builds.ts` would reject the map that the release's relay defines.
+      Reflect.deleteProperty(old.jobs, "collection");
+      const oldOutbox = release.openOutbox(old.db, old.jobs, release.defineQueue("shipments", { keepDoneMs: 0 }));
       await rejects(backUpAll(sim, ada.node, { afterSave: order }), /upgrade any member that runs 0\.6\.0/);
       deepEqual(Object.keys(await backUpAll(sim, ada.node)), ["jobs", "shop"]);
       await oldOutbox.close();
