@@ -58,7 +58,7 @@ export class Room {
   async run(): Promise<void> {
     while (!this.#isClosed) {
       // With `expect: 1` the first participant does not have to wait for others. The price is that two groups can form.
-      const group = this.#network.collections.join("room", { expect: 1 });
+      const group = this.#network.collections.join("room", { expect: 1, formation: "allowed" });
       this.#group = group;
       for (const message of [...this.#seen.values()].slice(-HISTORY)) this.#outbox.add(message);
       await Promise.all([this.#read(group).catch(ignoreClosed), this.#attend(group)]);

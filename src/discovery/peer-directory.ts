@@ -80,6 +80,8 @@ export interface PeerDirectory {
   readonly isJoining: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
+  /** The number of bootstrap addresses, including those that host names resolve to. */
+  readonly bootstrapAddressCount: number;
   /** Finds out which bootstrap addresses do not answer about a group. See `BootstrapAddresses.ask`. */
   askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry;
   /** Whether the peer has announced that it leaves the network. False for a peer that was dropped for being unresponsive. */
@@ -131,6 +133,10 @@ export class Directory implements PeerDirectory {
 
   get hasRelays(): boolean {
     return this.#relaysSeenUs !== undefined || this.self.isRelay === true;
+  }
+
+  get bootstrapAddressCount(): number {
+    return this.#driver().bootstrap.count;
   }
 
   get bootstrapPeers(): readonly PeerId[] {

@@ -141,6 +141,14 @@ export class BootstrapAddresses {
     return [...new Set(this.#sources().flatMap(({ peer }) => (peer === undefined ? [] : [peer])))];
   }
 
+  /** The number of addresses. A name counts with those of one IP version, because a single host may have both. */
+  get count(): number {
+    return this.#all.reduce((sum, { sources }) => {
+      const ipv6 = [...sources.values()].filter(({ address }) => address.startsWith("[")).length;
+      return sum + Math.max(1, ipv6, sources.size - ipv6);
+    }, 0);
+  }
+
   start(): void {
     this.dialDue();
     if (this.#all.length > 0) this.#scheduleProbe();

@@ -185,6 +185,7 @@ export class Crowd {
       withdrawGroup: (group) => change((groups) => groups.filter((other) => other !== group)),
       isBootstrapped: true,
       bootstrapPeers: [],
+      bootstrapAddressCount: 0,
       askBootstrap: () => ({ unanswered: () => [], silent: () => [], end: () => {} }),
       hasDeparted: () => false,
     };
