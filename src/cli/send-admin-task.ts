@@ -3,7 +3,7 @@ import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./cli-failure.ts";
 
 /** Tasks whose outcome matters after an error. */
-const CHANGES: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "recover", "remove", "write-sql"]);
+const CHANGES: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "leave", "recover", "remove", "write-sql"]);
 
 /** As `operateNode`, for tasks whose answer has no bytes. @throws `CliFailure` */
 export async function operateGroup(

@@ -20,7 +20,7 @@ const CHECK_EVERY_MS = 5_000;
 const ALIVE_PER_IDLE = 6;
 const LINE_END = 0x0a;
 /** Tasks that may have taken effect, unless their error states otherwise. */
-const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "recover", "remove", "write-sql"]);
+const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "leave", "recover", "remove", "write-sql"]);
 
 export interface AdminServerOptions {
   /** The data directory. This process has locked it. */

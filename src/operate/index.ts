@@ -17,6 +17,7 @@ export {
   type DeliveryMarks,
   type OutboxRequest,
 } from "./backup.ts";
+export type { LeavePlan } from "./leave.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";
 export { type OperatedNode, performTask } from "./perform-task.ts";
 export { performRemoteRecovery, type RecoveryPlan } from "./recover.ts";

@@ -16,9 +16,13 @@ const TASKS = [
   "recover",
   "plan-removal",
   "remove",
+  "plan-leave",
+  "leave",
   "read-sql",
   "write-sql",
 ] as const;
+/** The tasks that concern the whole node. */
+const NODE_TASKS: ReadonlySet<OperatorRequest["task"]> = new Set(["list-groups", "plan-leave", "leave"]);
 const LINE_END = 0x0a;
 
 /** The folder in a data directory, for its owner only, and the socket in it. */
@@ -27,7 +31,7 @@ export const OPERATOR_SOCKET = "node.sock";
 
 export interface OperatorRequest {
   readonly task: (typeof TASKS)[number];
-  /** The name of a group. `list-groups` ignores it. */
+  /** The name of a group. Tasks for the whole node ignore it. */
   readonly group: string;
   /** For `lead` and `remove`: the name, address or id of a voter. Default of `lead`: the one with the longest log. */
   readonly node?: string | undefined;
@@ -77,7 +81,7 @@ export function decodeRequest(line: string): OperatorRequest {
   }
   return {
     task: known,
-    group: known === "list-groups" ? "" : textOf(group),
+    group: NODE_TASKS.has(known) ? "" : textOf(group),
     node: node === undefined ? undefined : textOf(node),
     isForced: isForced === true,
     ...(Number.isSafeInteger(timeoutMs) && { timeoutMs: timeoutMs as number }),

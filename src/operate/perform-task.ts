@@ -1,6 +1,7 @@
 import type { GroupRegistry, JoinedMember } from "../groups/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import { backUp, backupGroupOf, controlOutbox, type DeliveryMarks, type OutboxRequest } from "./backup.ts";
+import { leave, planLeave } from "./leave.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
 import { planRecovery, recover } from "./recover.ts";
 import { planRemoval, remove } from "./remove-voter.ts";
@@ -27,6 +28,8 @@ export async function* performTask(
 ): AsyncGenerator<Uint8Array, object, void> {
   if (task === "find-for-restore") return findForRestore(node, group);
   if (task === "list-groups") return { network: node.networkName, groups: node.groups.members.map(backupGroupOf) };
+  if (task === "plan-leave") return planLeave(node);
+  if (task === "leave") return leave(node, { timeoutMs, signal });
   const joined = findGroup(node, group);
   switch (task) {
     case "backup":

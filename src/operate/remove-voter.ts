@@ -73,7 +73,8 @@ function refusalOf(
 
 /** A sentence for each refusal: the reason, and the next step. */
 const TEXTS: Readonly<Record<RemoveRefusal, (who: string, group: string, seconds: number) => string>> = {
-  answers: (who) => `${who} is still reachable, and only a dead voter can be removed: stop it first`,
+  answers: (who) =>
+    `${who} is still reachable, and only a dead voter can be removed: stop it first, or run \`mosaik leave\` on it`,
   "heard-lately": (who, _group, seconds) =>
     `${who} was reachable a moment ago and may come back: if it stays down, try again in ${seconds} s`,
   needed: (who) =>
