@@ -73,6 +73,7 @@ const TERMS = {
   [REDIS_TABLE]: `redis, valkey, ioredis, lua, eval, setnx, setex, psetex, getset, getdel, mget, mset, incr, incrby, decr, decrby, pexpire,
     pttl, hset, hget, hgetall, hdel, hincrby, lpush, rpush, lpop, rpop, blpop, brpop, lrange, ltrim, llen, sadd, srem, smembers, sismember,
     scard, zadd, zrem, zrange, zrevrange, zscore, flushdb, flushall, sharding`,
+  "operating/one-process": "single node, single server, standalone, vps, dokku, coolify",
   "operating/deploy": "deployment, production",
   "operating/deploy#kubernetes": "kubernetes, k8s, statefulset, helm, kubectl, pdb, poddisruptionbudget",
   "operating/deploy#two-replicas": "two nodes, minimum cluster size",

@@ -21,6 +21,7 @@ const MANUAL = {
   Migrating: ["guides/instead-of", "guides/from-rust"],
   Deploying: [
     "operating/deploy",
+    "operating/one-process",
     "operating/pm2",
     "operating/serve",
     "operating/disks",

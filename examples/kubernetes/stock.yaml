@@ -116,7 +116,7 @@ spec:
             # The service name resolves to all pods, so it does not change when you scale.
             - name: MOSAIK_BOOTSTRAP
               value: stock:7000
-            # The number of members needed to form the group. Do not change it when you scale.
+            # The number of members needed to form the group. Keep it at 3 when you add replicas.
             - name: MOSAIK_EXPECT
               value: "3"
             # Only the first three pods may form the group, so pods that a scale-up adds never form a second one.
