@@ -95,7 +95,7 @@ const TERMS = {
   "operating/problems#symptoms": "not form, not start, not connect, hang, timing out",
   "operating/problems#rival": "split brain",
   "operating/backup": "backup, rdb, bgsave, disaster recovery",
-  "operating/backup#recovering-from-quorum-loss": "quorum loss, lost quorum, force-new-cluster",
+  "operating/quorum-loss#recovering-from-quorum-loss": "quorum loss, lost quorum, force-new-cluster",
   "reference/command": "cli, command line, redis-cli",
   "reference/gateway": "rest api, http api, openapi",
   "reference/formats#values": "serialization, class instance",

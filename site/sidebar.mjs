@@ -36,6 +36,7 @@ const MANUAL = {
     "operating/limits",
     "operating/problems",
     "operating/backup",
+    "operating/quorum-loss",
   ],
   Reference: [
     "reference/api",

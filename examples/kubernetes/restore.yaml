@@ -1,5 +1,5 @@
-# A temporary pod that mounts a volume of orders.yaml, to discard or restore a group there. The claim is needed only if the volumes are lost.
-# See docs/operating/backup.md for the commands.
+# A temporary pod that mounts a volume of orders.yaml, to run `mosaik restore --all` or `mosaik discard --all` there.
+# The claim is needed only if the volumes are lost. See docs/operating/backup.md for the commands.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -11,6 +11,7 @@ spec:
   accessModes: [ReadWriteOnce]
   resources:
     requests:
+      # Keep this equal to the StatefulSet's.
       storage: 1Gi
 ---
 apiVersion: v1

@@ -163,4 +163,5 @@ spec:
         resources:
           requests:
             # Two copies of a full file, 3 GiB for the log and the journal, and 1 GiB each for the other groups and the file system.
+            # After a restore, the second copy is the discarded one, so delete /data/aside once you have checked the data.
             storage: 21Gi

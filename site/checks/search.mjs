@@ -25,7 +25,7 @@ const QUESTIONS = [
   ["How do I change the secret without downtime?", "guides/access"],
   ["Is my data lost when all processes restart?", "operating/disks", "start/five-minutes"],
   ["What do I do when the disk is full?", "operating/disks"],
-  ["Two of my three servers are gone, how do I recover?", "operating/backup"],
+  ["Two of my three servers are gone, how do I recover?", "operating/quorum-loss"],
   ["Can I run with only two replicas?", "operating/deploy"],
   ["How large can a value be?", "operating/limits"],
   ["How do I turn off the logs?", "operating/logging"],
