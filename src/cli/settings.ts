@@ -84,6 +84,13 @@ export class Settings extends NodeSettings {
     return bootstrap;
   }
 
+  /** Whether a command that could also use the network goes through a data directory. Options take precedence over variables. */
+  get prefersDataDir(): boolean {
+    return (
+      this.#given["data-dir"] !== undefined || (this.#given["at"] === undefined && this.optionalDataDir !== undefined)
+    );
+  }
+
   /** The data directory of the node to operate. @throws `CliFailure` if none is named */
   requireDataDir(): string {
     const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;

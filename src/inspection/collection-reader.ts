@@ -214,15 +214,18 @@ export class CollectionReader {
   }
 }
 
+/** @throws ReadError if no node has sent a report */
+export function checkAnyAnswered({ reports, unasked }: Survey): void {
+  if (reports.length > 0) return;
+  const reasons = unasked.map(({ address, message }) => `${address} ${message}`).join("; ");
+  const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
+  throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
+}
+
 /** The reports of a group's members. @throws ReadError if there is none */
 export function membersIn(survey: Survey, group: UniqueId): readonly ReceivedReport[] {
-  const { reports, unasked } = survey;
-  if (reports.length === 0) {
-    const reasons = unasked.map(({ address, message }) => `${address} ${message}`).join("; ");
-    const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
-    throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
-  }
-  const members = reports.filter((report) => isMember(report, group));
+  checkAnyAnswered(survey);
+  const members = survey.reports.filter((report) => isMember(report, group));
   if (members.length === 0) throw noMemberIn(survey, nodeNames(survey));
   return members;
 }

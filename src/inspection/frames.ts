@@ -17,6 +17,7 @@ import {
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
 
 const TOKEN_BYTES_MAX = 64;
+const LINE_END = 0x0a;
 const peer = field.id<PeerId>();
 
 /** Unknown kinds are ignored, because a later version may add more. A row with only a kind is encoded by hand below. */
@@ -27,7 +28,7 @@ export const INSPECTION_FRAMES = {
   answer: exact(17, {
     id: field.varint(),
     isLast: field.bool,
-    /** UTF-8 text of a JSON document, cut anywhere. A view of the payload. */
+    /** UTF-8 text of a JSON document, or a `BackupAnswer`, cut anywhere. A view of the payload. */
     bytes: field.rest(),
   }),
   /** Rejects the question `id`. `code` is one of `REFUSAL`. */
@@ -70,8 +71,10 @@ export const TOPIC = {
   content: 6,
   /** Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. Since 0.3.0. */
   jobs: 7,
-  /** Plans or runs the recovery of an in-memory group. The question has a `RecoveryRequest`. This is the only topic that changes anything. Since 0.5.0. */
+  /** Plans or runs the recovery of an in-memory group. The question has a `RecoveryRequest`. Since 0.5.0. */
   recovery: 8,
+  /** A step of a backup. The question has a `BackupRequest`, and the answer is a `BackupAnswer`. Since 0.7.0. */
+  backup: 9,
 } as const;
 
 /** Why a question is not answered. */
@@ -88,7 +91,7 @@ export const REFUSAL = {
   database: 406,
   /** The group runs a custom state machine, so it has no collections. */
   noCollections: 409,
-  /** The node is not in the group. */
+  /** The node is not in the group, or does not have the backup that a request refers to. */
   notHere: 410,
   tooLarge: 413,
   /** The member cannot serve reads now, or could not confirm that it has all writes. */
@@ -105,6 +108,24 @@ export interface Question {
   readonly read?: ReadRequest | undefined;
   /** Only for `TOPIC.recovery`. */
   readonly recovery?: RecoveryRequest | undefined;
+  /** Only for `TOPIC.backup`. */
+  readonly backup?: BackupRequest | undefined;
+}
+
+const BACKUP_STEPS = ["describe", "start", "next", "cancel", "complete", "outbox"] as const;
+const OUTBOX_ACTIONS = ["read", "pause", "resume"] as const;
+
+export interface BackupRequest extends Pick<ReadRequest, "group" | "proof"> {
+  /** After `start`, each `next` returns a chunk, and the last one a summary. `complete` reports that the backup is stored. */
+  readonly step: (typeof BACKUP_STEPS)[number];
+  /** Only for the step `outbox`. */
+  readonly outbox?: { readonly action: (typeof OUTBOX_ACTIONS)[number]; readonly id: string } | undefined;
+}
+
+/** A line of JSON, and the raw bytes that follow it. */
+export interface BackupAnswer {
+  readonly document: unknown;
+  readonly bytes: Uint8Array;
 }
 
 const RECOVERY_STEPS = ["plan", "run", "force"] as const;
@@ -152,9 +173,11 @@ export function decodeShown(payload: Uint8Array): ShownTickets {
   return { tickets, tags };
 }
 
-export function encodeQuestion({ id, topic, since, read, recovery }: Question): Uint8Array {
+export function encodeQuestion({ id, topic, since, read, recovery, backup }: Question): Uint8Array {
   const writer = new ByteWriter(64).varint(id).u8(topic).varint(since);
   if (recovery !== undefined) writer.id(recovery.group).bytes(recovery.proof).u8(RECOVERY_STEPS.indexOf(recovery.step));
+  if (backup !== undefined) writer.id(backup.group).bytes(backup.proof).u8(BACKUP_STEPS.indexOf(backup.step));
+  if (backup?.outbox !== undefined) writer.u8(OUTBOX_ACTIONS.indexOf(backup.outbox.action)).text(backup.outbox.id);
   if (read === undefined) return writer.finish();
   const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
@@ -170,6 +193,7 @@ export function decodeQuestion(payload: Uint8Array): Question {
   const question = { id: reader.varint(), topic: reader.u8(), since: reader.varint() };
   if (question.topic === TOPIC.content) return { ...question, read: readRequest(reader) };
   if (question.topic === TOPIC.recovery) return { ...question, recovery: readRecovery(reader) };
+  if (question.topic === TOPIC.backup) return { ...question, backup: readBackup(reader) };
   if (question.topic !== TOPIC.jobs) return question;
   const read = readRequest(reader);
   const page = { state: reader.text(LIMITS.nameBytesMax), offset: reader.varint(), limit: reader.varint() };
@@ -181,6 +205,16 @@ function readRecovery(reader: ByteReader): RecoveryRequest {
   const step = RECOVERY_STEPS[reader.u8()];
   if (step === undefined) throw new DecodeError("unknown step of a recovery");
   return { group, proof, step };
+}
+
+function readBackup(reader: ByteReader): BackupRequest {
+  const [group, proof] = [reader.id(), reader.bytes(LIMITS.helloProofBytesMax).slice()];
+  const step = BACKUP_STEPS[reader.u8()];
+  if (step === undefined) throw new DecodeError("unknown step of a backup");
+  if (step !== "outbox") return { group, proof, step };
+  const action = OUTBOX_ACTIONS[reader.u8()];
+  if (action === undefined) throw new DecodeError("unknown action for an outbox");
+  return { group, proof, step, outbox: { action, id: reader.text(LIMITS.nameBytesMax) } };
 }
 
 function readRequest(reader: ByteReader): ReadRequest {
@@ -215,6 +249,18 @@ export function parseAnswer(pieces: readonly Uint8Array[]): unknown {
   } catch (cause) {
     throw new DecodeError("the response is not valid JSON", { cause });
   }
+}
+
+/** Encodes a `BackupAnswer`, in parts. */
+export function encodeBackupAnswer(document: object, bytes: Uint8Array = new Uint8Array(0)): readonly Uint8Array[] {
+  return [Buffer.concat([Buffer.from(`${JSON.stringify({ version: 1, ...document })}\n`), bytes])];
+}
+
+/** @throws DecodeError */
+export function parseBackupAnswer(pieces: readonly Uint8Array[]): BackupAnswer {
+  const whole = Buffer.concat(pieces);
+  const end = whole.indexOf(LINE_END) + 1;
+  return { document: parseAnswer([whole.subarray(0, end)]), bytes: whole.subarray(end) };
 }
 
 /** The key material that a visitor's proof of a group's secret is made from. */

@@ -12,6 +12,8 @@ import {
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
 import { type ReadCollection, readCollection } from "./collection-schema.ts";
 import {
+  type BackupAnswer,
+  type BackupRequest,
   type CircuitGrant,
   encodeQuestion,
   encodeShown,
@@ -20,6 +22,7 @@ import {
   INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
   parseAnswer,
+  parseBackupAnswer,
   type Question,
   type ReadRequest,
   type RecoveryRequest,
@@ -75,6 +78,7 @@ interface Waiting {
   readonly pieces: Uint8Array[];
   bytes: number;
   readonly onPiece: () => void;
+  readonly parse: (pieces: readonly Uint8Array[]) => unknown;
   resolve(document: unknown): void;
   reject(cause: unknown): void;
 }
@@ -249,7 +253,8 @@ export class InspectionLink {
     return new Promise((resolve, reject) => {
       if (this.#close !== undefined) return reject(refusedBy(this.#close));
       const id = ++this.#questions;
-      this.#waiting = { id, pieces: [], bytes: 0, onPiece, resolve, reject };
+      const parse = question.backup === undefined ? parseAnswer : parseBackupAnswer;
+      this.#waiting = { id, pieces: [], bytes: 0, onPiece, parse, resolve, reject };
       const shown = this.#toShow();
       if (shown !== undefined && shown !== this.#shown) this.#link.send(INSPECTION_FRAME.tickets, shown);
       this.#shown = shown;
@@ -278,6 +283,12 @@ export class InspectionLink {
   recover(request: Omit<RecoveryRequest, "proof">, secret: Secret | undefined): Promise<unknown> {
     const recovery = { ...request, proof: this.#proofOf(secret, request.group) };
     return this.#sendQuestion({ topic: TOPIC.recovery, since: 0, recovery });
+  }
+
+  /** Runs a step of a backup. The answer's document is unchecked. @throws VisitError */
+  backUp(request: Omit<BackupRequest, "proof">, secret: Secret | undefined): Promise<BackupAnswer> {
+    const backup = { ...request, proof: this.#proofOf(secret, request.group) };
+    return this.#sendQuestion({ topic: TOPIC.backup, since: 0, backup }) as Promise<BackupAnswer>;
   }
 
   #proofOf(secret: Secret | undefined, group: UniqueId): Uint8Array {
@@ -331,7 +342,7 @@ export class InspectionLink {
     waiting.pieces.push(bytes.slice());
     waiting.onPiece();
     if (!isLast) return;
-    const document = parseAnswer(waiting.pieces);
+    const document = waiting.parse(waiting.pieces);
     this.#waiting = undefined;
     waiting.resolve(document);
   }

@@ -160,7 +160,7 @@ check("an unanswerable question is rejected, and the node keeps running", async 
     return topic === 1 ? {} : undefined;
   });
   const visit = await inspector().visit(undefined, [address], never());
-  await rejects(visit.ask(9), { message: new RegExp(`${REFUSAL.noAnswer} cannot answer topic 9`) });
+  await rejects(visit.ask(99), { message: new RegExp(`${REFUSAL.noAnswer} cannot answer topic 99`) });
   await rejects(visit.ask(2), { message: new RegExp(`${REFUSAL.tooLarge} the response is too large`) });
   await rejects(visit.ask(3), failure("refused"));
   deepEqual(bugs, [bug]);

@@ -2,6 +2,7 @@ import { checkBootstrap } from "../discovery/index.ts";
 import { type Logger, type OneOrMore, realEnv, silentLogger } from "../env/index.ts";
 import { Identity, idOfName, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
+import { type BackupNode, chooseBackupNode } from "./choose-backup-node.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import { InspectionClient } from "./inspection-client.ts";
 import type { NodeSearch } from "./node-search.ts";
@@ -34,6 +35,12 @@ export interface OpenSurvey {
   reader(group: string, secret: string | undefined): CollectionReader;
   /** @param secret - as for `reader` */
   recovery(group: string, secret: string | undefined): RemoteRecovery;
+  /** As `chooseBackupNode`. @param group - undefined for all groups */
+  backup(
+    group: string | undefined,
+    secrets: OneOrMore<string> | undefined,
+    limit: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<BackupNode>;
   close(): Promise<void>;
 }
 
@@ -64,6 +71,12 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     reader: (group, own) =>
       new CollectionReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
     recovery: (group, own) => new RemoteRecovery(env, surveyor, idOfName(id, group), secretsOf(own)[0]),
+    backup: (group, own, limit) =>
+      chooseBackupNode(surveyor, group === undefined ? undefined : idOfName(id, group), {
+        env,
+        groupSecrets: secretsOf(own),
+        ...limit,
+      }),
     close: () => inspector.close(),
   };
 }

@@ -114,6 +114,13 @@ export class Surveyor {
       : undefined;
   }
 
+  /** Whether this node is at one of the configured addresses. */
+  isAddressed(id: string): boolean {
+    return this.#options.addresses.some(
+      (address) => (parsePeerAddress(address)?.id ?? this.#found.get(address)) === id,
+    );
+  }
+
   /** The open link to a node that sent a report. Must not be used while a survey is in flight. */
   visitOf(id: string): InspectionLink | undefined {
     const visit = this.#visits.get(id);

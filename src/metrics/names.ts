@@ -110,6 +110,11 @@ export const METRICS = {
   groupStorageFull: gauge("group_storage_full", "group", "1 while this member cannot write because its disk is full."),
   groupStorageStuck: gauge("group_storage_stuck", "group", "1 while this member's disk is not responding to writes."),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),
+  groupBackup: gauge(
+    "group_backup_timestamp_seconds",
+    "group",
+    "When this process last served a complete `mosaik backup`, in Unix time. Until then, 0 on a voter with a disk.",
+  ),
   groupCollections: gauge("group_collections_bytes", "group", "Memory used by the group's collections."),
   groupCollectionsMax: gauge(
     "group_collections_max_bytes",

@@ -131,6 +131,7 @@ export class NetworkMetrics {
         [METRICS.groupStorage, () => this.#disk?.groupBytes.get(id)],
         [METRICS.groupStorageFull, () => Number(member.diskSpace.isFull)],
         [METRICS.groupStorageStuck, () => Number(member.raftNode?.driver.isDiskStuck === true)],
+        [METRICS.groupBackup, () => backupSecondsOf(member)],
         [METRICS.groupRivals, () => events.rivals.length],
       ]),
       ...addAll(this.#released, { group: UniqueId.short(id) }, [
@@ -365,6 +366,12 @@ function addAll(
   series: Series,
 ): readonly (() => void)[] {
   return series.map(([metric, collect]) => registry.register(metric, collect, labels));
+}
+
+/** Returns 0 for a voter on disk that has served no backup, so that the alert also covers a group that has never had one. */
+function backupSecondsOf({ stats, isOnDisk, raftNode }: JoinedMember["member"]): number | undefined {
+  if (stats.lastBackupMs !== undefined) return stats.lastBackupMs / 1_000;
+  return isOnDisk && raftNode?.voters.includes(raftNode.self) === true ? 0 : undefined;
 }
 
 /** Problems that differ only in their key share a series, because a key may be a peer. */

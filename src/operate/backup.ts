@@ -66,3 +66,18 @@ export async function controlOutbox(
     throw new OperatorError(cause.code, `${reason}: see \`mosaik status\`, or back up each group by name`);
   }
 }
+
+/** Records that a client has stored the group's backup, for the metric. */
+export function completeBackup({ clock }: Pick<OperatedNode, "clock">, { member }: JoinedMember): void {
+  member.stats.lastBackupMs = clock.nowMs();
+}
+
+/** Runs `controlOutbox` for a client on the network, and returns its result as plain JSON. @throws MosaikError */
+export async function controlOutboxRemotely(...request: Parameters<typeof controlOutbox>): Promise<object> {
+  try {
+    return { marks: Object.entries(await controlOutbox(...request)) };
+  } catch (cause) {
+    if (!(cause instanceof OperatorError)) throw cause;
+    return { error: { code: cause.code, message: cause.message } };
+  }
+}

@@ -13,7 +13,9 @@ export {
   type BackupSummary,
   backUp,
   backupGroupOf,
+  completeBackup,
   controlOutbox,
+  controlOutboxRemotely,
   type DeliveryMarks,
   type OutboxRequest,
 } from "./backup.ts";

@@ -1,6 +1,13 @@
 import type { GroupRegistry, JoinedMember } from "../groups/index.ts";
 import type { UniqueId } from "../identity/index.ts";
-import { backUp, backupGroupOf, controlOutbox, type DeliveryMarks, type OutboxRequest } from "./backup.ts";
+import {
+  backUp,
+  backupGroupOf,
+  completeBackup,
+  controlOutbox,
+  type DeliveryMarks,
+  type OutboxRequest,
+} from "./backup.ts";
 import { leave, planLeave } from "./leave.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
 import { planRecovery, recover } from "./recover.ts";
@@ -15,6 +22,7 @@ export interface OperatedNode extends Voters {
   readonly networkId: UniqueId;
   readonly groups: GroupRegistry;
   readonly networkName: string;
+  readonly clock: { nowMs(): number };
   readonly collections: {
     controlOutbox(group: UniqueId, request: OutboxRequest, signal: AbortSignal): Promise<DeliveryMarks>;
   };
@@ -35,6 +43,7 @@ export async function* performTask(
     case "backup":
       return yield* backUp(joined, signal);
     case "complete-backup":
+      completeBackup(node, joined);
       return { group };
     case "control-outbox":
       return controlOutbox(node, joined, outbox, signal);

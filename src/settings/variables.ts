@@ -104,7 +104,7 @@ export class NodeSettings {
 
   /** The network's secret, or several during a rotation. It is never read from an argument, which other users on the host could see. */
   get secret(): OneOrMore<string> | undefined {
-    this.#secret ??= this.#readSecretList() ?? this.#readSecret("MOSAIK_SECRET");
+    this.#secret ??= this.#readSecretList("MOSAIK_SECRET", LIMITS.secretProofsMax) ?? this.#readSecret("MOSAIK_SECRET");
     for (const name of ["MOSAIK_SECRETS_FILE", "MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
       if (this.#secret === undefined && this.isEmpty(name))
         this.warnings.add(`${name} is empty, so this node has no secret`);
@@ -116,6 +116,11 @@ export class NodeSettings {
   get groupSecret(): string | undefined {
     this.#groupSecret ??= this.#readSecret("MOSAIK_GROUP_SECRET");
     return this.#groupSecret;
+  }
+
+  /** Reads the secrets for a command that opens several groups. */
+  readGroupSecrets(): OneOrMore<string> | undefined {
+    return this.#readSecretList("MOSAIK_GROUP_SECRET") ?? this.groupSecret;
   }
 
   /** A command-line option, or else a variable, with the name under which it was given. Undefined if both are empty. */
@@ -150,8 +155,8 @@ export class NodeSettings {
   }
 
   /** Reads one secret from each line. A comment must never count as a secret, because it would be easy to guess. */
-  #readSecretList(): readonly string[] | undefined {
-    const name = "MOSAIK_SECRETS_FILE";
+  #readSecretList(variable: string, countMax = Number.POSITIVE_INFINITY): readonly string[] | undefined {
+    const name = `${variable}S_FILE`;
     const path = this.#variables[name];
     if (!path) return undefined;
     const secrets = decodeUtf16(this.#readFile(name, path))
@@ -160,11 +165,9 @@ export class NodeSettings {
         /^\s*(#|$)/.test(line) ? [] : [this.#parseSecretLine(line, `line ${at + 1} of ${name}`)],
       );
     if (secrets.length === 0) throw wrongSetting(`${name} has no secret: add the output of \`mosaik secret\` to it`);
-    if (secrets.length > LIMITS.secretProofsMax)
-      throw wrongSetting(
-        `${name} must have at most ${LIMITS.secretProofsMax} secrets, got ${secrets.length}: remove the old ones`,
-      );
-    for (const other of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
+    if (secrets.length > countMax)
+      throw wrongSetting(`${name} must have at most ${countMax} secrets, got ${secrets.length}: remove the old ones`);
+    for (const other of [`${variable}_FILE`, variable]) {
       if (this.#variables[other])
         this.warnings.add(`${other} is ignored, because ${name} is set; set only one of them`);
     }

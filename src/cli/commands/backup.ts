@@ -1,22 +1,29 @@
 import { orAborted } from "../../env/index.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
 import { localSource } from "../backup/local-source.ts";
+import { withNetworkSource } from "../backup/network-source.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, failureOf, wrongUsage } from "../cli-failure.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
-import { OPERATOR_OPTIONS } from "../settings.ts";
+import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 import { isBrokenPipe } from "../signals.ts";
+
+const NO_NODE =
+  "no node specified: pass `--data-dir DIR` or set MOSAIK_DATA_DIR. To use the network, pass `--at HOST:PORT` or set MOSAIK_BOOTSTRAP";
 
 export const backup = defineCommand({
   name: "backup",
   parameters: "[GROUP] [FILE]",
   summary: "writes the state of a running group to a file, or of all groups to a folder",
   details: `
-Run it on a node's host, as the service's user. FILE appears only once it is
-complete. It may also be a pipe. Without FILE, or with \`-\`, the backup goes to
-standard output.
+With a data directory, run it on that node's host, as the service's user.
+Without one, or with \`--at\`, it finds a member like \`mosaik status\`, and needs
+the secrets and tickets that an observer of each group would.
+
+FILE appears only once it is complete. It may also be a pipe. Without FILE, or
+with \`-\`, the backup goes to standard output.
 It also works without a quorum. The backup is not encrypted.
 The backup of a database is an ordinary SQLite file.
 
@@ -28,13 +35,16 @@ The folder is complete once it has a \`manifest.json\`.`,
   options: {
     all: { type: "boolean", help: "save all groups into the folder that is the only argument" },
     keep: { type: "string", value: "N", help: "with --all: add a dated subfolder, and keep the latest N" },
+    ...NETWORK_OPTIONS,
     ...OPERATOR_OPTIONS,
   },
   async run(call) {
     const { all, keep } = call.values;
     if (keep !== undefined && !all) throw wrongUsage("`--keep` requires `--all`");
     const backUp = all ? planAll(call, keep) : planOne(call);
-    return backUp(localSource(call));
+    if (call.settings.prefersDataDir) return backUp(localSource(call));
+    if (call.settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
+    return withNetworkSource(call, all ? undefined : call.arguments[0], backUp);
   },
 });
 

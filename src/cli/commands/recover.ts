@@ -40,8 +40,7 @@ node could be reached, 4 the outcome is unknown: check again.`,
     if (accepted !== undefined && accepted !== group) {
       throw wrongUsage("`--accept-data-loss` does not match GROUP: nothing was changed");
     }
-    const isLocal =
-      values["data-dir"] !== undefined || (values.at === undefined && settings.optionalDataDir !== undefined);
+    const isLocal = settings.prefersDataDir;
     if (!isLocal && settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
     const run = accepted === undefined ? undefined : { isForced: values.force };
     const remote = isLocal ? undefined : await recoverInMemory(call, group, run);

@@ -15,6 +15,8 @@ export class MemberStats {
   ]);
   /** Defined only while the simulator records a timeline. Unlike a tracing channel, it does not change how calls are sent. */
   readonly startCall: StartCall | undefined;
+  /** When this member last served a backup that its client then stored, by the wall clock. */
+  lastBackupMs: number | undefined;
   readonly #nowUs: () => number;
   /** The start times of the calls that were applied in this tick. The rest of the array is left over from earlier ticks. */
   readonly #begunUs: number[] = [];

@@ -17,6 +17,7 @@ import {
   type ReadRequest,
   type RecoveryRequest,
 } from "../frames.ts";
+import type { BackupSession } from "./answer-backup.ts";
 import { type InspectorLink, ReadRefusal } from "./answer-collection-read.ts";
 import { credentialsOf, InspectorGate, type InspectorGateOptions, NOT_LOCAL } from "./inspector-gate.ts";
 
@@ -31,6 +32,8 @@ export interface InspectionServerOptions extends InspectorGateOptions {
     request: RecoveryRequest,
     signal: AbortSignal,
   ) => Promise<Iterable<string>>;
+  /** Creates what serves the backups of one link. Default: the topic is unknown. */
+  readonly openBackups?: () => BackupSession;
   /** Undefined unless this node is a relay. */
   readonly relay?: Pick<RelayServer, "openCircuit" | "carries"> | undefined;
   /** Called if `tell` throws. That is a bug, but the node keeps running. */
@@ -45,7 +48,7 @@ const PAUSE_FACTOR = 10;
  * Serves inspection clients: processes that proved the network's secret and satisfy its `require`, but are not peers.
  *
  * A link is paused from a request until the end of the pause after its response. So a client has one request in flight, and gets at most ten responses a
- * second, however much it sends.
+ * second, however much it sends. Only the chunks of a backup have no pause, because writes may be waiting for it to end.
  */
 export class InspectionServer {
   readonly #options: InspectionServerOptions;
@@ -124,6 +127,7 @@ class InspectorSession {
   readonly #link: Link;
   readonly #options: InspectionServerOptions;
   readonly #entry: Entry;
+  readonly #backups: BackupSession | undefined;
   #shown: Credentials;
   /** The rule has admitted the visitor on this link, or there was no rule. */
   #isEvaluated: boolean;
@@ -141,6 +145,7 @@ class InspectorSession {
     this.#link = link;
     this.#options = options;
     this.#entry = entry;
+    this.#backups = options.openBackups?.();
     this.#shown = credentialsOf(link);
     this.#isEvaluated = !entry.isHeld;
     this.#restartIdleTimer();
@@ -201,12 +206,17 @@ class InspectorSession {
     });
   }
 
-  #onQuestion({ id, topic, since, read, recovery }: Question): void {
+  #onQuestion({ id, topic, since, read, recovery, backup }: Question): void {
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#entry.onActive();
     this.#restartIdleTimer();
     const inspector = { link: this.#link, shown: this.#shown };
     if (read !== undefined) return this.#streamAnswer(id, (signal) => this.#options.read(inspector, read, signal));
+    const backups = this.#backups;
+    if (backup !== undefined && backups !== undefined)
+      return this.#streamAnswer(id, (signal) => backups.answer(inspector, backup, signal), {
+        isChunk: backup.step === "next",
+      });
     if (recovery !== undefined) {
       // Copying a large state may take longer than the idle timeout.
       this.#idle?.cancel();
@@ -229,19 +239,25 @@ class InspectorSession {
     });
   }
 
-  #streamAnswer(id: number, makeParts: (signal: AbortSignal) => Promise<Iterable<string>>): void {
+  #streamAnswer(
+    id: number,
+    makeParts: (signal: AbortSignal) => Promise<Iterable<string | Uint8Array>>,
+    { isChunk = false } = {},
+  ): void {
     const reading = new AbortController();
     const { signal } = reading;
     this.#reading = reading;
     this.#options.scope.spawn(async () => {
       const { clock } = this.#options;
       let busyUs = 0;
+      let needsPause = !isChunk;
       try {
         const parts = await makeParts(signal);
         let sinceUs = clock.monotonicUs();
         // Each part is made when the loop asks for it.
         for (const part of parts) {
-          for (const piece of encodeAnswer(id, Buffer.from(part), { isEnd: false })) this.#sendAnswerPiece(piece);
+          const bytes = typeof part === "string" ? Buffer.from(part) : part;
+          for (const piece of encodeAnswer(id, bytes, { isEnd: false })) this.#sendAnswerPiece(piece);
           busyUs += clock.monotonicUs() - sinceUs;
           await this.#untilLinkDrained(signal);
           // A slow line is not idle.
@@ -254,10 +270,11 @@ class InspectorSession {
         if (!(cause instanceof ReadRefusal)) this.#options.onBug(cause);
         const { code, message } = cause instanceof ReadRefusal ? cause : { code: REFUSAL.noAnswer, message: "a bug" };
         this.#rejectQuestion(id, code, message);
+        needsPause = true;
         this.#restartIdleTimer();
       }
       this.#reading = undefined;
-      this.#throttle(busyUs);
+      if (needsPause) this.#throttle(busyUs);
     });
   }
 
@@ -292,6 +309,7 @@ class InspectorSession {
 
   end(): void {
     this.#reading?.abort();
+    this.#backups?.end();
     this.#idle?.cancel();
     this.#pause?.cancel();
   }

@@ -7,6 +7,7 @@ import { TOPIC } from "../frames.ts";
 import { flatPoints, type ReportedHistory } from "../history-codec.ts";
 import { HistoryRecorder } from "../history-recorder.ts";
 import { SecretHistory } from "./access-report.ts";
+import { type BackedUpNode, BackupSession } from "./answer-backup.ts";
 import { type ReadableNode, readFor } from "./answer-collection-read.ts";
 import { type RecoverableNode, recoverFor } from "./answer-recovery.ts";
 import { type ReportedNode, reportGroup, reportOf } from "./build-node-report.ts";
@@ -18,6 +19,7 @@ import { RecentStreamCounts } from "./recent-stream-counts.ts";
 export interface InspectedNode
   extends Omit<ReportedNode, "history" | "streamHistory" | "serviceHistory" | "secretHistory" | "links">,
     ReadableNode,
+    BackedUpNode,
     RecoverableNode {
   readonly groups: ReportedNode["groups"];
   readonly scope: Scope;
@@ -69,6 +71,7 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
     documentFor: report,
     read,
     recover: (link, request, signal) => recoverFor(link, request, node, signal),
+    openBackups: () => new BackupSession(node),
     relay,
   }).offer(endpoint);
 }

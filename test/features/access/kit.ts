@@ -22,10 +22,10 @@ export class Issuer {
   delayMs: number | undefined;
   issued = 0;
   evaluated = 0;
-  readonly #nodes: Nodes;
+  readonly #nodes: Pick<Nodes, "world" | "sleep">;
   readonly #class = UniqueId.from("test ticket");
 
-  constructor(nodes: Nodes) {
+  constructor(nodes: Pick<Nodes, "world" | "sleep">) {
     this.#nodes = nodes;
   }
 

@@ -131,7 +131,7 @@ describe("mosaik backup", () => {
     const other = join(services.folder, "other");
     mkdirSync(other);
     const rows: readonly (readonly [args: readonly string[], exitCode: number, said: RegExp])[] = [
-      [[], 2, /--data-dir DIR.*This command only works on nodes with a data directory/],
+      [[], 2, /--data-dir DIR.*To use the network, pass `--at HOST:PORT`/],
       [["--data-dir", join(services.folder, "none")], 3, /directory .* does not exist/],
       [["--data-dir", other], 3, /is not a node's data directory/],
     ];

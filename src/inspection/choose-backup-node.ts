@@ -1,0 +1,81 @@
+import { UniqueId } from "../identity/index.ts";
+import { checkAnyAnswered, finalFailureOf, membersIn, ReadError } from "./collection-reader.ts";
+import { REFUSAL } from "./frames.ts";
+import { VisitError } from "./inspection-client.ts";
+import { nodeNames } from "./node-names.ts";
+import { RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
+import type { ReceivedReport, Surveyor } from "./survey.ts";
+
+export interface BackupNode {
+  readonly name: string;
+  /** The caller closes it. */
+  readonly backup: RemoteBackup;
+  /** For a backup of all groups: those that only other nodes of the network have. */
+  readonly otherGroups: readonly string[];
+}
+
+const TOO_OLD = "runs a version before 0.7.0: back up on its host, with `--data-dir`";
+
+/**
+ * Finds a node that has all wanted groups, and proves that this client may read each of them.
+ *
+ * @param only - undefined for all groups of the nodes at the configured addresses, or of the network if those have none
+ * @throws ReadError, whose message is the group's name or short id if that group denies access; the reason of the signal
+ */
+export async function chooseBackupNode(
+  surveyor: Surveyor,
+  only: UniqueId | undefined,
+  options: RemoteBackupOptions,
+): Promise<BackupNode> {
+  const survey = await surveyor.poll();
+  options.signal.throwIfAborted();
+  checkAnyAnswered(survey);
+  const reports = only === undefined ? survey.reports : membersIn(survey, only);
+  const labels = groupsOf(reports);
+  const addressed = groupsOf(reports.filter(({ id }) => surveyor.isAddressed(id)));
+  const wanted = only === undefined ? [...(addressed.size > 0 ? addressed : labels).keys()] : [only];
+  if (wanted.length === 0) throw new ReadError("not-read", "no node that answered has joined a group");
+  const otherGroups = [...labels].flatMap(([id, label]) => (only !== undefined || wanted.includes(id) ? [] : [label]));
+  const nameOf = nodeNames(survey);
+  const reasons: string[] = [];
+  for (const { id } of rankNodes(reports, wanted)) {
+    const link = surveyor.visitOf(id);
+    const backup = link && new RemoteBackup(link, options);
+    try {
+      if (backup === undefined) throw new VisitError("silent", "does not answer any more");
+      for (const group of wanted) await backup.prove(group).catch((cause) => throwFor(labels.get(group), cause));
+      return { name: nameOf(id), backup, otherGroups };
+    } catch (cause) {
+      backup?.close();
+      if (!(cause instanceof VisitError)) throw cause;
+      reasons.push(`${nameOf(id)} ${cause.code === REFUSAL.noAnswer ? TOO_OLD : cause.message}`);
+    }
+  }
+  const spread = `no node has all of ${wanted.map((id) => labels.get(id)).join(", ")}: pass one node as \`--at\``;
+  throw new ReadError("not-read", reasons.join("; ") || spread);
+}
+
+/** Maps each group of these nodes to its name, or to its short id if the name is hidden. */
+function groupsOf(reports: readonly ReceivedReport[]): ReadonlyMap<UniqueId, string> {
+  const groups = reports.flatMap((report) => report.groups);
+  return new Map(groups.map(({ id, name }) => [id as UniqueId, name ?? UniqueId.short(id as UniqueId)]));
+}
+
+/** Lists the nodes that have all these groups. Those with current data come first, and then voters and nodes with a disk, which stay longest. */
+function rankNodes(reports: readonly ReceivedReport[], wanted: readonly string[]): readonly ReceivedReport[] {
+  return reports
+    .flatMap((report) => {
+      const groups = report.groups.filter(({ id }) => wanted.includes(id));
+      const online = groups.filter(({ state }) => state === "online").length;
+      const votes = groups.filter(({ voterIds }) => voterIds?.includes(report.id)).length;
+      const disks = Number(report.diskFreeBytes !== undefined);
+      return groups.length === wanted.length ? [{ report, online, votes, disks }] : [];
+    })
+    .sort((a, b) => b.online - a.online || b.votes - a.votes || b.disks - a.disks)
+    .map(({ report }) => report);
+}
+
+function throwFor(group: string | undefined, cause: unknown): never {
+  const final = cause instanceof VisitError ? finalFailureOf(cause) : undefined;
+  throw final === undefined ? cause : new ReadError(final, group ?? "");
+}

@@ -1,0 +1,102 @@
+import { type Logger, MosaikError } from "../../env/index.ts";
+import type { JoinedMember } from "../../groups/index.ts";
+import { type BackupRequest, encodeBackupAnswer, REFUSAL } from "../frames.ts";
+import {
+  checkRole,
+  findProvedGroup,
+  type InspectorLink,
+  type ReadableNode,
+  ReadRefusal,
+} from "./answer-collection-read.ts";
+import { BackupTransfer } from "./backup-transfer.ts";
+
+export interface BackedUpNode extends Omit<ReadableNode, "read"> {
+  readonly logger: Logger;
+  /** The steps that the operator socket has too. Their results are plain JSON. */
+  readonly backups: {
+    describe(joined: JoinedMember): object;
+    /** @returns `marks` as a list of pairs, or an `error` @throws MosaikError */
+    controlOutbox(
+      joined: JoinedMember,
+      request: NonNullable<BackupRequest["outbox"]>,
+      signal: AbortSignal,
+    ): Promise<object>;
+    complete(joined: JoinedMember): void;
+  };
+}
+
+/**
+ * Serves the backups of one link, one at a time. The client asks for each chunk, and each time proves what an observer of the group would. So it can
+ * renew its tickets during a transfer, and gets nothing more once it has lost its access.
+ */
+export class BackupSession {
+  readonly #node: BackedUpNode;
+  /** The members whose backup this client has fetched to its end. */
+  readonly #fetched = new WeakSet<object>();
+  #transfer: BackupTransfer | undefined;
+
+  constructor(node: BackedUpNode) {
+    this.#node = node;
+  }
+
+  /** @returns the answer in parts @throws ReadRefusal; the reason of `signal` */
+  async answer(inspector: InspectorLink, request: BackupRequest, signal: AbortSignal): Promise<Iterable<Uint8Array>> {
+    try {
+      const joined = await this.#authorize(inspector, request);
+      signal.throwIfAborted();
+      if (request.step !== "next") return encodeBackupAnswer(await this.#perform(joined, request, inspector, signal));
+      const answer = await this.#readChunk(joined);
+      // The client may have been revoked while it waited for the chunk.
+      await this.#authorize(inspector, request);
+      return answer;
+    } catch (cause) {
+      if (request.step === "next") this.end();
+      signal.throwIfAborted();
+      if (!MosaikError.is(cause)) throw cause;
+      return encodeBackupAnswer({ error: { code: cause.code, message: cause.message } });
+    }
+  }
+
+  /** Drops the backup that is in flight. */
+  end(): void {
+    this.#transfer?.end();
+    this.#transfer = undefined;
+  }
+
+  async #authorize({ link, shown }: InspectorLink, request: BackupRequest): Promise<JoinedMember> {
+    const joined = findProvedGroup(link, request, this.#node);
+    await checkRole(joined, "member", shown, this.#node);
+    return joined;
+  }
+
+  async #perform(
+    joined: JoinedMember,
+    { step, outbox }: BackupRequest,
+    { link }: InspectorLink,
+    signal: AbortSignal,
+  ): Promise<object> {
+    const { backups, logger, scope } = this.#node;
+    if (outbox !== undefined) return backups.controlOutbox(joined, outbox, signal);
+    if (step === "describe") return backups.describe(joined);
+    this.end();
+    if (step === "start") {
+      logger.info({ group: joined.name, peer: link.remoteId }, "a client requested a backup over the network");
+      this.#transfer = new BackupTransfer(joined, scope);
+    } else if (step === "complete") {
+      if (!this.#fetched.has(joined.member)) throw new ReadRefusal(REFUSAL.notHere, "no whole backup was fetched");
+      backups.complete(joined);
+    }
+    return {};
+  }
+
+  async #readChunk({ member }: JoinedMember): Promise<Iterable<Uint8Array>> {
+    // The proof for one group must not open the transfer of another.
+    if (this.#transfer?.member !== member)
+      throw new ReadRefusal(REFUSAL.notHere, "no backup of the group is in flight");
+    const step = await this.#transfer.next();
+    if (step.done !== true) return encodeBackupAnswer({}, step.value);
+    this.end();
+    this.#fetched.add(member);
+    return encodeBackupAnswer({ summary: step.value });
+  }
+}
