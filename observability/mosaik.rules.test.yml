@@ -573,6 +573,45 @@ tests:
               description: "New and restarted peers cannot join, and admitted ones stay only until their tickets expire. Restore the key server. The node's log has the reason."
       - { eval_time: 6m, alertname: MosaikTicketValidationFailing, exp_alerts: [] }
 
+  - name: a backup counts for 26 hours, whichever member served it, and even after a restart
+    interval: 5m
+    input_series:
+      # a serves a backup after one hour and restarts. b serves one after three hours and is removed.
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="stock",instance="a"}'
+        values: "0x11 3600x5 0x350"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="stock",instance="b"}'
+        values: "0x35 10800x5 stale"
+      - series: 'mosaik_group_online{network="shop",group="stock",instance="a"}'
+        values: "1x370"
+      # This group gets its first backup after 29 hours.
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}'
+        values: "0x347 104400x22"
+      - series: 'mosaik_group_online{network="shop",group="orders",instance="a"}'
+        values: "1x370"
+      # These never raise it: a group in memory, and one that no longer exists.
+      - series: 'mosaik_group_online{network="shop",group="cache",instance="a"}'
+        values: "1x370"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="retired",instance="a"}'
+        values: "0x20 stale"
+      - series: 'mosaik_group_online{network="shop",group="retired",instance="a"}'
+        values: "1x20 stale"
+    alert_rule_test:
+      - { eval_time: 25h, alertname: MosaikBackupOld, exp_alerts: [] }
+      - eval_time: 28h
+        alertname: MosaikBackupOld
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "orders has had no complete backup for 26 hours"
+              description: "Check the job that runs `mosaik backup`, or set one up."
+      - eval_time: 29h30m
+        alertname: MosaikBackupOld
+        exp_alerts:
+          - exp_labels: { network: shop, group: stock, severity: warning }
+            exp_annotations:
+              summary: "stock has had no complete backup for 26 hours"
+              description: "Check the job that runs `mosaik backup`, or set one up."
+
   - name: problems without an alert of their own share one, and a note has to last longer
     interval: 1m
     input_series:

@@ -109,6 +109,18 @@ groups:
         annotations:
           summary: "Database {{ $labels.group }} uses {{ $value | humanizePercentage }} of its disk space on {{ $labels.instance }}"
           description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove other files from it, or delete rows."
+      - alert: MosaikBackupOld
+        # Only the process that served a backup knows of it, so this takes the latest time that any member has reported, even one that is gone.
+        # The first two lines select the groups that still exist, and have had 26 hours for their first backup.
+        expr: |
+          max by (cluster, namespace, job, network, group) (max_over_time(mosaik_group_backup_timestamp_seconds[7d] offset 26h))
+            and on (cluster, namespace, job, network, group) mosaik_group_online
+            unless max by (cluster, namespace, job, network, group) (max_over_time(mosaik_group_backup_timestamp_seconds[26h])) > time() - 26 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.group }} has had no complete backup for 26 hours"
+          description: "Check the job that runs `mosaik backup`, or set one up."
       - alert: MosaikBacklogFull
         expr: |
           max by (cluster, namespace, job, network, group) (mosaik_group_collections_bytes / mosaik_group_collections_max_bytes) > 0.7

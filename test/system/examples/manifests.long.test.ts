@@ -214,6 +214,23 @@ describe("the manifests fit together", () => {
     ok(read("examples/http-service.ts").includes(`Network.fromEnv("${at(pod, "spec.containers.0.env.1.value")}")`));
   });
 
+  it("the CronJob and the timer's service reach the members over the network, and write to their own storage", () => {
+    const objects = readObjects("examples/kubernetes/backup.yaml");
+    const job = at(objects.get("CronJob stock-backup"), "spec.jobTemplate");
+    const { MOSAIK_BOOTSTRAP, MOSAIK_SECRET, DATABASE_MAX_MIB } = variablesOf(stock.get("StatefulSet stock"));
+    deepEqual(variablesOf(job), { MOSAIK_NETWORK: "shop", MOSAIK_BOOTSTRAP, MOSAIK_SECRET });
+    deepEqual([at(job, "spec.template.metadata"), violationsOf(at(job, "spec.template"))], [undefined, []]);
+    const [folder, , kept] = (at(job, `${CONTAINER}.command`) as string[]).slice(3);
+    equal(folder, at(job, `${CONTAINER}.volumeMounts.0.mountPath`));
+    const claim = at(job, "spec.template.spec.volumes.0.persistentVolumeClaim.claimName");
+    const size = at(objects.get(`PersistentVolumeClaim ${claim}`), "spec.resources.requests.storage");
+    ok(mebibytesOf(size) > (Number(kept) + 1) * Number(DATABASE_MAX_MIB));
+    const service = readUnit("examples/systemd/orders-backup.service");
+    const own = service.get("Environment")?.filter((setting) => !unit.get("Environment")?.includes(setting));
+    deepEqual([own, service.get("LoadCredential")], [["MOSAIK_NETWORK=shop"], unit.get("LoadCredential")]);
+    ok(`${service.get("ExecStart")}`.includes(` backup --all /var/lib/${service.get("StateDirectory")} --keep `));
+  });
+
   it("docs/operating/deploy.md names the workloads that are there", () => {
     const workloads = read("docs/operating/deploy.md").match(/\b(deployment|statefulset)\/\w+/g) ?? [];
     ok(workloads.length > 0);
