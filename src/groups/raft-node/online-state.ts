@@ -1,0 +1,98 @@
+import type { Index, Term } from "../../raft/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { RaftNode } from "./raft-node.ts";
+import { UncommittedAtRestart } from "./uncommitted-at-restart.ts";
+
+type NodeView = Pick<
+  RaftNode,
+  | "commit"
+  | "duties"
+  | "incarnation"
+  | "isLeader"
+  | "isServing"
+  | "isSound"
+  | "isStalled"
+  | "leader"
+  | "replica"
+  | "role"
+  | "term"
+  | "voters"
+>;
+
+/**
+ * Derives whether a member has caught up with its group, and whether the application sees it as the leader.
+ *
+ * In each term, a voter first has no target, then is behind `#onlineAt`, and then has caught up. Its own election or
+ * the leader's first append sets the target, which counts only in that term. A member that fetches entries has caught
+ * up once the fetcher has, and all committed entries are applied. Only a member with a sound replica is online.
+ */
+export class OnlineState {
+  readonly #context: MemberContext;
+  readonly #node: NodeView;
+  readonly #hasFetchedAll: () => boolean;
+  /** This member has caught up with the leader of this term once it applied `index`. */
+  #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
+  /** Undefined unless followers commit without a notice. */
+  readonly #uncommittedAtRestart: UncommittedAtRestart | undefined;
+
+  constructor(context: MemberContext, node: NodeView, hasFetchedAll: () => boolean) {
+    this.#context = context;
+    this.#node = node;
+    this.#hasFetchedAll = hasFetchedAll;
+    if (context.runtime.neverThrows === true)
+      this.#uncommittedAtRestart = new UncommittedAtRestart(
+        context.env.clock,
+        context.timing.electionTimeoutMs,
+        () => this.isOnline,
+      );
+  }
+
+  get isOnline(): boolean {
+    if (!this.#node.isSound) return false;
+    if (this.#node.isLeader) return this.leads && this.hasCaughtUpInTerm(this.#node.term);
+    if (!this.#node.replica.isOpen) return false;
+    if (
+      !this.#hasServingLeader ||
+      this.#node.isStalled ||
+      this.#uncommittedAtRestart?.isAheadOf(this.#node.replica.index)
+    )
+      return false;
+    if (this.#node.role === "voter" && this.hasCaughtUpInTerm(this.#node.term)) return true;
+    return this.#hasFetchedAll() && this.#node.replica.index >= this.#node.commit;
+  }
+
+  get leads(): boolean {
+    if (this.#node.isServing) return true;
+    const mayServe =
+      this.#context.timing.neverLeads !== true && this.#node.duties.restoreGate.votersNeeded === undefined;
+    return this.#node.isLeader && mayServe && this.#node.voters.length === 1 && this.hasCaughtUpInTerm(this.#node.term);
+  }
+
+  hasCaughtUpInTerm(term: Term): boolean {
+    return (
+      this.#onlineAt !== undefined && this.#onlineAt.term === term && this.#node.replica.index >= this.#onlineAt.index
+    );
+  }
+
+  onElected(term: Term, index: Index): void {
+    this.#onlineAt = { term, index };
+  }
+
+  onRaftFrame(frame: MemberFrame & { type: "raft" }): void {
+    this.#uncommittedAtRestart?.onFrame(frame.messages, this.#node.term);
+  }
+
+  onAppend(term: Term, commit: Index): void {
+    if ((this.#onlineAt?.term ?? 0) < term) this.#onlineAt = { term, index: commit };
+  }
+
+  /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
+  get #hasServingLeader(): boolean {
+    const { leader } = this.#node;
+    if (leader === undefined) return false;
+    const status = this.#context.connections.get(leader)?.status;
+    if (status === undefined) return this.#context.isObserver && this.#node.replica.establishedIndex !== undefined;
+    return status.isServing && status.incarnation === this.#node.incarnation;
+  }
+}
