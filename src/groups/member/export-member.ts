@@ -1,0 +1,27 @@
+import type { MemberContext } from "../driver/member-context.ts";
+import { type Currency, EXPORT_WAIT_MS, exportState } from "../formation/state-export.ts";
+import type { GroupMember } from "./group-member.ts";
+import type { Precedence } from "./precedence.ts";
+import { waitUntilCurrent } from "./wait-until-current.ts";
+
+/**
+ * Yields a backup of a member's state. With a leader, this first waits briefly for all acknowledged writes, because
+ * even the leader's replica may lack one.
+ */
+export async function* exportMember(
+  member: Pick<GroupMember, "leader" | "raftNode" | "reads" | "sendSoon">,
+  context: MemberContext,
+  precedence: Pick<Precedence, "isOutranked">,
+  signal: AbortSignal | undefined,
+): ReturnType<typeof exportState> {
+  // A member that is still catching up knows of a leader, but cannot ask it yet.
+  let currency: Currency = member.leader === undefined ? "unasked" : "unconfirmed";
+  // The leader of an outranked group knows nothing of the writes in the real one.
+  if (member.leader !== undefined && member.raftNode?.isOpen === true && !precedence.isOutranked) {
+    const deadlineUs = context.env.clock.monotonicUs() + EXPORT_WAIT_MS * 1_000;
+    member.sendSoon();
+    currency = (await waitUntilCurrent(member.reads, deadlineUs, signal)) ? "confirmed" : "unconfirmed";
+    signal?.throwIfAborted();
+  }
+  return yield* exportState(context, member.raftNode, currency, signal);
+}

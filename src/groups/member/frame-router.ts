@@ -1,0 +1,97 @@
+import type { LostMembers } from "../formation/lost-members.ts";
+import type { MemberFrame } from "../peers/frames.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
+import type { GroupMember } from "./group-member.ts";
+import type { LeaderRoute } from "./leader-route.ts";
+import type { StaleStores } from "./stale-stores.ts";
+import type { Ticker } from "./ticker.ts";
+
+interface FrameRouterOptions {
+  readonly member: Pick<
+    GroupMember,
+    "closeProtocol" | "formation" | "health" | "leaveProtocol" | "raftNode" | "readiness" | "voterRemoval"
+  >;
+  readonly ticker: Pick<Ticker, "wake" | "catchUp" | "postpone">;
+  readonly lost: Pick<LostMembers, "record">;
+  readonly leaderRoute: Pick<LeaderRoute, "onFrame">;
+  readonly staleStores: Pick<StaleStores, "onAnswer">;
+  /** Applies an event, and lets all parts of the member react. */
+  readonly update: (event?: () => void) => void;
+  readonly onStatus: (connection: MemberConnection) => void;
+}
+
+/** Passes each frame from another member to the part that handles it, and wakes the ticker if the frame needs that. */
+export class FrameRouter {
+  readonly #options: FrameRouterOptions;
+
+  constructor(options: FrameRouterOptions) {
+    this.#options = options;
+  }
+
+  /** Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change. */
+  onFrame(connection: MemberConnection, frame: MemberFrame): void {
+    const { member, ticker, lost, leaderRoute, staleStores, update, onStatus } = this.#options;
+    // The connection already has the new status, so the duties must not catch up as if it had held during the sleep.
+    if (frame.type === "status") return update(() => onStatus(connection));
+    if (!isRoutine(frame)) ticker.wake();
+    switch (frame.type) {
+      case "raft":
+        return this.#onRaftFrame(connection, frame);
+      case "genesis":
+        return update(() => member.formation.onGenesis(frame.entry));
+      case "dissolve":
+        return update(() => member.formation.onDissolve(connection, frame.incarnation));
+      case "merge-ask":
+        return update(() => member.formation.merging.onAsk(connection, frame));
+      case "merge-reply":
+        return update(() => member.formation.merging.onReply(connection, frame));
+      case "released":
+        return update(() => member.leaveProtocol.onReleased(connection, frame.incarnation));
+      case "transfer":
+        if (frame.step === "staying") return update(() => member.leaveProtocol.onStaying(connection));
+        return member.raftNode?.onFrame(connection, frame);
+      case "machine":
+        return update();
+      case "lost":
+        return update(() => lost.record(frame.members));
+      case "vacancy":
+        return update(() => member.readiness.onVacancy(connection, frame));
+      case "close-verdict":
+        member.raftNode?.onFrame(connection, frame);
+        return member.closeProtocol.onVerdict(frame);
+      case "last-voters":
+        return member.health.lastVoters.onReport(connection, frame);
+      case "remove-voter-reply":
+        return update(() => member.voterRemoval.onReply(connection, frame));
+      case "commands-unsupported":
+      case "commands-refused":
+      case "write-refused":
+        return leaderRoute.onFrame(connection, frame);
+      case "snapshot-progress":
+        return member.health.lagging.onSnapshotProgress(connection.member, frame.steps);
+      case "read-reply":
+        staleStores.onAnswer(connection, frame.request);
+        member.raftNode?.onFrame(connection, frame);
+        return leaderRoute.onFrame(connection, frame);
+      default:
+        member.raftNode?.onFrame(connection, frame);
+    }
+  }
+
+  #onRaftFrame(connection: MemberConnection, frame: MemberFrame): void {
+    const { member, ticker } = this.#options;
+    const { raftNode } = member;
+    // Replies change no deadline of a leader that wakes for each heartbeat.
+    if (raftNode?.sendsHeartbeats === true) return raftNode.onFrame(connection, frame);
+    ticker.catchUp();
+    raftNode?.onFrame(connection, frame);
+    ticker.postpone();
+  }
+}
+
+/** True for the frames of an idle group: heartbeats, their replies, and the `fetch` that a member without a vote repeats every second. */
+function isRoutine(frame: MemberFrame): boolean {
+  if (frame.type !== "raft") return frame.type === "fetch";
+  for (const message of frame.messages) if (message.type === "append" && message.entries.length > 0) return false;
+  return true;
+}

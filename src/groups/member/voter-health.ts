@@ -1,0 +1,188 @@
+import { describePeer } from "../../discovery/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import { CLOSE, type LinkClose } from "../../wire/index.ts";
+import { peerOf } from "../log/member-id.ts";
+import type { HealthOptions } from "./health.ts";
+import type { LastVoters } from "./last-voters.ts";
+import { type MissingVoter, type OfflineView, voterLost } from "./offline-reason.ts";
+import { UnresponsiveVoters } from "./unresponsive-voters.ts";
+
+/** A voter that closed gracefully is probably restarting, and one that has not been seen yet is about to start. */
+export const RESTART_QUIET_MS = 5_000;
+/** A broken connection is re-established within this time. */
+const SILENT_QUIET_MS = 500;
+
+interface VoterHealthOptions
+  extends Pick<
+    HealthOptions,
+    | "env"
+    | "timing"
+    | "group"
+    | "member"
+    | "connections"
+    | "directory"
+    | "knownVoters"
+    | "isObserver"
+    | "problems"
+    | "events"
+  > {
+  readonly describe: (peer: PeerId) => string;
+  readonly lastVoters: Pick<LastVoters, "newerThan">;
+}
+
+/**
+ * Tracks which voters this member can reach, and reports the others. A missing voter is in one of three states:
+ *
+ * - Unreported: it is not in `#lost`.
+ * - Reported: `voter-lost` is open. Only a member that reaches a majority, and is not an observer, reports it.
+ * - Withdrawn: this member can no longer confirm the loss, so the problem is hidden without being logged as over.
+ *
+ * A voter leaves `#lost` only once it is reachable beyond doubt, or no longer votes. So a member that loses its own
+ * quorum does not report that the others are back.
+ */
+export class VoterHealth {
+  readonly #options: VoterHealthOptions;
+  /** Voters that were reported as lost, and whether that problem is still open. */
+  readonly #lost = new Map<PeerId, boolean>();
+  /** How the connections to missing voters ended. */
+  readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
+  readonly #silentVoters: UnresponsiveVoters;
+
+  constructor(options: VoterHealthOptions) {
+    this.#options = options;
+    this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
+  }
+
+  get count(): number {
+    return this.#options.member.raftNode?.voters.length ?? 0;
+  }
+
+  /** Voters that this node can reach, itself included. */
+  get connectedCount(): number {
+    return this.count - this.unreachable.length;
+  }
+
+  /** Voters that this node cannot reach. */
+  get missing(): readonly PeerId[] {
+    return this.unreachable.map(peerOf);
+  }
+
+  /** This member can reach more than half of the voters. */
+  get hasMajority(): boolean {
+    return this.connectedCount * 2 > this.count;
+  }
+
+  /** A voter is unresponsive, or may be. */
+  get hasSuspect(): boolean {
+    const isSuspect = (voter: MemberId): boolean =>
+      this.#silentVoters.has(voter) || this.#silentVoters.isInDoubt(voter);
+    return this.#options.member.raftNode?.voters.some(isSuspect) === true;
+  }
+
+  get awaited(): OfflineView["voters"] {
+    const { member, directory, knownVoters } = this.#options;
+    const newer = member.raftNode && this.#options.lastVoters.newerThan(member.raftNode);
+    if (newer === undefined) return { count: this.count, missing: this.missingDetails };
+    const missing = newer
+      .filter((voter) => !this.isReachable(voter.member))
+      .map(({ member: voter, name }) => {
+        const peer = peerOf(voter);
+        const known = knownVoters.get(peer);
+        return {
+          who: describePeer(peer, directory.get(peer) ?? known ?? { name, addresses: [] }),
+          heardMs: known?.heardMs,
+        };
+      });
+    return { count: newer.length, missing };
+  }
+
+  get unreachable(): readonly MemberId[] {
+    return (this.#options.member.raftNode?.voters ?? []).filter((voter) => !this.isReachable(voter));
+  }
+
+  get missingDetails(): readonly MissingVoter[] {
+    return this.unreachable.map((voter) => this.#missingVoterInfo(peerOf(voter)));
+  }
+
+  /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
+  isReachable(voter: MemberId): boolean {
+    const { connections, directory, isObserver } = this.#options;
+    if (voter === this.#options.member.raftNode?.self) return true;
+    if (connections.get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
+    return isObserver && directory.get(peerOf(voter)) !== undefined;
+  }
+
+  refresh(): void {
+    this.#silentVoters.refresh(this.#options.member.raftNode, this.#options.connections.all);
+    this.recordConnected();
+  }
+
+  /** Notes how a connection to a member ended. */
+  recordClosed(peer: PeerId, { by, code }: LinkClose): void {
+    const { member, directory, knownVoters, env } = this.#options;
+    const voter = member.raftNode?.voters.find((one) => peerOf(one) === peer);
+    if (voter === undefined) return;
+    // A hibernating group may not have looked for a while.
+    const entry = directory.get(peer);
+    if (entry !== undefined && !this.#silentVoters.has(voter)) knownVoters.heard(peer, entry, env.clock.wallMs());
+    const isOrderly = by === "peer" && code === CLOSE.gracefulShutdown;
+    this.#closed.set(peer, { atUs: env.clock.monotonicUs(), isOrderly });
+  }
+
+  /** Remembers the voters that are connected now, and when. */
+  recordConnected(): void {
+    const { directory, knownVoters, env } = this.#options;
+    const all = this.#options.member.raftNode?.voters ?? [];
+    for (const peer of this.#closed.keys()) if (!all.some((voter) => peerOf(voter) === peer)) this.#closed.delete(peer);
+    for (const voter of all) {
+      const peer = peerOf(voter);
+      if (this.isReachable(voter)) this.#closed.delete(peer);
+      const entry = directory.get(peer);
+      if (entry === undefined || (!this.isReachable(voter) && knownVoters.get(peer) !== undefined)) continue;
+      knownVoters.heard(peer, entry, env.clock.wallMs());
+    }
+  }
+
+  reportLost(isWitness: boolean): void {
+    const { problems, group, events, member } = this.#options;
+    const silent = this.missing;
+    const inDoubt = member.raftNode?.voters.filter((voter) => this.#silentVoters.isInDoubt(voter)).map(peerOf) ?? [];
+    for (const [peer, isOpen] of this.#lost) {
+      if (member.raftNode !== undefined && !silent.includes(peer) && !inDoubt.includes(peer)) {
+        this.#lost.delete(peer);
+        if (isOpen) problems.end("voter-lost", peer);
+        else events?.add({ type: "over", code: "voter-lost", key: peer, group });
+      } else if (!isWitness || !silent.includes(peer)) {
+        // The voter may still be missing, so neither the log nor the history may say that it is back.
+        this.#lost.set(peer, false);
+        problems.withdraw("voter-lost", peer);
+      }
+    }
+    if (!isWitness || silent.length === 0) return;
+    const missing = this.missingDetails;
+    for (const peer of silent) {
+      this.#lost.set(peer, true);
+      const text = voterLost(group, this.count, missing, this.#missingVoterInfo(peer));
+      problems.begin("voter-lost", peer, text, { quietMs: this.logDelayMsOf([peer]) });
+    }
+  }
+
+  /** How long to wait before logging that these voters are missing. */
+  logDelayMsOf(missing: readonly PeerId[]): number {
+    const { env, connections } = this.#options;
+    const quietMs = missing.map((peer) => {
+      const connection = connections.get(peer);
+      if (connection !== undefined && this.#silentVoters.has(connection.member)) return 0;
+      const end = this.#closed.get(peer);
+      // No recorded close means that there has been no connection yet, as when all nodes start together.
+      if (end === undefined || end.isOrderly) return RESTART_QUIET_MS;
+      return Math.max(0, SILENT_QUIET_MS - (env.clock.monotonicUs() - end.atUs) / 1_000);
+    });
+    return Math.min(RESTART_QUIET_MS, ...quietMs);
+  }
+
+  #missingVoterInfo(peer: PeerId): MissingVoter {
+    return { who: this.#options.describe(peer), heardMs: this.#options.knownVoters.get(peer)?.heardMs };
+  }
+}
