@@ -123,3 +123,7 @@ export function isUnreachable({ sources }: BootstrapItem, peer: PeerId): boolean
 function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boolean {
   return isLoopbackAddress(address) && failures > 0 && !hasAnswered;
 }
+
+export function sourcesOf(items: readonly BootstrapItem[]): readonly BootstrapSource[] {
+  return items.flatMap((bootstrap) => [...bootstrap.sources.values()]);
+}

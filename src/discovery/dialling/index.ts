@@ -1,6 +1,7 @@
 /** Decides which peers this node dials, and when: bootstrap addresses, missing or lost neighbours, and peers that do not know it yet. */
-export { BootstrapAddresses, type BootstrapInquiry } from "./bootstrap-addresses.ts";
+export { BootstrapAddresses } from "./bootstrap-addresses.ts";
 export { describeFailure } from "./bootstrap-error-texts.ts";
+export type { BootstrapInquiry } from "./bootstrap-inquiries.ts";
 export { Dialer } from "./dialer.ts";
 export type { FoundAddress } from "./find-addresses.ts";
 export { type DialGate, dialGateOf } from "./in-process-dial-limit.ts";
