@@ -24,8 +24,8 @@ export interface FormationView {
   readonly others: readonly Seen[];
   /** Members that discovery knows, and that may still connect. The list includes members that a rule keeps apart from this one. */
   readonly awaited: readonly PeerId[];
-  /** A rule keeps a member apart from this one, or may have done so until now. That member may serve the group. Default: false. */
-  readonly isRejected?: boolean;
+  /** A member that may serve the group is kept apart by a rule, or has not answered its first dial. Default: false. */
+  readonly mayExistElsewhere?: boolean;
   /** Another member has reported that it lost its store. Default: false. */
   readonly knowsOfLostStore?: boolean;
   /** A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1` waits for this. */
@@ -79,9 +79,10 @@ export function decideFormation(view: FormationView): FormationStep {
   const [incarnation] = open;
   if (open.length > 1) return { type: "undecided", incarnations: open };
   if (incarnation !== undefined) return { type: "follow", incarnation };
-  if (view.expect === undefined || !view.self.status.canVote || view.isRejected === true) return { type: "wait" };
-  const { isRestoring, isAsking } = view.self.status;
-  if (isAsking === true) return { type: "wait" };
+  if (view.expect === undefined || !view.self.status.canVote || view.mayExistElsewhere === true)
+    return { type: "wait" };
+  const { isRestoring, isHoldingBack } = view.self.status;
+  if (isHoldingBack === true) return { type: "wait" };
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
   if (view.others.some((other) => restoresBefore(other, view.self))) return { type: "wait" };
@@ -98,7 +99,7 @@ export function decideFormation(view: FormationView): FormationStep {
     const self = memberId(view.self.peer, view.self.status.storeId);
     return { type: "found", voters: [self], afterDelays: isRestoring ? 1 : 1 + CONTENDER_DELAYS * contendersOf(view) };
   }
-  const answered = free.filter(({ status }) => status.isAsking !== true);
+  const answered = free.filter(({ status }) => status.isHoldingBack !== true);
   if (answered.length < view.expect) return { type: "wait" };
   // A member with a lower id that has an incarnation already may be about to name this one, so it counts too.
   const eligible = [view.self, ...view.others.filter(({ status }) => status.canVote)];
@@ -114,10 +115,10 @@ export function decideFormation(view: FormationView): FormationStep {
  * needs its own answers, and none of them may show an open incarnation or a lost store.
  */
 export function mayAcceptGenesis(view: FormationView): boolean {
-  const { isAsking, neverForms, isRestoring } = view.self.status;
+  const { isHoldingBack, neverForms, isRestoring } = view.self.status;
   if (view.knowsOfLostStore === true && !isRestoring) return false;
   const { type } = decideFormation(view);
-  return isAsking !== true && neverForms !== true && type !== "follow" && type !== "undecided";
+  return isHoldingBack !== true && neverForms !== true && type !== "follow" && type !== "undecided";
 }
 
 /** Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because it is about to lead. */

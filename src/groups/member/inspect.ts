@@ -38,6 +38,12 @@ export function inspectMember(member: GroupMember): object {
   };
 }
 
-function shown({ canVote, ...status }: MemberStatus): object {
-  return { ...status, role: status.role === "non-voter" ? "reader" : status.role, isEligible: canVote };
+/** Keeps the names that `inspect()` has in released versions. */
+function shown({ canVote, isHoldingBack, ...status }: MemberStatus): object {
+  return {
+    ...status,
+    ...(isHoldingBack !== undefined && { isAsking: isHoldingBack }),
+    role: status.role === "non-voter" ? "reader" : status.role,
+    isEligible: canVote,
+  };
 }

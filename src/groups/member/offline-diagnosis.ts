@@ -113,7 +113,7 @@ export class OfflineDiagnosis {
       (connection) => roles.mayVote(connection) && connection.status.neverForms !== true,
     );
     const asking = others
-      .filter(({ status }) => status.isAsking === true)
+      .filter(({ status }) => status.isHoldingBack === true)
       .map(({ peer }) => this.#options.describe(peer));
     const hasEnough = silent.length === 0 && others.length + 1 - asking.length >= expect;
     if (others.length + 1 < expect || hasEnough) return undefined;

@@ -34,7 +34,7 @@ export const status = (more: Partial<MemberStatus>): group.MemberFrame => ({
 
 const GROUP_FRAMES: Readonly<Record<string, group.MemberFrame>> = {
   status: status({ autoRecovers: true }),
-  "status, never forming": status({ neverForms: true, isAsking: true }),
+  "status, never forming": status({ neverForms: true, isHoldingBack: true }),
   "status, giving way": status({
     precedence: {
       ...{ ageMs: 5, isAgeExact: false, hasAnswered: true, isYielding: true, senior: id("senior") },

@@ -66,9 +66,9 @@ export function formationChoices(state: State, self: number, setting: Setting): 
     { others, extinct },
   ]);
   for (const { others, extinct } of given) {
-    const isAsking = mustAsk && !haveAllAnswered(state, self, others);
+    const isHoldingBack = mustAsk && !haveAllAnswered(state, self, others);
     const view = {
-      self: { ...own, status: { ...own.status, isAsking } },
+      self: { ...own, status: { ...own.status, isHoldingBack } },
       ...{
         expect: setting.expect,
         others,
