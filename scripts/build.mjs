@@ -164,18 +164,11 @@ async function writeClient() {
 
 /** Terser after esbuild compresses about 3% better than either alone. */
 function minifyFurther(code, _chunk, { format }) {
-  // All other property names stay, because many of them are public, sent to a gateway, or read by the host, as `next.revalidate` is.
-  const internal =
-    `admit adopt ageMs arrivals claims closers connection deadlineMs discard earlierItems endMs epoch fullSinceMs gateways handBack
-    hasStarted isAborted isFailing isInternal isLive isMisdirected isOpen isOver isProof isSettled isWeak keyTurns keyWrites lastClaim
-    later leases linesOf lockWaits lose mayRetry moveOn names observe onClosed onListEvent onWrite openWrites receive returned reviewClaims
-    skewMsMax targets thrown timeAgo turn unlessSilent verify writeListeners writesTo`.split(/\s+/);
   return terser.minify(code, {
     ecma: 2022,
     module: format === "es",
     toplevel: true,
     compress: COMPRESS,
-    mangle: { properties: { regex: new RegExp(`^(${internal.join("|")})$`) } },
     sourceMap: true,
   });
 }

@@ -2,7 +2,7 @@
 import { type ClockReading, readClocks } from "../collections/index.ts";
 import type { Options } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
-import type { CallAnswer, Failure } from "./protocol.ts";
+import { type CallAnswer, type Failure, withField } from "./protocol.ts";
 import type { GatewayReply } from "./replies.ts";
 import type { CallKind } from "./sender.ts";
 import type { ClientSession } from "./session.ts";
@@ -13,7 +13,9 @@ export const RESEND_MS_MAX = 60_000;
 /** Clocks that differ by less count as equal. */
 const SKEW_MS_MIN = 5_000;
 /** Errors that depend only on the bytes of a call, if the gateways are configured alike. */
-const OF_BYTES = /^(bad-option|not-allowed|not-encodable|schema-rejected|too-large)$/;
+const INVALID_CALL_CODES = ["bad-option", "not-allowed", "not-encodable", "schema-rejected", "too-large"];
+/** Errors that a later attempt may not get. */
+const OUTAGE_CODES = ["group-offline", "outcome-unknown"];
 
 export interface BatchedCall {
   readonly text: string;
@@ -24,7 +26,7 @@ export interface BatchedCall {
 export class Batch<Call extends BatchedCall> {
   readonly calls: readonly Call[];
   readonly fields: Options<{ session: string; history: string; seq: number }> & { sentAt?: number };
-  /** When it was first sent. */
+  /** When the request was first sent. */
   readonly sent: ClockReading;
   /** The attempts that may have had an effect, including the open ones. */
   arrivals = 0;
@@ -67,17 +69,19 @@ export class Batch<Call extends BatchedCall> {
     return msSince(this.#connection.env, this.sent);
   }
 
-  /** Counts an attempt. @returns its body */
+  /** Counts an attempt, and returns its body. */
   start(failures: number): string {
     const { fields } = this;
     const sentAt = Math.min(this.#connection.gateways.timeAgo(this.ageMs), this.#sentAtMax);
-    // Behind one URL, two clocks may alternate, so that each correction would reach the wrong one.
-    if (this.#numbers && Math.abs(sentAt - (fields.sentAt as number)) > SKEW_MS_MIN && failures % 3 < 2)
-      fields.sentAt = sentAt;
+    const isSkewed = Math.abs(sentAt - (fields.sentAt as number)) > SKEW_MS_MIN;
+    // Every third attempt keeps its time. Behind one URL, two clocks may alternate, so that each correction would reach the wrong one.
+    const keepsTime = failures % 3 === 2;
+    if (this.#numbers && isSkewed && !keepsTime) fields.sentAt = sentAt;
     const { session, seq } = fields;
-    const number = this.#kind === "execute" && { session: `execute:${session}:${seq}`, seq: undefined };
+    const number = this.#kind === "execute" ? { session: `execute:${session}:${seq}`, seq: undefined } : {};
     this.arrivals++;
-    return `${JSON.stringify({ ...fields, ...number }).slice(0, -1)},"calls":[${this.calls.map(({ text }) => text)}]}`;
+    const calls = this.calls.map(({ text }) => text).join(",");
+    return withField(JSON.stringify({ ...fields, ...number }), "calls", `[${calls}]`);
   }
 
   end(): void {
@@ -95,19 +99,24 @@ export class Batch<Call extends BatchedCall> {
   receive(reply: GatewayReply, settle: (call: Call, answer: CallAnswer) => void): Failure | undefined {
     if (this.isOver) return undefined;
     const { session } = this.#connection;
-    const [kind, numbers, isOnly] = [this.#kind, this.#numbers, this.arrivals === 1];
+    const kind = this.#kind;
+    const numbers = this.#numbers;
+    // No other attempt may have arrived.
+    const isOnly = this.arrivals === 1;
     const answers: readonly CallAnswer[] = reply.answers ?? this.calls.map(() => reply);
-    const isProof = (answer: CallAnswer): boolean => reply.isProof ?? OF_BYTES.test(attemptCodeOf(answer));
+    const provesNoEffect = (answer: CallAnswer): boolean =>
+      reply.provesNoEffect ?? INVALID_CALL_CODES.includes(attemptCodeOf(answer));
     const hasFinal = answers.some(isFinal);
     if (reply.answers) session.adopt(this.fields.history, reply.history);
-    if (answers.every(isProof)) this.arrivals--;
+    if (answers.every(provesNoEffect)) this.arrivals--;
 
     const expiry = answers.find((answer) => attemptCodeOf(answer) === "session-expired")?.error;
-    if (expiry && this.#survives(reply, isOnly, !hasFinal && expiry.outcome === "not-applied")) return expiry;
+    const isNotApplied = !hasFinal && expiry?.outcome === "not-applied";
+    if (expiry && this.#recoverFromExpiry(reply, { isOnly, isNotApplied })) return expiry;
 
     const mayRetry = (answer: CallAnswer): boolean => {
       const code = attemptCodeOf(answer);
-      return reply.mayRetry || /^(group-offline|outcome-unknown)$/.test(code) || (code === "overloaded" && !!numbers);
+      return reply.mayRetry || OUTAGE_CODES.includes(code) || (code === "overloaded" && numbers !== undefined);
     };
     const failure = answers.find(mayRetry)?.error;
     for (const [index, answer] of answers.entries()) {
@@ -118,8 +127,10 @@ export class Batch<Call extends BatchedCall> {
       // A gateway of 0.4.0 would run a command again.
       const isLost = kind === "execute" && error?.outcome !== "not-applied";
       // Writes are resent together, so any of them may still apply.
-      if (!isFinal(answer) && (kind === "write" ? failure : mayRetry(answer) && !isLost)) continue;
-      const isUnknown = numbers && !isFinal(answer) && error?.outcome !== "applied" && !(isOnly && isProof(answer));
+      const isResent = kind === "write" ? failure !== undefined : mayRetry(answer) && !isLost;
+      if (!isFinal(answer) && isResent) continue;
+      const isCertain = isFinal(answer) || error?.outcome === "applied" || (isOnly && provesNoEffect(answer));
+      const isUnknown = numbers !== undefined && !isCertain;
       settle(this.calls[index] as Call, isUnknown ? { error: withUnknownOutcome(error as Failure) } : answer);
     }
     if (this.arrivals) {
@@ -131,13 +142,11 @@ export class Batch<Call extends BatchedCall> {
     return failure;
   }
 
-  /**
-   * Handles `session-expired`.
-   *
-   * @param isOnly - no other attempt may have arrived
-   * @returns whether the calls may be sent again
-   */
-  #survives({ history, nowMs }: GatewayReply, isOnly: boolean, isNotApplied: boolean): boolean {
+  /** Handles `session-expired`, and returns whether the calls may be sent again. */
+  #recoverFromExpiry(
+    { history, nowMs }: GatewayReply,
+    { isOnly, isNotApplied }: Readonly<{ isOnly: boolean; isNotApplied: boolean }>,
+  ): boolean {
     const { fields, ageMs } = this;
     const numbers = this.#numbers;
     const isSameHistory = (fields.history ?? history) === history;
@@ -166,7 +175,7 @@ function attemptCodeOf(answer: CallAnswer): string {
   return isFinal(answer) ? "" : (answer.error as Failure).code;
 }
 
-/** Applications take `group-offline` to mean that nothing was applied. */
+/** Marks the outcome as unknown. Replaces `group-offline`, which applications take to mean that nothing was applied. */
 export function withUnknownOutcome(failure: Failure): Failure {
   if (failure.code !== "group-offline") return { ...failure, outcome: "unknown" };
   const message = `the call was sent, but not confirmed: ${failure.message}`;

@@ -12,9 +12,14 @@ export const DELAY_MS: Rule = [0, Infinity];
 export function check(name: string, value: unknown, rule: Rule): void {
   if (rule === true) return;
   const isNumber = typeof value === "number";
-  if (rule === "function" ? typeof value === rule : isNumber && value >= rule[0] && value <= rule[1]) return;
-  const expected = rule === "function" ? rule : `number from ${rule[0]} to ${rule[1]}`;
-  throw badOption(name, `must be a ${expected}, got ${isNumber ? value : typeof value}`);
+  const got = isNumber ? value : typeof value;
+  if (rule === "function") {
+    if (typeof value !== "function") throw badOption(name, `must be a function, got ${got}`);
+    return;
+  }
+  const [min, max] = rule;
+  const isInRange = isNumber && value >= min && value <= max;
+  if (!isInRange) throw badOption(name, `must be a number from ${min} to ${max}, got ${got}`);
 }
 
 /** Checks options that the gateway never sees. @throws `bad-option` */

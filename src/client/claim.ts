@@ -19,6 +19,8 @@ const FRESH_PART = 0.1;
 /** The fencing token, 0 while the claim is queued, or `false` if the group does not have it. */
 type Grant = number | false;
 
+type ClaimOptions = Readonly<{ mayWait: boolean; timeoutMs: number; signal: AbortSignal | undefined }>;
+
 /**
  * A claim to a lock, from request to release. Each renews itself, because in workerd a shared timer would end with the incoming request
  * that started it. Their renewals still share requests.
@@ -30,7 +32,7 @@ export class RemoteClaim {
   readonly #leaseMs: number;
   readonly #number: number;
   readonly #lost = new AbortController();
-  /** Cancels its calls. */
+  /** Cancels the claim's calls. */
   readonly #ended = new AbortController();
   #isOver = false;
   #session: string | undefined;
@@ -49,27 +51,34 @@ export class RemoteClaim {
     this.#number = ++connection.lastClaim;
     void new Promise<void>((resolve) => {
       this.#notify = resolve;
-    }).then(() => this.#leftMs());
+    }).then(() => this.#checkLease());
   }
 
-  /** @returns undefined if others hold the lock. @throws `lease-lost` if the claim has expired meanwhile */
-  async acquire(mayWait: boolean, timeoutMs: number, signal: AbortSignal | undefined): Promise<Lease | undefined> {
+  /**
+   * Asks for the lock. Resolves with `undefined` if others hold it and the claim may not wait.
+   *
+   * @throws `lease-lost` if the claim has expired meanwhile
+   */
+  async acquire({ mayWait, timeoutMs, signal }: ClaimOptions): Promise<Lease | undefined> {
     const { session, closers } = this.#connection;
     const text = this.#encode("acquire", { leaseMs: this.#leaseMs, wait: mayWait });
     const stopListening = onceAborted(signal, (reason) => this.#end(reason));
     closers.add(this.#close);
     try {
       const answer = await this.#connection.call<Grant>("write", text, { timeoutMs, signal: this.#ended.signal });
-      if (answer.result === false && !mayWait) return void this.#forget();
+      if (answer.result === false && !mayWait) {
+        this.#forget();
+        return undefined;
+      }
       this.#session = answer.session;
       session.claims.add(this.#review);
       this.#record(answer);
-      if (this.#leftMs() && !this.#token) await this.#awaitGrant();
+      if (this.#checkLease() && !this.#token) await this.#awaitGrant();
       this.#lost.signal.throwIfAborted();
       void this.#keepRenewed();
       return this.#openLease();
     } catch (error) {
-      if (this.#session) this.#leftMs();
+      if (this.#session) this.#checkLease();
       if (this.#session || (error as MosaikError)?.outcome === "unknown") void this.#end(error);
       else this.#forget();
       throw this.#lost.signal.reason ?? error;
@@ -81,14 +90,19 @@ export class RemoteClaim {
   /** Only the first of this client's claims to a lock waits at the gateway, or each release would make all of them ask again. */
   async #awaitGrant(): Promise<void> {
     const { env, lockWaits } = this.#connection;
-    const [lock, waitMs] = [encode(this.#name, this.#key), Math.floor(this.#leaseMs / 6)];
+    const lock = encode(this.#name, this.#key);
+    const waitMs = Math.floor(this.#leaseMs / 6);
     const ahead = Promise.allSettled([lockWaits.get(lock)]);
     const waiting = (async () => {
-      while (this.#leftMs() && !this.#token)
-        await this.#renew((await within(env, waitMs, this.#ended.signal, ahead)) ? waitMs : 0);
+      while (this.#checkLease() && !this.#token) {
+        const isFirst = (await within(env, waitMs, this.#ended.signal, ahead)) !== undefined;
+        await this.#renew(isFirst ? waitMs : 0);
+      }
     })();
     lockWaits.set(lock, waiting);
-    await waiting.finally(() => lockWaits.get(lock) === waiting && lockWaits.delete(lock));
+    await waiting.finally(() => {
+      if (lockWaits.get(lock) === waiting) lockWaits.delete(lock);
+    });
   }
 
   /** Runs until the claim ends. No wait outlasts the lease, so its loss is signalled in time. Never rejects. */
@@ -96,29 +110,29 @@ export class RemoteClaim {
     const { env, gateways } = this.#connection;
     const { signal } = this.#ended;
     // During a deploy, one gateway may lack the collection or the token.
-    const onRejected = (): undefined => void (signal.aborted || gateways.moveOn(gateways.turn));
+    const onRejected = (): undefined => {
+      if (!signal.aborted) gateways.moveOn(gateways.turn);
+    };
     const ageMs = (): number => msSince(env, this.#confirmed as ClockReading);
     const dueInMs = (): number => this.#leaseMs / RENEWALS_PER_LEASE - ageMs();
     if (ageMs() <= this.#leaseMs * FRESH_PART) await wait(env, dueInMs(), signal);
-    while (this.#leftMs()) {
+    while (this.#checkLease()) {
       const delayMs = await within(env, this.#safeMs, signal, this.#renew().then(dueInMs, onRejected));
       await wait(env, Math.min(delayMs ?? AGAIN_AFTER_MS, this.#safeMs), signal);
     }
   }
 
   #openLease(): Lease {
-    const leftMs = (): number => this.#leftMs();
-    let mayBeHeld = false;
+    const leftMs = (): number => this.#checkLease();
+    let mayHaveWaitingWrites = false;
     const release = async (): Promise<void> => {
       // A write that the lease fences may still be waiting behind an `update`.
-      const before =
-        mayBeHeld &&
-        turnBefore(
-          this.#connection,
-          Array.from(this.#connection.keyTurns.keys(), (name) => [name]),
-        );
-      if (before) await before.ended;
-      leftMs();
+      if (mayHaveWaitingWrites) {
+        const collections = Array.from(this.#connection.keyTurns.keys(), (name) => [name] as const);
+        const before = turnBefore(this.#connection, collections);
+        if (before) await before.ended;
+      }
+      this.#checkLease();
       await this.#end();
     };
     const lease = {
@@ -133,8 +147,8 @@ export class RemoteClaim {
       release,
       [Symbol.asyncDispose]: release,
     };
-    this.#connection.leases.set(lease, (isUpdate) => {
-      mayBeHeld ||= isUpdate || this.#connection.keyTurns.size > 0;
+    this.#connection.leases.set(lease, (use) => {
+      mayHaveWaitingWrites ||= use?.isUpdate || this.#connection.keyTurns.size > 0;
       return { collection: this.#name, key: this.#key, claim: leftMs() ? this.#number : NO_CLAIM };
     });
     return lease;
@@ -156,9 +170,12 @@ export class RemoteClaim {
   }
 
   #record({ result, sent }: Answered<Grant>): void {
-    if (result === false) return void this.#end(leaseLost(this.#token));
+    if (result === false) {
+      void this.#end(leaseLost(this.#token));
+      return;
+    }
     // A lost lease stays lost, even if a renewal gets through again.
-    if (this.#token) this.#leftMs();
+    if (this.#token) this.#checkLease();
     this.#token = result;
     this.#confirmed = sent;
   }
@@ -168,8 +185,8 @@ export class RemoteClaim {
     return this.#isOver || this.#session !== session.id ? 0 : leaseLeftMs(env, this.#leaseMs, this.#confirmed);
   }
 
-  /** Also ends a claim whose time is up. */
-  #leftMs(): number {
+  /** Returns the milliseconds that are left of the lease, and ends the claim if there are none. */
+  #checkLease(): number {
     const leftMs = this.#safeMs;
     if (!leftMs && !this.#released) void this.#end(leaseLost(this.#token));
     return leftMs;
@@ -199,7 +216,7 @@ export class RemoteClaim {
     return this.#released;
   }
 
-  /** Never rejects. */
+  /** Sends a release, unless one is in flight or the session has ended. Never rejects. */
   async #release(): Promise<void> {
     const { env, session, timeoutMs } = this.#connection;
     this.#session ??= session.id;

@@ -27,7 +27,7 @@ export class ClientConnection {
   readonly closers = new Set<() => unknown>();
   /** The names of this client's collections, and how writes refer to its leases. */
   readonly names = new WeakMap<object, string>();
-  readonly leases = new WeakMap<object, (isUpdate?: true) => object>();
+  readonly leases = new WeakMap<object, (use?: { readonly isUpdate: boolean }) => object>();
   /** By collection, the updates in flight and the writes behind them. */
   readonly keyTurns = new Map<string, KeyTurns>();
   /** By lock, the wait of this client's last queued claim. */
@@ -72,7 +72,8 @@ export class ClientConnection {
     const key = kind + (options.waitMs ?? group);
     let sender = this.#senders.get(key);
     // Reads and waits share a request only with those of the same tick, so they never queue behind a slow one.
-    if (!sender || kind === "take" || (sender.hasStarted && (kind === "read" || kind === "query" || options.waitMs))) {
+    const isReadOrWait = kind === "read" || kind === "query" || Boolean(options.waitMs);
+    if (!sender || kind === "take" || (sender.hasStarted && isReadOrWait)) {
       sender = new CallSender(this, kind);
       this.#senders.set(key, sender);
     }
@@ -88,7 +89,8 @@ export class ClientConnection {
     const { random } = this.env;
     return {
       history,
-      // A gateway reads this only in a numbered request, which replaces it. It makes the body unique, so that no cache can answer.
+      // A random value makes the body unique, so that no cache can answer. A gateway reads `sentAt` only in a numbered
+      // request, which replaces it.
       sentAt: random.below(1e9) * 1e6 + random.below(1e6),
       ...(kind === "renew" && { session: id }),
       // Not a query, which could miss this client's commands, because `atLeast` applies only to collections.

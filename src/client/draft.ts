@@ -2,7 +2,7 @@ import { badOption, wrongCall } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { overlaps, targetOf, type WriteTarget } from "./key-order.ts";
 import { encodeWrite, isAmbiguous, localOptions, WRITES } from "./methods.ts";
-import { encode } from "./protocol.ts";
+import { encode, withOption } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
 
 /** Collects the writes of a transaction, or of a job's `save` or `finish`. */
@@ -67,5 +67,5 @@ export function openDraft(
 
 /** Adds writes to the last argument of an encoded call, which must be an object with a field. */
 export function withWrites(call: string, writes: readonly string[]): string {
-  return `${call.slice(0, -2)},"writes":[${writes}]}]`;
+  return withOption(call, "writes", `[${writes.join(",")}]`);
 }

@@ -1,6 +1,6 @@
 import type { Deadline, Handle, MosaikError } from "../env/index.ts";
 import { checkOptions } from "./checks.ts";
-import { type ClientEnv, within } from "./waits.ts";
+import { type ClientEnv, endsWithin } from "./waits.ts";
 
 /** @param stop - called once, with a signal that aborts with the `signal` or `timeoutMs` of any `close` call */
 export function handleOf(
@@ -15,15 +15,8 @@ export function handleOf(
       controller = new AbortController();
       stop(controller.signal);
     }
-    if (
-      !(await within(
-        env,
-        timeoutMs,
-        signal,
-        closed.then(() => true),
-      ))
-    )
-      controller.abort();
+    const hasClosed = await endsWithin(env, timeoutMs, signal, closed);
+    if (!hasClosed) controller.abort();
     await closed;
   };
   return { closed, close, [Symbol.asyncDispose]: close };

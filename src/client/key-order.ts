@@ -5,7 +5,7 @@ import type { ClientConnection } from "./connection.ts";
 import { notApplied } from "./protocol.ts";
 import type { Answered, SendOptions } from "./sender.ts";
 import { trackerOf } from "./tracker.ts";
-import { nowMs, within } from "./waits.ts";
+import { endsWithin, nowMs, within } from "./waits.ts";
 
 /** A retry gets at least this long, so that the deadline does not turn a conflict into an unknown outcome. */
 export const RETRY_MS_MIN = 1_000;
@@ -113,22 +113,21 @@ export async function takeTurn<R>(
     const turns: KeyTurns = keyTurns.get(name) ?? new Map();
     const key = turns.has(CELL) ? CELL : givenKey;
     keyTurns.set(name, turns.set(key, turn));
-    void ended.then(() => turns.get(key) === turn && turns.delete(key) && turns.size === 0 && keyTurns.delete(name));
+    void ended.then(() => {
+      if (turns.get(key) !== turn) return;
+      turns.delete(key);
+      if (turns.size === 0) keyTurns.delete(name);
+    });
   }
   connection.count(1);
   try {
-    const isTurn =
-      !before ||
-      (await within(
-        env,
-        timeoutMs,
-        signal,
-        before.ended.then(() => true),
-      ));
+    const isTurn = !before || (await endsWithin(env, timeoutMs, signal, before.ended));
     signal?.throwIfAborted();
     if (!isTurn)
       throw notApplied(gateways.isFailing ? "group-offline" : "overloaded", "earlier writes of this client timed out");
-    return await write(Math.max(Math.min(timeoutMs, RETRY_MS_MIN), Math.floor(deadlineMs - nowMs(env))), pass);
+    const leftMs = Math.floor(deadlineMs - nowMs(env));
+    const leastMs = Math.min(timeoutMs, RETRY_MS_MIN);
+    return await write(Math.max(leastMs, leftMs), pass);
   } finally {
     pass();
     connection.count(-1);

@@ -12,23 +12,32 @@ type LockOptions = Deadline & Options<{ leaseMs: number }>;
 export function lockMethods(connection: ClientConnection, name: string): object {
   const { env } = connection;
 
-  async function acquire(mayWait: boolean, key: unknown, options: LockOptions = {}): Promise<Lease | undefined> {
-    checkOptions(options, { signal: true, leaseMs: LEASE_MS, timeoutMs: mayWait ? WAIT_MS : TIMEOUT_MS });
-    if (!mayWait) return claim(false, key, options);
+  async function acquire(key: unknown, options: LockOptions = {}): Promise<Lease | undefined> {
+    checkOptions(options, { signal: true, leaseMs: LEASE_MS, timeoutMs: WAIT_MS });
     return limitWait(env, { method: "acquire", outcome: "not-applied" }, options, (signal) =>
-      claim(true, key, { ...options, signal, timeoutMs: Infinity }),
+      claim(key, { ...options, signal, timeoutMs: Infinity, mayWait: true }),
     );
   }
 
+  async function tryAcquire(key: unknown, options: LockOptions = {}): Promise<Lease | undefined> {
+    const { signal, leaseMs, timeoutMs } = checkOptions(options, {
+      signal: true,
+      leaseMs: LEASE_MS,
+      timeoutMs: TIMEOUT_MS,
+    });
+    return claim(key, { signal, leaseMs, timeoutMs, mayWait: false });
+  }
+
   /** Makes a new claim whenever one is lost before the application has it. */
-  async function claim(mayWait: boolean, key: unknown, options: LockOptions): Promise<Lease | undefined> {
-    const { signal, leaseMs = 15_000, timeoutMs = connection.timeoutMs } = options;
+  async function claim(key: unknown, options: LockOptions & { mayWait: boolean }): Promise<Lease | undefined> {
+    const { mayWait, signal, leaseMs = 15_000, timeoutMs = connection.timeoutMs } = options;
     const deadlineMs = nowMs(env) + timeoutMs;
     for (let failures = 1; ; failures++) {
       signal?.throwIfAborted();
       connection.admit();
       try {
-        return await new RemoteClaim(connection, name, key, leaseMs).acquire(mayWait, deadlineMs - nowMs(env), signal);
+        const attempt = new RemoteClaim(connection, name, key, leaseMs);
+        return await attempt.acquire({ mayWait, timeoutMs: deadlineMs - nowMs(env), signal });
       } catch (error) {
         signal?.throwIfAborted();
         if (nowMs(env) >= deadlineMs || !MosaikError.is(error, "lease-lost", "outcome-unknown", "session-expired"))
@@ -40,12 +49,13 @@ export function lockMethods(connection: ClientConnection, name: string): object 
 
   async function run(key: unknown, work: (lease: Lease) => unknown, options?: LockOptions): Promise<unknown> {
     check("work", work, "function");
-    const lease = (await acquire(true, key, options)) as Lease;
+    const lease = (await acquire(key, options)) as Lease;
     const checkKept = (cause?: unknown): void => {
       // `work` may have released the lease itself, which does not abort the signal.
       if (lease.isHeld || !lease.signal.aborted) return;
       const { reason } = lease.signal;
-      throw (cause ?? reason) === reason ? reason : leaseLost(lease.token, cause);
+      const hasOtherCause = cause !== undefined && cause !== null && cause !== reason;
+      throw hasOtherCause ? leaseLost(lease.token, cause) : reason;
     };
     try {
       checkKept();
@@ -61,8 +71,8 @@ export function lockMethods(connection: ClientConnection, name: string): object 
   }
 
   return {
-    acquire: publicMethod(acquire.bind(undefined, true)),
-    tryAcquire: publicMethod(acquire.bind(undefined, false)),
+    acquire: publicMethod(acquire),
+    tryAcquire: publicMethod(tryAcquire),
     run: publicMethod(run),
   };
 }

@@ -17,14 +17,17 @@ export class OpenWrites {
     const entry = { endMs: nowMs(this.#env) + timeoutMs };
     const queue = this.#queues.get(name) ?? new Set();
     this.#queues.set(name, queue.add(entry));
-    const end = (): unknown => queue.delete(entry) && this.#advance(queue);
+    const end = (): void => {
+      if (queue.delete(entry)) this.#advance(queue);
+    };
     written.then(end, end);
   }
 
   /** Resolves when the writes that are open now have ended. Undefined if there are none. */
   ended(name: string): Promise<void> | undefined {
     const queue = this.#queues.get(name);
-    return queue && this.#advance(queue) ? new Promise((resume) => queue.add({ endMs: 0, resume })) : undefined;
+    if (!queue || !this.#advance(queue)) return undefined;
+    return new Promise((resume) => queue.add({ endMs: 0, resume }));
   }
 
   /** Resumes the reads that no write precedes, together, so that they share a request. @returns whether a write is open */

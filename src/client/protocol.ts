@@ -2,6 +2,9 @@ import { type ErrorCode, MosaikError, mosaikError, type Outcome } from "../env/i
 import { base64Of, tagged, untagged } from "../typed-json/index.ts";
 import type { ClientEnv } from "./waits.ts";
 
+/** How often a rejected call is retried in case the gateways differ, as during a deploy. The retries take a few seconds. */
+export const DEPLOY_FAILURES_MAX = 16;
+
 /** An error as a gateway sends it. The client describes a failed attempt in the same way. */
 export interface Failure {
   readonly code: ErrorCode;
@@ -25,9 +28,19 @@ export function encode(...call: unknown[]): string {
   return JSON.stringify(tagged(call));
 }
 
+/** Appends a field to the JSON of an object that is not empty. `value` is JSON too, so nothing is encoded twice. */
+export function withField(object: string, name: string, value: string): string {
+  return `${object.slice(0, -1)},"${name}":${value}}`;
+}
+
+/** Like `withField`, for the object that is the last argument of an encoded call. */
+export function withOption(call: string, name: string, value: string): string {
+  return `${withField(call.slice(0, -1), name, value)}]`;
+}
+
 /** Returns the fields that are set. */
 export function defined(fields: object): object {
-  return Object.fromEntries(Object.entries(fields).filter((field) => field[1] !== undefined));
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
 export function randomName(env: ClientEnv): string {
@@ -62,5 +75,5 @@ export function isTransient(error: unknown): boolean {
 
 /** Whether a worker or watch should ask other gateways for a few seconds. During a deploy, some lack a new collection or token. */
 export function mayDiffer(error: unknown, failures: number): boolean {
-  return (error as Failure)?.code === "not-allowed" && failures < 16;
+  return (error as Failure)?.code === "not-allowed" && failures < DEPLOY_FAILURES_MAX;
 }

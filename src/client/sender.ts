@@ -2,6 +2,7 @@ import type { ClockReading } from "../collections/index.ts";
 import type { Deadline, Options } from "../env/index.ts";
 import { Batch, RESEND_MS_MAX, withUnknownOutcome } from "./batch.ts";
 import type { ClientConnection } from "./connection.ts";
+import { ABANDONED } from "./gateways.ts";
 import { type CallAnswer, closedError, errorOf, type Failure, notApplied } from "./protocol.ts";
 import { type GatewayReply, noReply } from "./replies.ts";
 import { ClientSession } from "./session.ts";
@@ -20,7 +21,7 @@ const OVERDUE_MAX = 3;
 const CHECK_MS = 1_000;
 /** Replaces a call that must not be sent again, so that the others of its request keep their numbers. */
 const NO_CALL = '["",""]';
-const TIMED_OUT = noReply("timed out", true);
+const TIMED_OUT = noReply("timed out", { mayHaveArrived: true, provesNoEffect: false });
 
 /**
  * - `write`: numbered, and resent unchanged, so it applies once
@@ -46,7 +47,7 @@ export type SendOptions = Deadline &
 export interface Answered<R = unknown> {
   readonly position: number;
   readonly result: R;
-  /** When its request was first sent. */
+  /** When the call's request was first sent. */
   readonly sent: ClockReading;
   readonly session: string | undefined;
 }
@@ -58,7 +59,7 @@ interface Call {
   readonly resolve: (answered: Answered) => void;
   readonly reject: (error: unknown) => void;
   isSettled: boolean;
-  /** The last request that has included it. */
+  /** The last request that has included this call. */
   batch?: Batch<Call>;
   wake?: () => void;
 }
@@ -114,10 +115,11 @@ export class CallSender {
         ?.then(
           (known) => {
             if (!known) return this.#settle(call, {});
-            call.text = known[0];
-            call.deadlineMs = startMs + (known[1].timeoutMs ?? timeoutMs);
+            const [knownText, deadline] = known;
+            call.text = knownText;
+            call.deadlineMs = startMs + (deadline.timeoutMs ?? timeoutMs);
           },
-          (error) => this.#settle(call, undefined, error),
+          (error) => this.#reject(call, error),
         )
         .then(() => this.#review());
       const isPlain = !(options.signal ?? options.later) && options.timeoutMs === undefined;
@@ -148,7 +150,7 @@ export class CallSender {
     }
   }
 
-  /** Fails a call that has timed out or was aborted. */
+  /** Returns whether the caller still waits. Fails a call that has timed out or was aborted. */
   #isWanted(call: Call, atMs: number): boolean {
     if (call.isSettled) return false;
     const { signal } = call.options;
@@ -164,7 +166,7 @@ export class CallSender {
     return false;
   }
 
-  /** @param cause - default: why the last attempt has failed */
+  /** Fails a call with `cause` or the last failure. The outcome is unknown if a write or command may have arrived. */
   #giveUp(call: Call, cause?: unknown): void {
     const last = this.#lastFailure ?? (TIMED_OUT.error as Failure);
     const failure = { ...last, code: "group-offline", outcome: "not-applied" } as const;
@@ -173,18 +175,26 @@ export class CallSender {
     } else {
       call.text = NO_CALL;
       const error = last.code === "overloaded" ? { ...failure, code: last.code } : failure;
-      this.#settle(call, cause === undefined ? { error } : undefined, cause);
+      if (cause === undefined) this.#settle(call, { error });
+      else this.#reject(call, cause);
     }
     this.#review();
   }
 
-  /** Without an answer, it rejects the call with `thrown`. */
-  #settle(call: Call, answer: CallAnswer | undefined, thrown?: unknown): void {
+  #settle(call: Call, answer: CallAnswer): void {
+    this.#finish(call, () => (answer.error ? call.reject(errorOf(answer.error)) : call.resolve(answer as Answered)));
+  }
+
+  #reject(call: Call, error: unknown): void {
+    this.#finish(call, () => call.reject(error));
+  }
+
+  /** Removes a call and delivers its outcome, unless the call already has one. */
+  #finish(call: Call, deliver: () => void): void {
     if (!this.#calls.delete(call)) return;
     call.isSettled = true;
     if (this.#kind === "execute") call.text = NO_CALL;
-    if (!answer || answer.error) call.reject(answer?.error ? errorOf(answer.error) : thrown);
-    else call.resolve(answer as Answered);
+    deliver();
     call.wake?.();
     this.#connection.count(-1);
   }
@@ -199,7 +209,8 @@ export class CallSender {
   /** Returns the batch to resend, or else a new one. */
   #nextBatch(): Batch<Call> | undefined {
     const { env, session } = this.#connection;
-    const [atMs, last] = [nowMs(env), this.#batch];
+    const atMs = nowMs(env);
+    const last = this.#batch;
     if (this.#numbers && last) {
       // Even a rejected request keeps its number, because a proxy may have sent a copy to another gateway.
       if (last.isOpen && last.ageMs < RESEND_MS_MAX) return last;
@@ -207,10 +218,11 @@ export class CallSender {
       if (last.arrivals) for (const call of last.calls) if (!call.isSettled) this.#giveUp(call);
     }
     const calls: Call[] = [];
-    let [length, timeoutMs] = [0, 1];
+    let length = 0;
+    let timeoutMs = 1;
     for (const call of this.#calls) {
       if ((call.options.epoch ?? session.epoch) !== session.epoch) {
-        this.#settle(call, undefined, notApplied("session-expired", "the group has restarted"));
+        this.#reject(call, notApplied("session-expired", "the group has restarted"));
       }
       if (!this.#isWanted(call, atMs)) continue;
       length += call.text.length;
@@ -238,7 +250,7 @@ export class CallSender {
     const onReply = (bytes: number): void => {
       replyBytes = bytes;
     };
-    const posted = gateways.post(body, batch.calls.length, controller.signal, onReply, leaseMs);
+    const posted = gateways.post(body, { callCount: batch.calls.length, signal: controller.signal, onReply, leaseMs });
     // A waiting call takes over from an attempt that workerd has stopped.
     const isLatest = (): boolean => attempt === this.#attempts;
     const occupy = (ms: number): Promise<GatewayReply | undefined> => {
@@ -254,7 +266,7 @@ export class CallSender {
     // A slow answer is still an answer.
     if (this.#reviews.size < OVERDUE_MAX) reply = await this.#waitForReply(batch, posted, RESEND_MS_MAX);
     if (reply) this.#receive(batch, reply, body);
-    else controller.abort(null);
+    else controller.abort(ABANDONED);
   }
 
   /** Resolves with `undefined` after `ms`, or once the batch needs no reply. */
@@ -266,8 +278,11 @@ export class CallSender {
     if (!batch.isOpen) return undefined;
     let review!: () => void;
     const reply = await wait<GatewayReply>(this.#connection.env, ms, undefined, (resolve) => {
-      // It removes itself too, because an attempt that workerd has stopped never continues.
-      review = () => batch.isOpen || (this.#reviews.delete(review) && resolve());
+      review = () => {
+        if (batch.isOpen) return;
+        // The callback removes itself too, because an attempt that workerd has stopped never continues.
+        if (this.#reviews.delete(review)) resolve();
+      };
       this.#reviews.add(review);
       posted.then(resolve);
     });
@@ -280,7 +295,7 @@ export class CallSender {
     return (calls[0]?.options.waitMs ?? 0) + Math.min(REPLY_MS, leaseMs / 5);
   }
 
-  /** @returns whether the attempt has failed */
+  /** Passes a reply to its batch, and returns whether the attempt has failed. */
   #receive(batch: Batch<Call>, reply: GatewayReply, body: string): boolean {
     const { calls, isOpen, sent, fields } = batch;
     // Smaller requests may get through, unless another attempt may have applied the calls.
@@ -304,7 +319,8 @@ export class CallSender {
     // A finished batch would keep its calls in memory.
     if (this.#batch?.isOpen === false) this.#batch = undefined;
     if (this.#calls.size === 0 || !hasFailed) {
-      this.#busyUntilMs = this.#failures = 0;
+      this.#busyUntilMs = 0;
+      this.#failures = 0;
       this.#lastFailure = undefined;
     } else this.#busyUntilMs = nowMs(env) + retryDelayMs(env, ++this.#failures);
     this.#review();

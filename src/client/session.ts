@@ -23,24 +23,25 @@ export class ClientSession {
 
   /** Whether the group may have this session, or may still get a request of it. */
   get isLive(): boolean {
-    return !!this.id && this.#env.clock.wallMs() < this.#usableUntilMs;
+    return this.id !== undefined && this.#env.clock.wallMs() < this.#usableUntilMs;
   }
 
   /** Numbers a request. It avoids a session that the group may not know, where one lost reply would make the outcome unknown. */
   next(sentAt: number): object {
     if (!this.id || (!this.isLive && this.claims.size === 0)) {
       this.id = randomName(this.#env);
-      this.#seq = this.#usableUntilMs = 0;
+      this.#seq = 0;
+      this.#usableUntilMs = 0;
     }
     return { session: this.id, seq: ++this.#seq, sentAt };
   }
 
-  /** A request may still arrive, and only a later one of the same session prevents it from overtaking newer writes. */
+  /** Keeps the session in use. A request may still arrive, and only a later one of the same session prevents it from overtaking newer writes. */
   keep(): void {
     this.#usableUntilMs = Infinity;
   }
 
-  /** The group has applied a numbered request that was sent at this time. */
+  /** Records that the group has applied a numbered request that was sent at this time. */
   confirm(wallMs: number): void {
     this.#usableUntilMs = wallMs + IDLE_MS_MAX;
     this.reviewClaims();

@@ -21,7 +21,7 @@ export function msSince(env: ClientEnv, reading: ClockReading): number {
 
 /** A random delay that doubles with each failure, up to half a second. */
 export function retryDelayMs(env: ClientEnv, failures: number): number {
-  const shortestMs = 1 << Math.min(failures, 8);
+  const shortestMs = 2 ** Math.min(failures, 8);
   return shortestMs + env.random.below(shortestMs);
 }
 
@@ -60,4 +60,15 @@ export function within<T>(
   promise: Promise<T>,
 ): Promise<T | undefined> {
   return wait<T>(env, ms, signal, (resolve, reject) => promise.then(resolve, reject));
+}
+
+/** Resolves with `true` once the promise does, or with `undefined` if the time passes or the signal aborts first. */
+export function endsWithin(
+  env: ClientEnv,
+  ms: number,
+  signal: AbortSignal | undefined,
+  promise: Promise<unknown>,
+): Promise<true | undefined> {
+  const ended = promise.then(() => true as const);
+  return within(env, ms, signal, ended);
 }

@@ -30,7 +30,8 @@ export class WatchCursor {
     if (kind === "value") return undefined;
     if (kind === "entries") {
       filter.initial = true;
-      return isLate ? "again" : previous ? position : undefined;
+      if (isLate) return "again";
+      return previous ? position : undefined;
     }
     // Positions of the previous history mean nothing in this one.
     if (isLate || history !== (previous ?? history)) {
@@ -47,6 +48,7 @@ export class WatchCursor {
 
   onListEvent({ type, position }: WatchEvent): void {
     this.filter.since = position;
-    (this.#length as number) += Number(type === "insert") - Number(type === "delete");
+    if (type === "insert") (this.#length as number)++;
+    if (type === "delete") (this.#length as number)--;
   }
 }
