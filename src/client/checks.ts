@@ -24,7 +24,10 @@ export function check(name: string, value: unknown, rule: Rule): void {
 
 /** Checks options that the gateway never sees. @throws `bad-option` */
 export function checkOptions<T extends object>(options: T, rules: Readonly<Record<string, Rule>>): T {
-  if (!isObject(options) || isSignal(options)) throw badOption("options", "must be a plain object");
+  if (!isObject(options) || isSignal(options)) {
+    const got = isSignal(options) ? "an AbortSignal" : options === null ? "null" : typeof options;
+    throw badOption("options", `must be an object with any of \`{ ${Object.keys(rules).join(", ")} }\`, got ${got}`);
+  }
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue;
     if (!rules[name]) throw badOption(name, `is unknown: use ${Object.keys(rules).join(", ")}`);

@@ -1,6 +1,6 @@
 import type { LeaseOptions } from "../collections/index.ts";
 import { badOption, type OneOrMore } from "../env/index.ts";
-import { checkOptions, TIMEOUT_MS } from "./checks.ts";
+import { checkOptions, isObject, TIMEOUT_MS } from "./checks.ts";
 import { openCollection, openMachine } from "./collection.ts";
 import { ClientConnection } from "./connection.ts";
 import { Gateways } from "./gateways.ts";
@@ -18,6 +18,7 @@ export function openClient(
   options: GatewayClientOptions,
   defaultFetch?: Fetch,
 ): GatewayClient {
+  if (!isObject(options as unknown)) throw badOption("options", "must be an object: write `connect(url, { token })`");
   checkOptions(options, { token: true, timeoutMs: TIMEOUT_MS, consistency: true, fetch: "function" });
   if (![undefined, "strong", "weak"].includes(options.consistency))
     throw badOption("consistency", "must be strong or weak");

@@ -71,6 +71,8 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
 
   publish(channel: string, value: In, options?: Deadline): Promise<void> {
     try {
+      if (typeof channel !== "string")
+        throw badOption("channel", `must be a string, got ${kindOf(channel)}: write \`publish(channel, value)\``);
       checkChannel("channel", channel);
       if (options !== undefined) checkOptions(options, DEADLINE, STRICT);
       this.#assertUsable(options?.signal);

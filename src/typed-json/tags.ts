@@ -67,7 +67,7 @@ function writeObject(value: object, inner: (value: unknown) => unknown): unknown
   const isBuiltIn = type === name || prototype === Date.prototype || type === "Uint8Array";
   const result = isBuiltIn && taggedBuiltIn(type, value, inner);
   if (result) return result;
-  throw notEncodable(`an instance of ${name}`);
+  throw notEncodable(`an instance of ${name}: ${type === "Promise" ? "await it first" : "use a plain copy"}`);
 }
 
 /** Tags an object of the built-in class `type`, if that class has a tag. `inner` converts the contents of a map or set. */

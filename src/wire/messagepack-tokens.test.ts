@@ -158,14 +158,14 @@ describe("a refused value", () => {
     [
       "a class instance",
       { orders: [1, 2, 3, { buyer: new Buyer() }] },
-      "state.orders[3].buyer is an instance of Buyer",
+      "state.orders[3].buyer is an instance of Buyer: use a plain copy",
     ],
     ["a function", { run: () => 1 }, "state.run is a function"],
     ["a promise", [Promise.resolve(1)], "state[0] is a Promise (is an `await` missing?)"],
     ["one in a map", new Map([["k", { f: Symbol("x") }]]), "state.get(…).f is a symbol"],
-    ["one in a set", new Set([new Buyer()]), "state.values() is an instance of Buyer"],
+    ["one in a set", new Set([new Buyer()]), "state.values() is an instance of Buyer: use a plain copy"],
     ["one under a key that is data", { "ada@example.org": () => 1 }, "state[…] is a function"],
-    ["the whole", new Buyer(), "state is an instance of Buyer"],
+    ["the whole", new Buyer(), "state is an instance of Buyer: use a plain copy"],
   ];
   for (const [name, whole, message] of refused) {
     it(`is named by its path: ${name}`, () => {

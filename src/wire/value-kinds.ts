@@ -50,6 +50,13 @@ export function describe(value: unknown): string {
   return typeof name === "string" && name !== "" ? `an instance of ${name}` : "an object of an unknown class";
 }
 
+export const USE_PLAIN_COPY = "use a plain copy";
+
+/** Describes an object whose class cannot be encoded, and the likely fix. */
+export function describeUnsupported(value: object): string {
+  return types.isPromise(value) ? describe(value) : `${describe(value)}: ${USE_PLAIN_COPY}`;
+}
+
 /**
  * `String.prototype.isWellFormed` is ES2024. Node 20 and later have it, but our target's TypeScript library does not.
  */

@@ -15,7 +15,7 @@ import {
   TOKEN,
 } from "./messagepack-tokens.ts";
 import { MEMORY, RefusedValue, ValueBudget } from "./value-budget.ts";
-import { describe, isWellFormed, kindOf } from "./value-kinds.ts";
+import { describe, describeUnsupported, isWellFormed, kindOf } from "./value-kinds.ts";
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_END = 2n ** 63n;
@@ -164,7 +164,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
         this.#writeArray(value as unknown[], depth);
         break;
       default:
-        throw new RefusedValue(`is ${describe(value)}`);
+        throw new RefusedValue(`is ${describeUnsupported(value)}`);
     }
   }
 

@@ -151,7 +151,7 @@ export class TicketRenewal {
 
   /** @throws `bad-option`; `closed` */
   #issueTicket(source: TicketSource): Promise<Ticket> {
-    const message = `option \`tickets\` has a function that did not return within ${ISSUE_MS_MAX / 1_000} s`;
+    const message = `\`tickets\` has a function that did not return within ${ISSUE_MS_MAX / 1_000} s`;
     const reason = (): Error => mosaikError("bad-option", message, { details: { option: "tickets" } });
     const limit = { timeoutMs: ISSUE_MS_MAX, signal: this.#scope.signal, reason };
     return withTimeout(this.#scope, limit, (signal) => orAborted(issueTicket(source, this.#init.selfId), signal));

@@ -187,7 +187,7 @@ export async function issueTicket(source: TicketSource, self: PeerId): Promise<T
     // The error may contain the secret that signs the ticket, so the message quotes only those of this package.
     const isOurs = TicketObjection.is(cause) || MosaikError.is(cause, "bad-option");
     const reason = isOurs ? `: ${cause.message.replace(/ \(bad-option\)$/, "")}` : "";
-    throw mosaikError("bad-option", `option \`${option}\` has a function that threw${reason}`, {
+    throw mosaikError("bad-option", `\`${option}\` has a function that threw${reason}`, {
       details: { option },
       cause,
     });

@@ -156,7 +156,9 @@ function errorOf(
     );
   }
   const { command, thrown } = one.failed;
-  return mosaikError("command-failed", `\`${command}\` threw at position ${one.failed.position} and had no effect`, {
+  const advice = thrown?.cause === undefined ? "" : ": see this error's `cause`";
+  const message = `\`${command}\` threw at position ${one.failed.position} and had no effect${advice}`;
+  return mosaikError("command-failed", message, {
     outcome,
     details: { command },
     hidden: { rejected },

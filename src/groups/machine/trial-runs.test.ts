@@ -267,7 +267,7 @@ describe("a command that leaves in a plain state what no snapshot can hold", () 
     const outcome = instance.apply(command, contextOf(1), mayRefuse);
     return outcome.type === "failed" ? `${outcome.isUndone} ${(outcome.cause as Error).message}` : outcome.type;
   };
-  const refusal = "true state.orders[0].buyer is an instance of Buyer (not-encodable)";
+  const refusal = "true state.orders[0].buyer is an instance of Buyer: use a plain copy (not-encodable)";
 
   test("fails, each time, with the path, and without a trace", () => {
     const instance = runtimeOf(Shop).create();

@@ -348,16 +348,10 @@ it("wrong options throw at once", () => {
       () => certificateValidator({ roots: orders.pem }),
       /no usable root: its first certificate is not allowed to issue/,
     ],
-    [
-      () => certificateValidator({ roots: root.keyPem }),
-      /^option `roots` contains no PEM certificate, or a damaged one/,
-    ],
+    [() => certificateValidator({ roots: root.keyPem }), /^`roots` contains no PEM certificate, or a damaged one/],
     [() => certificateValidator({ roots: root.pem, names: [] }), /`names` must not be an empty list/],
     [() => certificateValidator({ roots: root.pem, name: "a" } as never), /did you mean `names`/],
-    [
-      () => certificateTicket({ certificate: "a", key: root.keyPem }),
-      /^option `key` must be a file path, got PEM content/,
-    ],
+    [() => certificateTicket({ certificate: "a", key: root.keyPem }), /^`key` must be a file path, got PEM content/],
     [() => certificateTicket({ cert: "a", key: "b" } as never), /use `certificate`/],
     [() => certificateTicket({ key: "b" } as never), /`certificate` must be a non-empty string, got undefined/],
   ];

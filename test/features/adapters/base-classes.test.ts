@@ -1,6 +1,6 @@
 // An adapter inherits each new method of its library's base class, and that method may then work on local data only.
 // If a test here fails, read the new method. Implement it in the adapter, or list it if inheriting it is harmless.
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import { BaseAdapter } from "@bull-board/api/dist/queueAdapters/base.js";
@@ -77,4 +77,10 @@ test("the Bull Board adapter inherits only formatting, and the defaults for feat
     ]),
     [],
   );
+});
+
+test("the socket.io adapter rejects a group without collections", async () => {
+  await using network = await Network.create("plain-group", { listen: "127.0.0.1:0", logger: false });
+  const group = network.groups.join("plain", { expect: 1 });
+  throws(() => socketAdapter(Adapter, network, { group } as never), { details: { option: "group" } });
 });

@@ -235,6 +235,18 @@ withClient("a token may end with the line break of its file", async (_client, sh
     equal(await shop.connect({ token: given }).collection(Stock).size(), 0);
 });
 
+test("the error for a wrong argument names the fix", async () => {
+  const url = "http://127.0.0.1/";
+  for (const options of [undefined, token])
+    throws(() => connect(url, options as never), {
+      details: { option: "options" },
+      message: /write `connect\(url, \{ token \}\)`/,
+    });
+  const client = connect(url, { token, fetch: () => Promise.reject(new Error("unused")) });
+  await rejects(client.collection(Stock).set("a", new (class User {})() as never), /User: use a plain copy/);
+  await rejects(client.close(5_000 as never), /any of `\{ signal, timeoutMs \}`, got number/);
+});
+
 test("`connect` rejects bad options", () => {
   for (const url of [[], "127.0.0.1:8080", undefined]) throws(() => connect(url as never, { token }), /`url`/);
   for (const options of [{ token: "" }, { timeoutMs: 60_001 }, { timeout: 1 }, { consistency: "eventual" }]) {

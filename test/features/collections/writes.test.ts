@@ -67,6 +67,17 @@ test("no write has an effect with a lost lease, or with a lease of another group
   deepEqual([[...map], [...list], [...set], cell.get(), queue.size], [[["a", 1]], [1], ["a"], undefined, 1]);
 });
 
+scenario("the error for a wrong argument names the fix", async (nodes) => {
+  const map = (await alone(nodes)).collection(Counts);
+  await rejects(map.set("a", 1, 5_000 as never), { message: /^`options` must be an object, such as `\{ ttlMs:/ });
+  await rejects(map.delete("a", 5_000 as never), { message: /such as `\{ timeoutMs:/ });
+  await rejects(map.set("a", new (class User {})() as never), {
+    code: "not-encodable",
+    message: /instance of User: use a plain copy, or define the collection with a `codec`; the write was to/,
+  });
+  await rejects(map.set("a", Promise.resolve(1) as never), { message: /`await` missing\?\); the write was to/ });
+});
+
 scenario("an option works, is rejected, or is logged once", async (nodes) => {
   const group = await alone(nodes);
   const [map, list] = [group.collection(Counts), group.collection(Jobs)];

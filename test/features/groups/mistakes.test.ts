@@ -67,6 +67,9 @@ scenario(
       callback: [() => loose["execute"]?.({ add: 1 }, () => {}), /write `await group\.execute\(\.\.\.\)`/],
       deadline: [() => loose["feed"]?.({ add: 1 }, 5_000), /pass a timeout as `\{ timeoutMs: 5000 \}`/],
       weak: [() => loose["query"]?.("value", "weak"), /write `\{ consistency: "weak" \}`/],
+      capital: [() => loose["query"]?.("value", "Strong"), /write `\{ consistency: "strong" \}`/],
+      word: [() => loose["execute"]?.("add", "weak"), /write `execute\(\{ add: \.\.\. \}\)`/],
+      collection: [() => loose["collection"]?.("stock"), /use `network\.collections\.join`/],
       uncalled: [() => loose.when["online"], /write `await ….when\.online\(\)`/],
       limit: [() => loose.when["offline"]?.(5_000), /`\{ timeoutMs: 5000 \}`/],
       event: [() => loose.when["offline"]?.(() => {}), /callbacks are not supported/],
@@ -90,7 +93,7 @@ scenario(
         /`strong`, `weak` or .* did you mean `strong`/,
       ],
       atLeast: [() => loose["query"]?.("value", { consistency: { atLeast: "1" } }), /got a string for `atLeast`/],
-      work: [() => loose["whileLeader"]?.(), /`work` must be a function, got undefined/],
+      work: [() => loose["whileLeader"]?.(), /^`work` must be a function, got undefined/],
       when: [() => loose.when["offline"]?.(signal), /write `\{ signal \}`/],
       timeout: [() => loose.when["offline"]?.({ timeout: 100 }), /did you mean `timeoutMs`/],
       reaches: [() => loose.when["reaches"]?.({ position: 9 }), /returned by `execute`, got an object/],
@@ -150,7 +153,10 @@ scenario(
     const end = await group.closed;
     equal(end?.code, "bad-option");
     equal(end?.cause, cause);
-    equal(end?.message, "state machine `m` threw while creating its initial state (bad-option)");
+    equal(
+      end?.message,
+      "state machine `m` threw while creating its initial state: see this error's `cause` (bad-option)",
+    );
   },
   [1],
 );

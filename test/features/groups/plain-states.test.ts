@@ -1,5 +1,5 @@
 // States that no snapshot can hold.
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { defineMachine, type Group } from "../../../src/groups/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 
@@ -23,10 +23,11 @@ scenario("a command that brings an instance of a class into the state fails at o
   }
   await Promise.all(groups.map((group) => group.when.online()));
   for (const group of groups) {
-    await rejects(group.execute({ place: false }), (error: { code: string; cause: Error }) => {
+    await rejects(group.execute({ place: false }), (error: { code: string; message: string; cause: Error }) => {
+      match(error.message, /had no effect: see this error's `cause`/);
       deepEqual(
         [error.code, error.cause.message],
-        ["command-failed", "state.orders[0].buyer is an instance of Buyer (not-encodable)"],
+        ["command-failed", "state.orders[0].buyer is an instance of Buyer: use a plain copy (not-encodable)"],
       );
       return true;
     });

@@ -102,6 +102,10 @@ describe("a topic's handle", () => {
           await rejects(topic.subscribe(channel as never), bad);
           await rejects(topic.publish(channel as never, 1), bad);
         }
+        await rejects(topic.publish({ text: "hi" } as never, undefined as never), {
+          details: { option: "channel" },
+          message: /^`channel` must be a string, got an object: write `publish\(channel, value\)`/,
+        });
         await rejects(topic.subscribe("news", quiet as never), /callbacks are not supported/);
         await rejects(topic.publish("news", quiet as never), { code: "not-encodable" });
         await topic.subscribe("room:*");
