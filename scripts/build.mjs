@@ -40,6 +40,7 @@ const FORMATS = [
   ["es", "js"],
   ["cjs", "cjs"],
 ];
+/** The maps only translate stack frames to lines of the repository, so they need not contain the sources. */
 const SOURCE_MAPS = {
   sourcemap: true,
   sourcemapExcludeSources: true,
@@ -117,7 +118,6 @@ async function writeCode() {
       dir: DIST,
       format,
       entryFileNames: `[name].${ending}`,
-      // Not by a hash: until that is known, its place holder is in the code, and `compactWith` may break the line there.
       chunkFileNames: `shared-[name].${ending}`,
       manualChunks: (path) => shared.get(path),
       onlyExplicitManualChunks: true,
@@ -142,17 +142,13 @@ async function writeClient() {
     ["client", "client", true],
     ["client-node", "client/node", false],
   ]) {
-    const renderChunk = compactWith(minify ? { minify, lineLimit: 0 } : {});
     const bundle = await rollup({
       input: join(ROOT, "src", folder, "index.ts"),
       cache,
       // Other folders import Node's modules and packages, but only for code that the client does not use.
       external: /^(node:|@)/,
       treeshake: TREESHAKE,
-      plugins: [
-        { name: "esbuild", transform: withoutTypes, renderChunk },
-        minify && { name: "terser", renderChunk: minifyFurther },
-      ],
+      plugins: [{ name: "esbuild", transform: withoutTypes }, minify ? minifyingPlugins() : formattingPlugins()],
     });
     cache = bundle.cache;
     for (const [format, ending] of FORMATS) {
@@ -183,7 +179,8 @@ function bundleOf(input, ...plugins) {
       { name: "packages", resolveId: packageFile, load: builtin },
       { name: "sqlite", load: embedSqlite },
       { name: "commonjs", load: commonJsPackage },
-      { name: "esbuild", transform: withoutTypes, renderChunk: compactWith() },
+      { name: "esbuild", transform: withoutTypes },
+      formattingPlugins(),
     ],
   });
 }
@@ -288,14 +285,27 @@ function withoutTypes(source, path) {
 }
 
 /**
- * Removes comments and white space, so that a file loads faster. Names stay and lines are short, so a stack can be read without the source map, too.
+ * Formats chunks, because Node shows the line that threw above an uncaught error. The first pass removes the comments,
+ * which esbuild does only together with white space. One Unicode symbol in a comment would double a file's size in memory.
  */
-function compactWith(options) {
+function formattingPlugins() {
+  return [
+    { name: "remove-comments", renderChunk: printWith({ minifyWhitespace: true }) },
+    { name: "format", renderChunk: printWith({ minifyWhitespace: false }) },
+  ];
+}
+
+function minifyingPlugins() {
+  return [
+    { name: "minify", renderChunk: printWith({ minify: true }) },
+    { name: "terser", renderChunk: minifyFurther },
+  ];
+}
+
+function printWith(options) {
   return (code, _chunk, { format }) =>
     transform(code, {
       target: TARGET,
-      minifyWhitespace: true,
-      lineLimit: 120,
       legalComments: "none",
       sourcemap: "external",
       format: format === "es" ? "esm" : undefined,
