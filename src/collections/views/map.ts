@@ -26,10 +26,10 @@ import type { Synced, SyncedOption } from "./synced.ts";
 /** An entry of a map or a cell. */
 export type MapEntry<V> = Readonly<{
   value: V;
-  /** The position of its last write. Pass it as `ifPosition` for a compare-and-set. */ position: number;
-  /** Its remaining lifetime, measured in group time, or by the wall clock for `expiresAt`. */ expiresInMs:
-    | number
-    | undefined;
+  /** The position of its last write. Pass it as `ifPosition` for a compare-and-set. */
+  position: number;
+  /** Its remaining lifetime, measured in group time, or by the wall clock for `expiresAt`. */
+  expiresInMs: number | undefined;
 }>;
 
 /**
