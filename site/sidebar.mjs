@@ -42,6 +42,7 @@ const MANUAL = {
     "reference/api",
     "reference/options",
     "reference/behavior",
+    "reference/rust-names",
     "reference/sqlite-differences",
     "reference/errors",
     "reference/command",

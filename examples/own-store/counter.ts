@@ -3,9 +3,8 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { defineMachine, Network } from "mosaik";
+import { databaseStorage, defineMachine, Network } from "mosaik";
 import { lmdbDatabase } from "./lmdb.ts";
-import { databaseStorage } from "./store.ts";
 
 const Counter = defineMachine("counter", {
   state: () => ({ value: 0 }),

@@ -1,8 +1,8 @@
 // An LMDB backend. It requires the `lmdb` package: npm install lmdb
 import { open } from "lmdb";
-import type { Database } from "./store.ts";
+import type { KeyValueDatabase } from "mosaik";
 
-export function lmdbDatabase(path: string): Database {
+export function lmdbDatabase(path: string): KeyValueDatabase {
   // Without `overlappingSync: false`, a transaction resolves before it is synced, so a power failure could lose acknowledged writes.
   const database = open<Buffer, string>({ path, encoding: "binary", overlappingSync: false });
   return {

@@ -1,8 +1,8 @@
 // A backend for the SQLite built into Node.js 22.13 and newer. It is synchronous, so each disk sync blocks the event loop.
 import { DatabaseSync } from "node:sqlite";
-import type { Database } from "./store.ts";
+import type { KeyValueDatabase } from "mosaik";
 
-export function sqliteDatabase(path: string): Database {
+export function sqliteDatabase(path: string): KeyValueDatabase {
   const database = new DatabaseSync(path);
   // With `synchronous = NORMAL`, a transaction returns before it is synced, so a power failure could lose acknowledged writes.
   database.exec(`

@@ -178,8 +178,8 @@ const WHOLE: readonly StorageScenario[] = [
       const first = store.write({ entries: entries(1, 2), hardState: { term: 1, votedFor: undefined } });
       const second = store.append(entries(3, 3));
       deepEqual([store.last.index, store.hardState.term], [3, 1]);
-      await first;
-      equal(await second, 3);
+      const [, index] = await Promise.all([first, second]);
+      equal(index, 3);
     },
   },
   {
@@ -303,11 +303,11 @@ const LIVES: readonly StorageScenario[] = [
     run: async (factory) => {
       const store = await factory.open(GROUP);
       let isDone = false;
-      void store.append(entries(1, 1)).then(() => {
+      const appending = store.append(entries(1, 1)).then(() => {
         isDone = true;
       });
-      await store.close();
-      equal(isDone, true, "`close` resolved before an earlier `append`");
+      const closing = store.close().then(() => equal(isDone, true, "`close` resolved before an earlier `append`"));
+      await Promise.all([appending, closing]);
     },
   },
   {

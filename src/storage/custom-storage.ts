@@ -4,6 +4,7 @@ import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
 import { type CustomStoreCalls, recordEnd, untilFree } from "./custom-store-calls.ts";
 import type {
   IncarnationId,
+  LossMark,
   SetAside,
   Snapshot,
   SnapshotHead,
@@ -56,6 +57,7 @@ class CustomStorage implements Storage {
   readonly openingIds: readonly string[];
   readonly openingCount: number;
   readonly predecessor: SetAside | undefined;
+  readonly lossMark: LossMark | undefined;
   readonly #given: Storage;
   readonly #calls: CustomStoreCalls;
   readonly #onEnd: (end: Promise<unknown>) => void;
@@ -72,6 +74,7 @@ class CustomStorage implements Storage {
     this.openingIds = openingIds.map(openingIdOf);
     this.openingCount = openingCount;
     this.predecessor = predecessor;
+    this.lossMark = given.lossMark;
     this.#known = { incarnation, hardState, snapshot, last, available };
   }
 

@@ -6,11 +6,12 @@
  *
  * `MemoryStorage` lasts as long as its process, and the stores in `file/` as long as their disk. In the simulator,
  * each node has a `NodeDisk`: `FileDisk` in `test/sim/disks` runs the file stores on simulated files that lose unsynced
- * data; `SimDisk` is simpler and faster.
+ * data; `SimDisk` is simpler and faster. `logStorage` and `databaseStorage` build a store on an application's database.
  */
 
 export { customStorageFactory } from "./custom-storage.ts";
 export { CustomStoreCalls } from "./custom-store-calls.ts";
+export { databaseStorage, type KeyValueChanges, type KeyValueDatabase } from "./database-storage.ts";
 export { isIdentityFile } from "./file/identity-file.ts";
 export {
   type DataDirectory,
@@ -27,6 +28,8 @@ export {
   type SocketFolder,
   socketFolder,
 } from "./file/index.ts";
+export { type LogStorageOptions, logStorage } from "./log-store/log-storage.ts";
+export { InMemoryLogStore, type LogStore, type LogStoreEntry } from "./log-store/log-store.ts";
 export { MemoryStorage, memoryStorageFactory, syncAppenderOf } from "./memory.ts";
 export {
   type CrashEffect,

@@ -26,6 +26,11 @@ export function runningEnv(): RunningEnv {
   return real;
 }
 
+/** Returns a whole `Env` for code that a node calls without passing one, such as a storage factory. Its timers keep the process alive. */
+export function nodeEnv(): Env {
+  return simulated ?? realEnv();
+}
+
 /** A simulated world calls it before each event, and with `undefined` before other code runs again. */
 export function setSimulatedEnv(env: Env | undefined): void {
   simulated = env;

@@ -82,7 +82,7 @@ export function expectOf(options: RoleOptions, byDefault: () => number | undefin
   throw badOption("expect", `is missing: it must be ${expectRule()}. ${fix}`);
 }
 
-export function timingOf({ tuning, ...options }: RoleOptions & OpenOptions): Timing {
+export function timingOf({ tuning, ...options }: OpenOptions & { readonly leadership?: unknown }): Timing {
   /** Reads one option in milliseconds. @param least - explains the minimum in the message */
   const ms = (name: keyof GroupTuning, otherwise: number, min: number, max: number, least = ""): number => {
     const value = Number(tuning?.[name] ?? otherwise);

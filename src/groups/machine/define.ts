@@ -365,3 +365,6 @@ function namedCodec(commands: ReadonlyMap<string, AnyCommand>): InlineCodec<Name
 
 /** The state machine of a group that only elects a leader and accepts no commands. */
 export const noMachine: NoMachine = defineMachine(NO_MACHINE, { state: () => ({}), commands: {} });
+
+/** The state machine of a group that only elects a leader. Passing it as `machine` is the same as omitting that option. */
+export const NoOp: NoMachine = noMachine;

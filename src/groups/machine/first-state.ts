@@ -24,8 +24,10 @@ export function checkFirstState(machine: AnyMachine, runtime: MachineRuntime): r
     if (snapshot !== undefined && restore === undefined)
       warnings.push("the state machine has `snapshot` but no `restore`, so it takes no snapshots: add `restore`");
     for (const [method, option] of Object.entries(RUST_METHODS))
-      if (isClass && typeof Reflect.get(created as object, method) === "function")
-        warnings.push(`the state machine's method \`${method}\` is never called, unlike in Rust: pass ${option}`);
+      if (isClass && runtime.fromClass === undefined && typeof Reflect.get(created as object, method) === "function")
+        warnings.push(
+          `the state machine's method \`${method}\` is never called, unlike in Rust: use \`defineClassMachine\`, or pass ${option}`,
+        );
     if (machine.state() === (isClass ? created : Reflect.get(created as object, "state"))) {
       const text = "returns the same object each time, so a backup or a command that throws would corrupt the state";
       warnings.push(`\`${isClass ? "create" : "state"}\` ${text}: return a new object`);

@@ -227,6 +227,8 @@ scenario(
         warnings.map(({ message }) => message.split(",")[0]),
         expected,
       );
+      for (const { message } of warnings)
+        equal(message.includes("`defineClassMachine`"), message.includes("never called"));
     }
   },
   [1],

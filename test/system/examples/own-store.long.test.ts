@@ -1,12 +1,14 @@
 import { equal, ok } from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { databaseStorage, logStorage } from "mosaik";
 import { STORAGE_CONFORMANCE } from "mosaik/testing";
-import { databaseStorage } from "../../../examples/own-store/store.ts";
+import { sqliteLog } from "../../../examples/own-store/sqlite-log.ts";
 import { Children, freePorts, linesOf, spawnProgram } from "../../support/children.ts";
+import { ROOT } from "../../support/root.ts";
 import { DATABASES, hasSqlite } from "./own-databases.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mosaik-own-store-"));
@@ -22,6 +24,21 @@ describe(`a group's store in a database${hasSqlite ? "" : ", without SQLite, whi
       for (const [i, { name, run }] of STORAGE_CONFORMANCE.entries()) {
         it(name, () => run(databaseStorage(open(join(root, `${database}-${i}`)))));
       }
+    });
+  }
+});
+
+describe("sqlite-log.ts", () => {
+  it("is the log store that the guide prints", () => {
+    const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+    ok(read("docs/guides/own-store.md").includes(read("examples/own-store/sqlite-log.ts")));
+  });
+  for (const [i, { name, run }] of (hasSqlite ? STORAGE_CONFORMANCE : []).entries()) {
+    it(name, async (t) => {
+      const { DatabaseSync } = await import("node:sqlite");
+      const db = new DatabaseSync(join(root, `log-${i}.db`));
+      t.after(() => db.close());
+      await run(logStorage((group) => sqliteLog(db, group), { directory: join(root, `log-${i}`) }));
     });
   }
 });

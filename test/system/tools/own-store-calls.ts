@@ -2,8 +2,8 @@
 // It writes a mark to descriptor 1 before each call, and another after the answer, so that a trace shows what happened between them.
 import { writeSync } from "node:fs";
 import { join } from "node:path";
-import { databaseStorage } from "../../../examples/own-store/store.ts";
 import type { UniqueId } from "../../../src/identity/index.ts";
+import { databaseStorage } from "../../../src/storage/index.ts";
 import { DATABASES } from "../examples/own-databases.ts";
 
 const GROUP = "group" as UniqueId;

@@ -1,12 +1,8 @@
-// Stores groups in any database that has ordered keys and durable transactions.
-import { randomBytes } from "node:crypto";
-import { setImmediate } from "node:timers/promises";
+import { badOption, type Env, kindOf, LIMITS, nodeEnv } from "../env/index.ts";
+import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
+import { drawOpeningId, drawStoreId } from "./memory.ts";
 import type {
-  Entry,
-  HardState,
   IncarnationId,
-  Index,
-  LogPosition,
   Snapshot,
   SnapshotHead,
   SnapshotPlace,
@@ -18,14 +14,18 @@ import type {
   StoreId,
   StoreOwner,
   Successor,
-} from "mosaik";
+} from "./types.ts";
 
-export interface Database {
+/** A database with ordered keys and durable transactions, for `databaseStorage`. */
+export interface KeyValueDatabase {
+  /** Returns the value of a key. It is also called inside a transaction. */
   get(key: string): Uint8Array | undefined;
   /** Runs `work` in a new transaction, after all earlier ones. Resolves once it is synced, or rolls back completely and rejects. */
-  transaction(work: (changes: Changes) => void): Promise<void>;
+  transaction(work: (changes: KeyValueChanges) => void): Promise<void>;
 }
-export interface Changes {
+/** The writes of one transaction. */
+export interface KeyValueChanges {
+  /** Sets the value of a key. */
   put(key: string, value: Uint8Array): void;
   /** Removes all keys from `from` (inclusive) to `to` (exclusive). */
   remove(from: string, to: string): void;
@@ -45,7 +45,7 @@ interface Marks {
 }
 
 interface Change {
-  readonly work: (changes: Changes) => void;
+  readonly work: (changes: KeyValueChanges) => void;
   /** The metadata after this change. */
   readonly marks: Marks;
   readonly resolve: () => void;
@@ -55,18 +55,31 @@ interface Change {
 const PIECE_BYTES = 65_536;
 const NOWHERE: LogPosition = { index: 0, term: 0 };
 
-export function databaseStorage(database: Database): StorageFactory {
+/**
+ * Turns a key-value database into the `storage` option of `join`. It keeps the logs, votes and snapshots of one node's groups
+ * under the prefixes `data/`, `store/` and `user/`. If a second process opens a group there, the first one's member stops.
+ *
+ * @throws `bad-option`
+ */
+export function databaseStorage(database: KeyValueDatabase): StorageFactory {
+  if (typeof database?.get !== "function" || typeof database.transaction !== "function")
+    throw badOption("database", `must be an object with \`get\` and \`transaction\`, got ${kindOf(database)}`);
   return {
     isDurable: true,
     open: async (group) => {
-      const openingId = randomBytes(16).toString("hex");
-      let marks = newMarks(openingId);
+      const env = nodeEnv();
+      const openingId = drawOpeningId(env);
+      let marks = newMarks(env, openingId);
       await database.transaction((changes) => {
         const storeId = text(database.get(`store/${group}`));
         const stored = storeId && text(database.get(`data/${group}/${storeId}/marks`));
         if (stored) {
           const { openingIds, openingCount, ...rest } = JSON.parse(stored) as Marks;
-          marks = { ...rest, openingIds: [...openingIds, openingId].slice(-256), openingCount: openingCount + 1 };
+          marks = {
+            ...rest,
+            openingIds: [...openingIds, openingId].slice(-LIMITS.openingIdsMax),
+            openingCount: openingCount + 1,
+          };
         }
         const own = `data/${group}/${marks.storeId}`;
         // Delete abandoned stores and incomplete snapshots.
@@ -78,14 +91,15 @@ export function databaseStorage(database: Database): StorageFactory {
         changes.put(`user/${group}`, bytes(openingId));
         changes.put(`${own}/marks`, bytes(JSON.stringify(marks)));
       });
-      return new DatabaseStore(database, group, openingId, marks);
+      return new DatabaseStore(env, database, group, openingId, marks);
     },
   };
 }
 
 class DatabaseStore implements Storage {
   readonly predecessor = undefined;
-  readonly #database: Database;
+  readonly #env: Env;
+  readonly #database: KeyValueDatabase;
   readonly #group: string;
   /** Identifies the store's owner. A process that opens the store later writes a new id and takes over. */
   readonly #openingId: string;
@@ -103,7 +117,8 @@ class DatabaseStore implements Storage {
   /** The number of open readers per snapshot. */
   readonly #readers = new Map<string, number>();
 
-  constructor(database: Database, group: string, openingId: string, marks: Marks) {
+  constructor(env: Env, database: KeyValueDatabase, group: string, openingId: string, marks: Marks) {
+    this.#env = env;
     this.#database = database;
     this.#group = group;
     this.#openingId = openingId;
@@ -219,7 +234,7 @@ class DatabaseStore implements Storage {
 
   async createSnapshot({ index, term, configuration }: SnapshotPlace): Promise<SnapshotWriter> {
     this.#checkOpen();
-    const id = randomBytes(8).toString("hex");
+    const id = Buffer.from(this.#env.random.bytes(8)).toString("hex");
     const folder = `${this.#folder}/snapshot/${id}`;
     let size = 0;
     let rest = Buffer.alloc(0);
@@ -300,7 +315,13 @@ class DatabaseStore implements Storage {
   async createSuccessor(): Promise<Successor> {
     this.#checkOpen();
     const openingId = this.#openingId;
-    const storage = new DatabaseStore(this.#database, this.#group, openingId, newMarks(openingId));
+    const storage = new DatabaseStore(
+      this.#env,
+      this.#database,
+      this.#group,
+      openingId,
+      newMarks(this.#env, openingId),
+    );
     return {
       storage,
       replace: async () => {
@@ -317,7 +338,7 @@ class DatabaseStore implements Storage {
     while (this.#isCommitting) await this.#lastChange.catch(() => undefined);
     this.#end ??= new Error("the store is closed");
     // Let the callers of those changes resume before `close` resolves.
-    await setImmediate();
+    await new Promise<void>((resolve) => this.#env.after(0, resolve));
   }
 
   async #save(snapshot: NonNullable<Marks["snapshot"]>): Promise<void> {
@@ -339,13 +360,13 @@ class DatabaseStore implements Storage {
     });
   }
 
-  #removeSnapshot(changes: Changes, id: string | undefined): void {
+  #removeSnapshot(changes: KeyValueChanges, id: string | undefined): void {
     const folder = `${this.#folder}/snapshot/${id}`;
     if (id !== undefined && !this.#readers.get(id)) changes.remove(folder, `${folder}~`);
   }
 
   /** The change is visible immediately. The promise resolves once it and all earlier changes are durable. */
-  #change(marks: Marks, work: (changes: Changes) => void): Promise<void> {
+  #change(marks: Marks, work: (changes: KeyValueChanges) => void): Promise<void> {
     this.#checkOpen();
     const change = new Promise<void>((resolve, reject) => {
       this.#marks = marks;
@@ -419,8 +440,8 @@ class DatabaseStore implements Storage {
   }
 }
 
-function newMarks(openingId: string): Marks {
-  const storeId = randomBytes(32).toString("hex") as StoreId;
+function newMarks(env: Env, openingId: string): Marks {
+  const storeId = drawStoreId(env);
   const hardState: HardState = { term: 0, votedFor: undefined };
   return { storeId, hardState, base: NOWHERE, last: NOWHERE, openingIds: [openingId], openingCount: 1 };
 }
