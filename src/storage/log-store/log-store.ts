@@ -38,35 +38,52 @@ export class InMemoryLogStore implements LogStore {
   #base: LogPosition = { index: 0, term: 0 };
   #entries: LogStoreEntry[] = [];
 
+  /** Adds an entry after `last()`, and returns its index. */
   append(data: Uint8Array, term: Term): Index {
     const index = this.last().index + 1;
     this.#entries.push({ index, term, data });
     return index;
   }
+
+  /** Returns the index of the base as `start`, and that of `last()` as `end`. */
   available(): { start: Index; end: Index } {
     return { start: this.#base.index, end: this.last().index };
   }
+
+  /** Returns an entry, or undefined if the log does not have it. */
   get(index: Index): LogStoreEntry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
+
+  /** Returns the entries that the log has between `from` and `to`, including both, in order. */
   getRange(from: Index, to: Index): readonly LogStoreEntry[] {
     return this.#entries.slice(this.#countUpTo(from - 1), this.#countUpTo(to));
   }
+
+  /** Deletes this entry and all later ones. */
   truncate(from: Index): void {
     this.#entries.splice(this.#countUpTo(from - 1));
   }
+
+  /** Returns the index and term of the newest entry, or the base if there are no entries. */
   last(): LogPosition {
     const { index, term } = this.#entries.at(-1) ?? this.#base;
     return { index, term };
   }
+
+  /** Returns the term of an entry or of the base, 0 for index 0, and undefined otherwise. */
   termAt(index: Index): Term | undefined {
     if (index === 0) return 0;
     return index === this.#base.index ? this.#base.term : this.get(index)?.term;
   }
+
+  /** Deletes this entry and all earlier ones, and makes it the base. */
   prunePrefix(upTo: Index): void {
     const { index, term } = this.#entries.splice(0, this.#countUpTo(upTo)).at(-1) ?? this.#base;
     this.#base = { index, term };
   }
+
+  /** Deletes all entries and sets the base, which may be lower than before. */
   resetTo({ index, term }: LogPosition): void {
     this.#base = { index, term };
     this.#entries = [];

@@ -39,7 +39,10 @@ async function startNode(dataDir: string) {
   return {
     close: () => network.close(),
     add: (text: string, bytes = 0) =>
-      Promise.all([map.set(text, true), stock.query("INSERT INTO texts VALUES (?, zeroblob(?))", [text, bytes], { timeoutMs: 60_000 })]),
+      Promise.all([
+        map.set(text, true),
+        stock.query("INSERT INTO texts VALUES (?, zeroblob(?))", [text, bytes], { timeoutMs: 60_000 }),
+      ]),
     read: async () => {
       const [{ rows }] = await Promise.all([stock.query<{ text: string }>("SELECT text FROM texts"), carts.sync()]);
       return `${[...map.keys()].sort().reverse()} / ${rows.map(({ text }) => text)}`;
