@@ -11,7 +11,7 @@ const ENTRIES_MAX = 100_000;
 /** Leaves out the `._NAME` files in which macOS stores attributes. */
 const GROUP_FILE = /^\w[\w-]{0,99}\.(backup|sqlite)$/;
 
-export interface Entry {
+export interface BackupEntry {
   /** Only for comparison with the manifest. Never use it as a path. */
   readonly name: string;
   readonly bytes: number;
@@ -24,7 +24,7 @@ export interface EntryReader {
   /** A folder's manifest comes first, but an archive's may come last. */
   onManifest(manifest: Manifest): void;
   /** Must read the entry to its end. */
-  onEntry(entry: Entry): Promise<void>;
+  onEntry(entry: BackupEntry): Promise<void>;
 }
 
 export function badBackup(text: string): CliFailure {
@@ -36,7 +36,7 @@ export async function readEntries(source: string, signal: AbortSignal, reader: E
   if (isPipe(source)) return readArchive(readPipe(source, signal), reader);
   if (!existsSync(source)) throw badBackup(`${source} does not exist`);
   if (!(await files.stat(source)).isDirectory()) return readArchive(readFile(source, signal), reader);
-  const entryOf = async (name: string): Promise<Entry> => {
+  const entryOf = async (name: string): Promise<BackupEntry> => {
     const path = join(source, name);
     if (!existsSync(path)) throw badBackup(`${source} has no ${name}, so it is not a complete backup`);
     return { name, path, bytes: (await files.stat(path)).size, read: () => readFile(path, signal) };
@@ -87,7 +87,7 @@ async function* explained<T>(items: AsyncIterable<T>): AsyncGenerator<T, void, v
   }
 }
 
-async function readManifest(entry: Entry, reader: EntryReader): Promise<Manifest> {
+async function readManifest(entry: BackupEntry, reader: EntryReader): Promise<Manifest> {
   if (entry.bytes > MANIFEST_BYTES_MAX) throw badBackup(`${MANIFEST_FILE} is larger than ${MANIFEST_BYTES_MAX} bytes`);
   const pieces: Uint8Array[] = [];
   for await (const piece of entry.read()) pieces.push(piece);

@@ -10,7 +10,7 @@ import type { CliCall } from "../cli-command.ts";
 import type { CliFailure } from "../cli-failure.ts";
 import { withProgress } from "../progress.ts";
 import { listPending } from "./data-dir.ts";
-import { badBackup, type Entry, readEntries, readFile } from "./entries.ts";
+import { type BackupEntry, badBackup, readEntries, readFile } from "./entries.ts";
 import { checkFreeSpace, findShortage, spaceFor } from "./free-space.ts";
 
 type Call = Pick<CliCall, "output" | "signals">;
@@ -31,7 +31,7 @@ export interface StagedBackup {
 /** Verifies a backup without storing it. The files of an archive can be read only once, so they are only compared with the manifest. */
 export async function verifyAll(call: Call, { source, onManifest }: BackupInput): Promise<Manifest> {
   const found = new Map<string, { sha256: string; path: string | undefined }>();
-  const onEntry = async ({ name, path, read }: Entry): Promise<void> => {
+  const onEntry = async ({ name, path, read }: BackupEntry): Promise<void> => {
     found.set(name, { path, sha256: await hashOf(withProgress(call.output, `verifying ${name}`, read())) });
   };
   const manifest = await readEntries(source, call.signals.asked, { onManifest, onEntry });
@@ -52,7 +52,7 @@ export async function stageAll(
   const signal = call.signals.asked;
   const pendingSizes = listPending(dataDir).map((path) => statSync(path).size);
   const found = new Map<string, { sha256: string; path: string; shortage: CliFailure | undefined }>();
-  const onEntry = async ({ name, bytes, read }: Entry): Promise<void> => {
+  const onEntry = async ({ name, bytes, read }: BackupEntry): Promise<void> => {
     const shortage = await findShortage(dataDir, bytes);
     // A repeated restore needs no space for a file that it has already stored.
     if (shortage !== undefined && !pendingSizes.includes(bytes)) throw shortage;

@@ -1,5 +1,4 @@
 import { badOption, checkFields, checkName, checkSynchronous, kindOf, type Rejection } from "../../env/index.ts";
-import type { LeadershipPreference } from "../api/types.ts";
 import type { StateSync } from "./custom-sync-options.ts";
 import type { BatchCall } from "./runtime.ts";
 import {
@@ -8,7 +7,7 @@ import {
   type StateMachineDefinition,
   type StateMachineOptions,
 } from "./state-machine.ts";
-import type { ApplyContext, NotAsync } from "./types.ts";
+import type { ApplyContext, LeadershipPreference, NotAsync } from "./types.ts";
 
 /**
  * The default result of `stateSync`: a member that is behind replays the commands that it missed. If the class also has

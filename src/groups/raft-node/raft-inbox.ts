@@ -5,7 +5,7 @@ import type { DelayedAppends } from "../leader/delayed-appends.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberFrame } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import type { OnlineState } from "./online-state.ts";
+import type { OnlineTracker } from "./online-tracker.ts";
 import type { RaftNode } from "./raft-node.ts";
 import type { RollbackGuard } from "./rollback-guard.ts";
 
@@ -22,7 +22,7 @@ const ELECTION_MESSAGES: ReadonlySet<string> = new Set([
 type NodeView = Pick<RaftNode, "driver" | "duties" | "isLeader" | "role" | "term" | "voters">;
 
 interface InboxParts {
-  readonly online: Pick<OnlineState, "onRaftFrame" | "onAppend">;
+  readonly online: Pick<OnlineTracker, "onRaftFrame" | "onAppend">;
   readonly rollbackGuard: Pick<RollbackGuard, "admits">;
   readonly pace: DelayedAppends["pace"];
 }

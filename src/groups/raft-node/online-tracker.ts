@@ -27,7 +27,7 @@ type NodeView = Pick<
  * the leader's first append sets the target, which counts only in that term. A member that fetches entries has caught
  * up once the fetcher has, and all committed entries are applied. Only a member with a sound replica is online.
  */
-export class OnlineState {
+export class OnlineTracker {
   readonly #context: MemberContext;
   readonly #node: NodeView;
   readonly #hasFetchedAll: () => boolean;
