@@ -38,7 +38,8 @@ export class CheckedLog {
     const found = await this.#store.available();
     if (lastAppended !== undefined) {
       if (found.start > start || found.end < lastAppended.index) {
-        const fix = "If it lost data, empty it and delete the directory, so that this node joins as a new member";
+        const fix =
+          "If it lost data, empty it and delete the directory in `details.path`, so that this node joins as a new member";
         throw new Error(`\`available\` must cover ${inspect({ start, end })}, got ${inspect(found)}. ${fix}`);
       }
       await this.get(lastAppended.index);
