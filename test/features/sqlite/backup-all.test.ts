@@ -10,7 +10,7 @@ import { SEEDS } from "../../support/seeds.ts";
 import { simulate } from "../../support/simulate.ts";
 import { type Backups, backUpAll, collect, sourceOf } from "./backup-kit.ts";
 import { column } from "./kit.ts";
-import { problemOf, told } from "./member-kit.ts";
+import { over, problemOf, told } from "./member-kit.ts";
 
 const migrations = ["CREATE TABLE orders (id TEXT)", OUTBOX_MIGRATION];
 const Jobs = defineQueue<string>("jobs", { keepDoneMs: 0 });
@@ -158,6 +158,8 @@ it("reports the messages that fell between separate backups once, but not those 
     const restored = (await restore(sim, "restored", backups)).node;
     await sim.sleep(3_000);
     await told({ sim }, restored, "outbox-lost", /^`mail\/jobs` lacks 2 of [^\n]* `books`[^\n]*$/);
+    await sim.sleep(60 * 60_000);
+    await over({ sim }, restored, "outbox-lost");
     restored.crash();
     await restored.restart();
     await (await openShop(restored)).order("new").then(() => sim.sleep(3_000));
