@@ -113,7 +113,7 @@ export const METRICS = {
   groupBackup: gauge(
     "group_backup_timestamp_seconds",
     "group",
-    "When this process last served a complete `mosaik backup`, in Unix time. Until then, 0 on a voter with a disk.",
+    "Unix time of the last complete backup that this process served, or 0 if none.",
   ),
   groupCollections: gauge("group_collections_bytes", "group", "Memory used by the group's collections."),
   groupCollectionsMax: gauge(

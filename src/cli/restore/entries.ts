@@ -38,7 +38,8 @@ export async function readEntries(source: string, signal: AbortSignal, reader: E
   if (!(await files.stat(source)).isDirectory()) return readArchive(readFile(source, signal), reader);
   const entryOf = async (name: string): Promise<BackupEntry> => {
     const path = join(source, name);
-    if (!existsSync(path)) throw badBackup(`${source} has no ${name}, so it is not a complete backup`);
+    const hint = name === MANIFEST_FILE ? ". If `--keep` has written it, pass one of its subfolders" : "";
+    if (!existsSync(path)) throw badBackup(`${source} has no ${name}, so it is not a complete backup${hint}`);
     return { name, path, bytes: (await files.stat(path)).size, read: () => readFile(path, signal) };
   };
   const manifest = await readManifest(await entryOf(MANIFEST_FILE), reader);

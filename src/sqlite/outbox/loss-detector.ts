@@ -6,7 +6,7 @@ import { ReceivedCounts } from "../../collections/index.ts";
 import { READ_COUNT } from "../sql/outbox-table.ts";
 import type { RelayOptions } from "./relay.ts";
 
-const REPORT_MS = 60 * 60_000;
+const REPORT_MS = 30 * 60_000;
 
 export class LossDetector {
   /** The name under which the database stores its count. */

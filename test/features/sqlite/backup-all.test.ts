@@ -158,7 +158,7 @@ it("reports the messages that fell between separate backups once, but not those 
     const restored = (await restore(sim, "restored", backups)).node;
     await sim.sleep(3_000);
     await told({ sim }, restored, "outbox-lost", /^`mail\/jobs` lacks 2 of [^\n]* `books`[^\n]*$/);
-    await sim.sleep(60 * 60_000);
+    await sim.sleep(30 * 60_000);
     await over({ sim }, restored, "outbox-lost");
     restored.crash();
     await restored.restart();
