@@ -46,14 +46,14 @@ const GRACE_PERIOD = /(?:terminationGracePeriodSeconds: |stop_grace_period: |Tim
 const REQUESTS_MS = 10_000;
 /** One figure for every way to deploy, so that it still fits after a service gains jobs or a database. */
 const SHUTDOWN_MS = 35_000;
-/** Runs no node. */
-const RESTORE_POD = "kubernetes/restore.yaml";
+/** These run only the CLI, so they have no member to shut down. */
+const WITHOUT_MEMBER = ["kubernetes/restore.yaml", "kubernetes/backup.yaml", "systemd/orders-backup.service"];
 
 test("the grace period of every shipped manifest is the same, and outlasts the shutdown", () => {
   const folders = readdirSync(`${ROOT}examples`, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   const manifests = folders
     .flatMap(({ name }) => readdirSync(`${ROOT}examples/${name}`).map((file) => `${name}/${file}`))
-    .filter((path) => /\.(yaml|service)$/.test(path) && path !== RESTORE_POD);
+    .filter((path) => /\.(yaml|service)$/.test(path) && !WITHOUT_MEMBER.includes(path));
   ok(manifests.length >= 8);
   for (const path of manifests) {
     const text = read(`examples/${path}`);
