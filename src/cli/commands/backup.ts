@@ -25,7 +25,7 @@ the secrets and tickets that an observer of each group would.
 FILE appears only once it is complete. It may also be a pipe. Without FILE, or
 with \`-\`, the backup goes to standard output.
 It also works without a quorum. The backup is not encrypted.
-The backup of a database is an ordinary SQLite file.
+For a database, it is an ordinary SQLite file.
 
 \`--all FOLDER\` saves every group of the node into a new or empty folder, so
 that databases agree with the queues of their outboxes. That needs a quorum.

@@ -10,15 +10,10 @@ export const restore = defineCommand({
   parameters: "[GROUP] [FILE]",
   summary: "restores a backup when the service next starts",
   details: `
-\`mosaik restore --all FOLDER\` checks a backup from \`mosaik backup --all\`. With
-\`--yes NETWORK\`, it also copies it into a stopped node's data directory, and then
-discards all groups there. Run \`mosaik discard --all\` on every other node. FOLDER may
-be a tar archive, or \`-\` for one on standard input. If it is interrupted, run it again.
-
-\`mosaik restore GROUP FILE\` verifies one group's backup, and copies it into the data
-directory. FILE may be a pipe, or \`-\`. It changes nothing if the group exists there, so
-to roll a group back, first run \`mosaik discard GROUP\` on all its nodes. For a database,
-FILE is any SQLite file, except one that was copied from a running or crashed member.
+\`--all FOLDER\` checks a whole backup, which may also be a tar archive or \`-\`.
+With \`--yes\`, it replaces all groups of a stopped node. Then run
+\`mosaik discard --all\` on every other node. \`GROUP FILE\` restores one group,
+which you must first discard on all nodes. FILE may be a pipe or \`-\`.
 
 Run either on one node's host, as the service's user. Then start exactly as many nodes
 as \`expect\` specifies, including this one.
