@@ -3,7 +3,8 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { databaseStorage, defineMachine, Network } from "mosaik";
+import { defineMachine, Network } from "mosaik";
+import { databaseStorage } from "mosaik/stores";
 import { lmdbDatabase } from "./lmdb.ts";
 
 const Counter = defineMachine("counter", {

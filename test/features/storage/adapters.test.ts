@@ -5,20 +5,18 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { realEnv, silentLogger } from "../../../src/env/index.ts";
 import {
-  databaseStorage,
   defineMachine,
   type Entry,
   type IncarnationId,
-  InMemoryLogStore,
   type KeyValueDatabase,
   type LogStore,
-  logStorage,
   Network,
   type Storage,
   type StorageFactory,
   UniqueId,
 } from "../../../src/index.ts";
 import { memoryStorageFactory, openDataDirectory } from "../../../src/storage/index.ts";
+import { databaseStorage, InMemoryLogStore, logStorage } from "../../../src/stores/index.ts";
 import { STORAGE_CONFORMANCE } from "../../../src/testing/index.ts";
 import { simulate } from "../../support/simulate.ts";
 

@@ -38,6 +38,7 @@ export const ENTRY_POINTS = {
   "mosaik/http": join(ROOT, "src/http/index.ts"),
   "mosaik/sqlite": join(ROOT, "src/sqlite/index.ts"),
   "mosaik/tdx": join(ROOT, "src/tdx/index.ts"),
+  "mosaik/stores": join(ROOT, "src/stores/index.ts"),
   "mosaik/tickets": join(ROOT, "src/tickets/index.ts"),
   mosaik: join(ROOT, "src/index.ts"),
 };

@@ -15,6 +15,7 @@ import { replicatedExamples } from "./replicas.ts";
 /** Examples that need more than three processes on loopback, by a word in them. */
 const TESTED_ELSEWHERE = [
   // They need an issuer: see `test/features/access`.
+  "mosaik/stores",
   "mosaik/tickets",
   // They need a TDX guest: see `test/features/tdx`.
   "mosaik/tdx",

@@ -26,6 +26,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   topics: 4,
   inspection: 4,
   operate: 4,
+  stores: 4,
   tickets: 4,
   tdx: 4.2,
   settings: 4.5,

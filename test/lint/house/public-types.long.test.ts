@@ -16,6 +16,7 @@ const ENTRIES: Readonly<Record<string, string>> = {
   "mosaik/sim": "src/sim/index.ts",
   "mosaik/sqlite": "src/sqlite/index.ts",
   "mosaik/testing": "src/testing/index.ts",
+  "mosaik/stores": "src/stores/index.ts",
   "mosaik/tickets": "src/tickets/index.ts",
   "mosaik/tdx": "src/tdx/index.ts",
 };

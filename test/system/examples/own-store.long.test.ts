@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { databaseStorage, logStorage } from "mosaik";
+import { databaseStorage, logStorage } from "mosaik/stores";
 import { STORAGE_CONFORMANCE } from "mosaik/testing";
 import { sqliteLog } from "../../../examples/own-store/sqlite-log.ts";
 import { Children, freePorts, linesOf, spawnProgram } from "../../support/children.ts";
