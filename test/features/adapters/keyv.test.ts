@@ -72,7 +72,8 @@ describe("keyv", () => {
     const cache = new Keyv({ store: keyvStore(pair.first.group, { timeoutMs: 200 }) });
     const errors: unknown[] = [];
     cache.on("error", (error) => errors.push(error));
-    await cache.set("ada", 1);
+    // This write must succeed on a busy host too, so it has the default timeout.
+    equal(await new Keyv({ store: keyvStore(pair.first.group) }).set("ada", 1), true);
     // Versions before 0.3.0 wrote a TTL in group time, which stands still without a leader.
     const expired = JSON.stringify({ value: 1, expires: Date.now() - 1 });
     await pair.first.group.collection(defineMap("keyv/keyv")).set("keyv:expired", expired, { ttlMs: 600_000 });
