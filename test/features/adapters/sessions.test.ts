@@ -167,7 +167,8 @@ describe("sessions", () => {
       await pair.serve(shop(pair.first, { timeoutMs: 200 })),
       await pair.serve(shop(pair.first, { timeoutMs: 200, consistency: "weak" })),
     ];
-    const { cookie } = await ask(`${strong}/login`);
+    // The login must succeed on a busy host too, so it has the default timeout.
+    const { cookie } = await ask(`${await pair.serve(shop(pair.first, {}))}/login`);
     await pair.second.network.close();
     await pair.first.group.when.offline();
     match((await ask(`${strong}/user`, cookie)).text, /majority|voters/);
