@@ -94,11 +94,11 @@ export class LibsqlDriver {
       return this.#recordBatch(call.entries, response?.result as BatchResult);
     }
     const { sql } = call.statement;
-    if (call.isDescribed) {
-      const described = error ? undefined : (replies[0]?.response?.result as WireResult | undefined);
+    this.#recorder.add(observationOf(sql, response?.result as WireResult, error));
+    if (call.isDescribed && !error) {
+      const described = replies[0]?.response?.result as WireResult | undefined;
       this.#recorder.add({ what: `describe ${sql}`, value: described?.cols.map(({ name }) => name) });
     }
-    this.#recorder.add(observationOf(sql, response?.result as WireResult, error));
   }
 
   #recordBatch(entries: Entry[], { step_results: results, step_errors: errors }: BatchResult): void {
