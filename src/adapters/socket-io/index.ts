@@ -68,8 +68,7 @@ export function socketAdapter<Adapter extends object>(
   options: SocketOptions = {},
 ): (namespace: unknown) => Adapter {
   checkFields(options, "options", ["name", "group"]);
-  // A group without collections has a `collection` method too, which only throws a hint.
-  if (options.group !== undefined && typeof options.group?.transaction !== "function") {
+  if (options.group !== undefined && typeof options.group?.collection !== "function") {
     throw badOption("group", "must be the result of `network.collections.join(...)`");
   }
   const Local = inMemoryClassOf(Base);

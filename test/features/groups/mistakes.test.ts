@@ -69,7 +69,6 @@ scenario(
       weak: [() => loose["query"]?.("value", "weak"), /write `\{ consistency: "weak" \}`/],
       capital: [() => loose["query"]?.("value", "Strong"), /write `\{ consistency: "strong" \}`/],
       word: [() => loose["execute"]?.("add", "weak"), /write `execute\(\{ add: \.\.\. \}\)`/],
-      collection: [() => loose["collection"]?.("stock"), /use `network\.collections\.join`/],
       uncalled: [() => loose.when["online"], /write `await ….when\.online\(\)`/],
       limit: [() => loose.when["offline"]?.(5_000), /`\{ timeoutMs: 5000 \}`/],
       event: [() => loose.when["offline"]?.(() => {}), /callbacks are not supported/],
@@ -230,6 +229,15 @@ scenario(
       for (const { message } of warnings)
         equal(message.includes("`defineClassMachine`"), message.includes("never called"));
     }
+  },
+  [1],
+);
+
+scenario(
+  "a plain group has no `collection` property, so programs can tell it from a group of collections",
+  async (nodes) => {
+    const [group] = await nodes.online(["ada"], { expect: 1 });
+    equal("collection" in group!, false);
   },
   [1],
 );
