@@ -1,6 +1,6 @@
 // An LMDB backend. It requires the `lmdb` package: npm install lmdb
 import { open } from "lmdb";
-import type { KeyValueDatabase } from "mosaik";
+import type { KeyValueDatabase } from "mosaik/stores";
 
 export function lmdbDatabase(path: string): KeyValueDatabase {
   // Without `overlappingSync: false`, a transaction resolves before it is synced, so a power failure could lose acknowledged writes.

@@ -1,5 +1,6 @@
 import type { DatabaseSync } from "node:sqlite";
-import type { LogPosition, LogStore, LogStoreEntry } from "mosaik";
+import type { LogPosition } from "mosaik";
+import type { LogStore, LogStoreEntry } from "mosaik/stores";
 
 /** Keeps a group's log in a table. The first row is the base, and the other rows are the entries. */
 export function sqliteLog(db: DatabaseSync, group: string): LogStore {

@@ -1,6 +1,6 @@
 // A backend for the SQLite built into Node.js 22.13 and newer. It is synchronous, so each disk sync blocks the event loop.
 import { DatabaseSync } from "node:sqlite";
-import type { KeyValueDatabase } from "mosaik";
+import type { KeyValueDatabase } from "mosaik/stores";
 
 export function sqliteDatabase(path: string): KeyValueDatabase {
   const database = new DatabaseSync(path);

@@ -8,15 +8,19 @@ import {
   defineMachine,
   type Entry,
   type IncarnationId,
-  type KeyValueDatabase,
-  type LogStore,
   Network,
   type Storage,
   type StorageFactory,
   UniqueId,
 } from "../../../src/index.ts";
 import { memoryStorageFactory, openDataDirectory } from "../../../src/storage/index.ts";
-import { databaseStorage, InMemoryLogStore, logStorage } from "../../../src/stores/index.ts";
+import {
+  databaseStorage,
+  InMemoryLogStore,
+  type KeyValueDatabase,
+  type LogStore,
+  logStorage,
+} from "../../../src/stores/index.ts";
 import { STORAGE_CONFORMANCE } from "../../../src/testing/index.ts";
 import { simulate } from "../../support/simulate.ts";
 

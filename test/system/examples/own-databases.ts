@@ -1,6 +1,6 @@
 // The databases of examples/own-store that this Node can open.
 import { isBuiltin } from "node:module";
-import type { KeyValueDatabase } from "mosaik";
+import type { KeyValueDatabase } from "mosaik/stores";
 import { lmdbDatabase } from "../../../examples/own-store/lmdb.ts";
 
 export const hasSqlite = isBuiltin("node:sqlite");
