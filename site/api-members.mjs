@@ -1,5 +1,5 @@
 // TypeDoc shows only the members that a type declares or inherits from our own interfaces. These functions add the others.
-import { Comment, TypeScript } from "typedoc";
+import { Comment, ReflectionKind, TypeScript } from "typedoc";
 
 /** The comments of the members that come from the standard library, where they have none. */
 const STANDARD_MEMBERS = {
@@ -28,10 +28,14 @@ export function describeStandardMember(member) {
   if (text !== undefined) (member.signatures?.[0] ?? member).comment = new Comment([{ kind: "text", text }]);
 }
 
-/** The page of `Deadline = Wait & { timeoutMs }` would not mention `signal`, nor link to `Wait`. */
-export function listBorrowedMembers(alias, symbol, checker) {
-  const type = checker.getDeclaredTypeOfSymbol(symbol);
-  const declaration = symbol.declarations.find(TypeScript.isTypeAliasDeclaration);
+/**
+ * Lists the members that a type alias or a constant gets from other types. Without them, the page of
+ * `Deadline = Wait & { timeoutMs }` would not mention `signal`, nor link to `Wait`.
+ */
+export function listBorrowedMembers(reflection, symbol, checker) {
+  const isAlias = reflection.kindOf(ReflectionKind.TypeAlias);
+  const type = isAlias ? checker.getDeclaredTypeOfSymbol(symbol) : checker.getTypeOfSymbol(symbol);
+  const declaration = isAlias ? symbol.declarations.find(TypeScript.isTypeAliasDeclaration) : symbol.valueDeclaration;
   const isBorrowed = (node) =>
     !TypeScript.findAncestor(node, (parent) => parent === declaration) &&
     !node.getSourceFile().fileName.includes("/node_modules/");
@@ -41,7 +45,7 @@ export function listBorrowedMembers(alias, symbol, checker) {
     .filter((member) => !member.getJsDocTags().some(({ name }) => name === "internal"))
     .map((member) => lineOf(member, checker));
   if (lines.length > 0 && !checker.isArrayLikeType(type))
-    append(alias, [{ kind: "text", text: "\n\nMembers from other types:\n" }, ...lines.flat()]);
+    append(reflection, [{ kind: "text", text: "\n\nMembers from other types:\n" }, ...lines.flat()]);
 }
 
 function lineOf(member, checker) {

@@ -67,7 +67,9 @@ export async function writeApi() {
     // TypeDoc would take the header of an index.ts for the comment of its first exports.
     else if (symbol !== undefined && reflection.parent.kindOf(ReflectionKind.Module))
       reflection.comment = context.getComment(symbol, reflection.kind);
-    if (reflection.kindOf(ReflectionKind.TypeAlias)) listBorrowedMembers(reflection, symbol, context.checker);
+    const hasNamedType = reflection.kindOf(ReflectionKind.Variable) && reflection.type?.type === "reference";
+    if (hasNamedType || reflection.kindOf(ReflectionKind.TypeAlias))
+      listBorrowedMembers(reflection, symbol, context.checker);
   });
   // The compiler forgets the name of `MapEntry<V>` in `MapEntry<V> | undefined`, so take such return types from the source.
   app.converter.on(Converter.EVENT_CREATE_SIGNATURE, (context, signature, declaration) => {
