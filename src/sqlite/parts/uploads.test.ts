@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok, throws } from "node:assert/strict";
+import { deepEqual, doesNotThrow, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { LIMITS } from "../../env/index.ts";
 import { encodeMessagePack } from "../../wire/index.ts";
@@ -61,7 +61,7 @@ test("the command runs once, from a snapshot after any step", () => {
     const snapshot = first.feed.snapshot(3);
     for (const step of STEPS.slice(count)) apply(first.feed, step);
     second.feed.restore(snapshot);
-    for (const step of STEPS.slice(count)) apply(second.feed, step);
+    for (const step of STEPS.slice(count)) doesNotThrow(() => apply(second.feed, step));
     throws(() => apply(second.feed, STEPS[3]), REJECTED);
     deepEqual([first.applied, second.applied], [[COMMAND], [COMMAND]]);
   }

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, ok, rejects, throws } from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -119,7 +119,9 @@ for (const [name, change] of Object.entries(CHANGES)) {
       hasCrashed = stepsLeft <= 0;
       ok(hasCrashed || crashAt > 2, "the change writes to the log store");
       await ((next as Storage | undefined) ?? store).close();
-      const again = await logStorage(() => log, { directory }).open(GROUP);
+      const opening = logStorage(() => log, { directory }).open(GROUP);
+      await doesNotReject(opening, "the store opens after the crash");
+      const again = await opening;
       try {
         deepEqual(await contentOf(again), hasCrashed && name === "append" ? before : changed);
         deepEqual(log.available(), again.available);
