@@ -270,6 +270,8 @@ async function five(cast: Cast): Promise<Record<(typeof FIVE)[number], Counters>
     5_000,
     nodes.until(() => FIVE.every((name) => groups[name].position === 1)),
   );
+  // A follower can apply a command that a majority has stored before its own disk has synced it.
+  await nodes.sleep(1_000);
   return groups;
 }
 
