@@ -75,7 +75,7 @@ const TERMS = {
     scard, zadd, zrem, zrange, zrevrange, zscore, flushdb, flushall, sharding`,
   "operating/one-process": "single node, single server, standalone, vps, dokku, coolify",
   "operating/deploy": "deployment, production",
-  "operating/deploy#kubernetes": "kubernetes, k8s, statefulset, helm, kubectl, pdb, poddisruptionbudget",
+  "operating/kubernetes": "kubernetes, k8s, statefulset, helm, kubectl, pdb, poddisruptionbudget",
   "operating/deploy#two-replicas": "two nodes, minimum cluster size",
   "operating/deploy#docker-compose": "docker, docker compose",
   "operating/deploy#scaling-up": "autoscaling, hpa, scale out, add a node, new node",

@@ -1,5 +1,5 @@
 # Three to ten members on disk, scaled by CPU load. The first pods hold the votes, so scaling down needs no extra step.
-# It needs the metrics server. See docs/operating/deploy.md for the commands.
+# It needs the metrics server. See docs/operating/kubernetes.md for the commands.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# Three members on disk. Each pod keeps its volume, so it keeps its identity and its vote. See docs/operating/deploy.md for the commands.
+# Three members on disk. Each pod keeps its volume, so it keeps its identity and its vote. See docs/operating/kubernetes.md for the commands.
 apiVersion: v1
 kind: Service
 metadata:

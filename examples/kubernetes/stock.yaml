@@ -1,4 +1,4 @@
-# Three members of a SQLite database, which run examples/stock. See docs/operating/deploy.md for the commands.
+# Three members of a SQLite database, which run examples/stock. See docs/operating/kubernetes.md for the commands.
 # The volume, `maxBytes` and the memory follow the section "Databases" of docs/operating/limits.md.
 apiVersion: v1
 kind: Service

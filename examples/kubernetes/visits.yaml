@@ -1,4 +1,4 @@
-# Three in-memory members. The data is lost if a majority is killed or all are stopped. See docs/operating/deploy.md for the commands.
+# Three in-memory members. The data is lost if a majority is killed or all are stopped. See docs/operating/kubernetes.md for the commands.
 apiVersion: v1
 kind: Service
 metadata:

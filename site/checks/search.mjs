@@ -72,7 +72,7 @@ test("other spellings, unfinished words, typos and names from the API find their
     ["rate limiting", "docs/guides/adapters"],
     ["dead-letter queues", "docs/guides/jobs"],
     ["leaderb", "docs/guides/collections"],
-    ["kubernets", "docs/operating/deploy"],
+    ["kubernets", "docs/operating/kubernetes"],
     ["ReplicatedMap", "api/mosaik/interfaces/ReplicatedMap"],
   ]);
 });

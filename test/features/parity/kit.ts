@@ -14,7 +14,7 @@ import { voter } from "../queues/setup.ts";
 type Definitions = readonly CollectionDefinition<unknown>[];
 
 export interface Stage {
-  /** Branch on it only for a difference that the table in docs/reference/behavior.md lists. */
+  /** Branch on it only for a difference that the table in docs/reference/clients.md lists. */
   readonly subject: "member" | "local" | "client";
   /** The group behind the subject, to check its state, or to act as another process. It may open any definition. */
   readonly group: CollectionGroup;

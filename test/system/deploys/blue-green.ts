@@ -1,4 +1,4 @@
-// "Moving to a second StatefulSet" of docs/operating/deploy.md, with a partition between the sets at each step that it could harm.
+// "Moving to a second StatefulSet" of docs/operating/kubernetes.md, with a partition between the sets at each step that it could harm.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { ask, Cluster, type Member, type Pod } from "./cluster.ts";

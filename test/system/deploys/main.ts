@@ -30,7 +30,7 @@
  *   stopping the old members in turn.
  *
  * `blue-green` has the same checks, and runs once. It moves the service to a second StatefulSet by the procedure in
- * docs/operating/deploy.md. The sets cannot reach each other for the first 65 s, during which the service gains a
+ * docs/operating/kubernetes.md. The sets cannot reach each other for the first 65 s, during which the service gains a
  * group, nor during the first attempt to stop the old set. Requests may fail only during that attempt.
  */
 import { parseArgs } from "node:util";

@@ -231,8 +231,8 @@ describe("the manifests fit together", () => {
     ok(`${service.get("ExecStart")}`.includes(` backup --all /var/lib/${service.get("StateDirectory")} --keep `));
   });
 
-  it("docs/operating/deploy.md names the workloads that are there", () => {
-    const workloads = read("docs/operating/deploy.md").match(/\b(deployment|statefulset)\/\w+/g) ?? [];
+  it("docs/operating/kubernetes.md names the workloads that are there", () => {
+    const workloads = read("docs/operating/kubernetes.md").match(/\b(deployment|statefulset)\/\w+/g) ?? [];
     ok(workloads.length > 0);
     for (const workload of workloads) match(workload, /^statefulset\/(orders|checkout)$/);
   });

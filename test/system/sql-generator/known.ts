@@ -1,4 +1,4 @@
-/** Every known difference from SQLite, as docs/reference/sqlite-differences.md lists them. Any other fails the run. Delete an entry once it is fixed. */
+/** Every known difference from SQLite, as docs/reference/databases.md lists them. Any other fails the run. Delete an entry once it is fixed. */
 import type { Observation, Table } from "./types.ts";
 
 /** Differences that the reference imitates, so that the rest of the session can still be compared. */
