@@ -1,5 +1,5 @@
 import { inspect, isDeepStrictEqual } from "node:util";
-import { badOption, checkFields, isRejection, type Options, onOtherHost, realEnv, SeededRandom } from "../env/index.ts";
+import { isRejection, type Options, onOtherHost, realEnv, SeededRandom } from "../env/index.ts";
 import {
   type AnyMachine,
   type CommandOf,
@@ -10,9 +10,9 @@ import {
   ResultCountError,
   runtimeOf,
 } from "../groups/index.ts";
-import { differenceOf } from "./describe-difference.ts";
-import { checkSeed } from "./local-machine.ts";
+import { differenceOf, oneLine } from "./describe-difference.ts";
 import { LocalLog, type LoggedCommand, MachineCopy } from "./machine-copy.ts";
+import { checkRunOptions, type Generate } from "./run-options.ts";
 
 const RUNS = 500;
 /** Commands that the first copy runs before the second one runs them, so that their clocks differ. */
@@ -24,8 +24,6 @@ const BATCH_SIZES_MAX = [2, 8, 64];
 const BATCHED_RUNS_MAX = 500;
 /** The number of queries that both copies answer right after the restore. */
 const QUERIES_AFTER_RESTORE = 25;
-
-type Generate = (random: () => number) => unknown;
 
 /** A query, and the first copy's result. */
 interface Reading {
@@ -69,14 +67,8 @@ export function checkMachine<M extends AnyMachine, Name extends string = never>(
     commands(random: () => number): CommandOf<M>;
   },
 ): void {
-  checkFields(options, "options", ["runs", "seed", "commands", "queries"]);
-  const { runs = RUNS, commands, queries } = options;
-  if (!Number.isSafeInteger(runs) || runs < 1)
-    throw badOption("runs", `must be a positive integer, got ${inspect(runs)}`);
-  if (typeof commands !== "function") throw badOption("commands", "must be a function that returns a random command");
-  if (queries !== undefined && typeof queries !== "function")
-    throw badOption("queries", "must be a function that returns a random query");
-  new MachineCheck(machine, checkSeed(options.seed), (random) => commands(random), queries).run(runs);
+  const { runs = RUNS, seed, commands, queries } = checkRunOptions(options);
+  new MachineCheck(machine, seed, (random) => commands(random), queries).run(runs);
 }
 
 class MachineCheck {
@@ -282,10 +274,6 @@ function sharingHint(machine: AnyMachine): string {
   if (typeof state !== "object" || state === null || state !== machine.state()) return "";
   const option = "~stateMachine" in machine ? "create" : "state";
   return `. \`${option}\` returns the same object each time, but must return a new one`;
-}
-
-function oneLine(value: unknown): string {
-  return inspect(value, { depth: 4, breakLength: Number.POSITIVE_INFINITY }).slice(0, 500);
 }
 
 /** Puts commands in one log entry with one time, as `executeMany` does. */

@@ -18,6 +18,10 @@ export function differenceOf(name: string, one: unknown, other: unknown): string
     : report(name, one, other);
 }
 
+export function oneLine(value: unknown): string {
+  return inspect(value, { depth: 4, breakLength: Number.POSITIVE_INFINITY }).slice(0, 500);
+}
+
 function report(name: string, one: unknown, other: unknown): string {
   const [a, b] = [one, other].map((value) =>
     inspect(value, { depth: 2, breakLength: Number.POSITIVE_INFINITY }).slice(0, 200),
@@ -47,8 +51,8 @@ function kindOf(value: unknown): string {
   return Object.prototype.toString.call(value);
 }
 
-function stepOf(container: unknown, key: unknown): string {
-  if (container instanceof Map) return `.get(${inspect(key)})`;
+export function stepOf(container: unknown, key: unknown): string {
+  if (types.isMap(container)) return `.get(${inspect(key)})`;
   if (Array.isArray(container) || container instanceof Set) return `[${key}]`;
   return /^[A-Za-z_$][\w$]*$/.test(String(key)) ? `.${key}` : `[${inspect(key)}]`;
 }
