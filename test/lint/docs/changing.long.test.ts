@@ -1,0 +1,91 @@
+// The files of "Changing your application" run as they are written.
+import { deepEqual, equal, ok, throws } from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { transformSync } from "esbuild";
+import * as zod from "zod";
+import * as mosaik from "../../../src/index.ts";
+import * as testing from "../../../src/testing/index.ts";
+import { textOf } from "./programs.ts";
+
+const PAGE = textOf("docs/guides/changing.md");
+
+function versionsOf(file: string): string[] {
+  const blocks = [...PAGE.matchAll(/^```\w+\n\/\/ (\S+)\n(.*?)^```$/gms)];
+  return blocks.filter(([, name]) => name === file).map(([, , code = ""]) => code);
+}
+
+/** Runs a file of the guide, and returns its exports. */
+function load<T>(source: string | undefined, imports: object = {}, globals: object = {}): T {
+  ok(source !== undefined);
+  const modules = { mosaik, "mosaik/testing": testing, zod, ...imports };
+  const scope = { module: { exports: {} }, require: (name: string) => Reflect.get(modules, name), ...globals };
+  const { code } = transformSync(source, { loader: "ts", format: "cjs" });
+  new Function(...Object.keys(scope), code)(...Object.values(scope));
+  return scope.module.exports as T;
+}
+
+/** Records each release in an empty project, and runs the guide's test after each. */
+function release(t: TestContext, sources: readonly string[]): void {
+  const folder = fs.mkdtempSync(join(tmpdir(), "mosaik-changing-"));
+  t.after(() => fs.rmSync(folder, { recursive: true }));
+  const inFolder = (["mkdirSync", "writeFileSync", "readdirSync", "readFileSync"] as const).map((name) => [
+    name,
+    (path: string, ...rest: unknown[]) => Reflect.apply(fs[name], fs, [join(folder, path), ...rest]),
+  ]);
+  for (const [at, source] of sources.entries()) {
+    const tests: (() => void)[] = [];
+    const imports = {
+      "./seats.js": load(source),
+      "node:fs": Object.fromEntries(inFolder),
+      "node:test": { test: (_: string, run: () => void) => tests.push(run) },
+    };
+    load(versionsOf("record.ts")[0], imports, { process: { argv: ["node", "record.ts", `1.${at}.0`] } });
+    load(versionsOf("seats.test.ts")[0], imports);
+    equal(tests.length, at + 1);
+    for (const run of tests) run();
+  }
+}
+
+const [first = "", second = "", third = "", fourth = "", firstClass = "", lastClass = ""] = versionsOf("seats.ts");
+
+test("each release of the guide can take over from all earlier ones", (t) => {
+  release(t, [first, second, third, fourth]);
+  release(t, [firstClass, lastClass]);
+});
+
+test("the guide's test fails without the steps that the guide asks for", (t) => {
+  const message = /^```text\n(.*?)\n```$/ms.exec(PAGE)?.[1]?.replaceAll("\n", " ");
+  throws(() => release(t, [first, third.replace("context.version >= 2 && ", "")]), { message });
+  throws(() => release(t, [third, fourth.replace("state.holders = state.taken;", "")]), /state\.holders/);
+  throws(() => release(t, [firstClass, lastClass.replace(" ?? []", "")]), /snapshot\[0\]\.waiting is undefined/);
+});
+
+test("the guide's schema accepts a user without the new field", async (t) => {
+  const Shape = mosaik.defineMap<string, { name: string }>("users");
+  const { Users, planOf } = load<{ Users: typeof Shape; planOf(user: unknown): string }>(versionsOf("users.ts")[0]);
+  const shop = testing.localCollections();
+  t.after(() => shop.close());
+  const users = shop.collection(Users);
+  await users.set("ada", { name: "ada" });
+  equal(planOf(users.get("ada")), "free");
+});
+
+test("the guide's worker postpones an unknown job for an hour, and then fails it", async (t) => {
+  let nowMs = Date.UTC(2030, 0);
+  const shop = testing.localCollections({ startMs: nowMs });
+  t.after(() => shop.close());
+  const { send } = load<{ send(job: unknown): string }>(versionsOf("mails.ts")[0], {}, { Date: { now: () => nowMs } });
+  const mails = shop.collection(mosaik.defineQueue<{ name: string }, string>("mails"));
+  mails.work(send);
+  await mails.add({ name: "reminder" }, { attempts: 1 });
+  const failed: number[] = [];
+  for (const ms of [3_540_000, 120_000]) {
+    nowMs += ms;
+    await shop.advance(ms);
+    failed.push(mails.counts.failed);
+  }
+  deepEqual(failed, [0, 1]);
+});
