@@ -172,6 +172,8 @@ export class SyncProvider {
     const { runtime } = this.#options;
     const { chunks, position, machine } = await readSnapshot(reader, this.#options, signal);
     const { version } = machine;
+    if (version < runtime.shapeVersion)
+      throw new Error(`the member asked for a state of version ${version}, which this build would migrate`);
     const instance = runtime.create();
     instance.restore?.(chunks, version);
     const handlers = await runtime.sync?.provider(instance.machine, { position, version, signal });

@@ -4,6 +4,8 @@ import { UnknownCommand } from "./unknown-name-errors.ts";
 
 type ReadCommand = MachineRuntime["readCommand"];
 
+const NONE: readonly string[] = [];
+
 /** Validates the option, and returns its names in sorted order. @throws `bad-option` */
 export function checkAddedCommands(names: readonly string[] = []): readonly string[] {
   if (!Array.isArray(names)) throw badOption("addedCommands", `must be an array of names, got ${kindOf(names)}`);
@@ -28,21 +30,32 @@ export function tagOf(command: unknown): string | undefined {
   return given.length === 1 ? given[0] : undefined;
 }
 
+/** Rejects a command that has a listed name where `tagOf` does not look, because the group would send it to members that lack it. @throws `bad-option` */
+export function checkTagged(added: readonly string[], command: unknown): void {
+  if (added.length === 0 || typeof command !== "object" || command === null) return;
+  if (ArrayBuffer.isView(command) || tagOf(command) !== undefined) return;
+  const name = Object.values(command).find((value) => added.includes(value));
+  if (name === undefined) return;
+  const fix = "put the name in its `type`, `kind` or `op`";
+  throw badOption("addedCommands", `lists \`${name}\`, but cannot recognize this command: ${fix}`);
+}
+
 /** The name of a class's command, if it is one of this build's `addedCommands`. The group need not agree on the others. */
 export function addedNameOf({ commandNames }: MachineRuntime, command: unknown): string | undefined {
   const name = tagOf(command);
   return name !== undefined && commandNames.includes(name) ? name : undefined;
 }
 
+/** The names of another build's commands that are not in a class's `addedCommands`. Empty for any other state machine. */
+export function unlistedOf(runtime: MachineRuntime, names: Iterable<string> = NONE): readonly string[] {
+  return runtime.namesOnlyAdded === true ? [...names].filter((name) => !runtime.commandNames.includes(name)) : NONE;
+}
+
 /**
  * Makes a class's decoder throw `UnknownCommand` for the commands that only other builds list, as the decoder of a `defineMachine` does. The class
  * itself would decode them, and might ignore them silently.
- *
- * @param listed - the names that other builds have
  */
-export function rejectingUnlisted(runtime: MachineRuntime, read: ReadCommand, listed: readonly string[]): ReadCommand {
-  if (runtime.namesOnlyAdded !== true || listed.length === 0) return read;
-  const lacking = listed.filter((name) => !runtime.commandNames.includes(name));
+export function rejectingUnlisted(read: ReadCommand, lacking: readonly string[]): ReadCommand {
   if (lacking.length === 0) return read;
   return (reader, bytes) => {
     const command = read(reader, bytes);
