@@ -82,7 +82,7 @@ const TERMS = {
   "operating/disks": "persistence, durability, fsync, aof, wal, pvc, persistent volume",
   "operating/shutdown": "graceful shutdown, sigterm, prestop, not exit",
   "operating/upgrade": "rolling upgrade, rolling update, rollback, zero downtime",
-  "operating/upgrade#upgrading-your-application": "versioning, new version, change my state, change a state",
+  "guides/changing": "versioning, new version, change my state, change a state",
   "operating/status": "dashboard, admin ui, cluster status",
   "operating/monitoring": "monitoring, observability",
   "operating/monitoring#health-checks":
