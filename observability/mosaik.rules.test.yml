@@ -452,6 +452,34 @@ tests:
               description: "Its `next` threw. Find the error in the log, fix it, and call `schedule` again."
       - { eval_time: 8m, alertname: MosaikScheduleStopped, exp_alerts: [] }
 
+  - name: a changed history, a custom snapshot that varies, and a leader's task that has stopped
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_history_changed{network="shop",group="orders",instance="a"}'
+        values: "1 stale"
+      - series: 'mosaik_problems{network="shop",group="books",instance="a",code="history-changed",level="advisory"}'
+        values: "1x4"
+      - series: 'mosaik_problems{network="shop",group="cron",instance="a",code="leader-work-stopped",level="advisory"}'
+        values: "1x4"
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: MosaikHistoryChanged
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, instance: a, severity: critical }
+            exp_annotations:
+              summary: "a replayed the log of orders to a different state"
+              description: "A deploy has changed what stored commands do. Roll it back before the next snapshot. The node's log names the field."
+      - { eval_time: 3m, alertname: MosaikHistoryChanged, exp_alerts: [] }
+      - { eval_time: 3m, alertname: MosaikProblem, exp_alerts: [] }
+      - { eval_time: 1m, alertname: MosaikLeaderWorkStopped, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikLeaderWorkStopped
+        exp_alerts:
+          - exp_labels: { network: shop, group: cron, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a no longer runs the leader's work of cron"
+              description: "The callback of `whileLeader` threw. Restart the node, and pass `onError` so that it tries again."
+
   - name: a failing service, one without a server, and one that restarts
     interval: 1m
     input_series:

@@ -109,6 +109,11 @@ export const METRICS = {
   groupStorage: gauge("group_storage_bytes", "group", "Size of this member's log and snapshot in the data directory."),
   groupStorageFull: gauge("group_storage_full", "group", "1 while this member cannot write because its disk is full."),
   groupStorageStuck: gauge("group_storage_stuck", "group", "1 while this member's disk is not responding to writes."),
+  groupHistoryChanged: gauge(
+    "group_history_changed",
+    "group",
+    "1 while this member reports `history-changed` for a state without a custom snapshot.",
+  ),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),
   groupBackup: gauge(
     "group_backup_timestamp_seconds",

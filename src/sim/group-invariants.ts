@@ -25,6 +25,8 @@ export type RunInvariantName =
   /** No state machine halts. */
   | "machine-runs"
   | "replicas-differ"
+  /** Replaying the log gives the state that the group had. */
+  | "history-kept"
   /** A reopened store has every acknowledged write, plus at most a prefix of those in flight. */
   | "durability"
   | "stale-store"

@@ -122,6 +122,8 @@ export class Simulation {
   hasIpv6Alone = false;
   /** Nodes may log that replicas differ. Otherwise such a message is a violation. */
   mayDiffer = false;
+  /** The state machine is deterministic and keeps its behavior, so `history-changed` is a violation, unless replicas may differ. */
+  keepsHistory = false;
   /** Logged errors that match do not end the run. */
   expectedErrors: RegExp | undefined;
   readonly #nodes = new Map<string, SimulatedNode>();
@@ -588,6 +590,8 @@ export class SimulatedNode {
       const text = `${message}${typeof reason === "string" ? `: ${reason}` : ""}`;
       this.#addToTrace(`logs: ${text}`);
       this.#simulation.onLog(this, text, problem);
+      if (problem === "history-changed" && this.#simulation.keepsHistory && !this.#simulation.mayDiffer)
+        this.#simulation.world.fail(new RunViolation("history-kept", `${this.name}: ${text}`));
     };
     return {
       ...silentLogger,

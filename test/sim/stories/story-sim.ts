@@ -39,6 +39,7 @@ export type StoryScenario = (sim: StorySim) => Promise<void>;
 export function asStorySim(sim: Sim): StorySim {
   ok(sim instanceof Director);
   const { simulation } = sim;
+  simulation.keepsHistory = true;
   const methods: Omit<StorySim, keyof Sim> = {
     simulation,
     dns: simulation.dns,

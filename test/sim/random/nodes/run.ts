@@ -71,6 +71,7 @@ export async function runNodes(seed: number, options: NodeRunOptions = {}): Prom
     onTrace: options.onTrace,
     makeDisk: (random, onStep) => new FileDisk(random, onStep),
   });
+  simulation.keepsHistory = true;
   const run = new NodeRun(simulation, options.faultsMs ?? 20_000, options.style);
   let cause: unknown;
   let hasFailed = false;

@@ -1,0 +1,258 @@
+// A new build replays the stored log. If it gets a different state than the group had, the member reports `history-changed`.
+import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { Rejection } from "../../../src/env/index.ts";
+import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
+import { type AnyMachine, defineMachine, defineStateMachine, type Group } from "../../../src/groups/index.ts";
+import { SimDisk } from "../../../src/storage/index.ts";
+import { type Build, releaseWith } from "../../compat/builds/builds.ts";
+import { expectErrors, type NodeOptions, type Nodes, scenario } from "../../support/groups/nodes.ts";
+
+type Booking = { guest: string; seats: number };
+const CHOIR = { book: { guest: "choir", seats: 9 } };
+const NAMES = ["ada", "bob", "cyd"];
+
+/** @param counters - more fields of `state()`, which count the bookings */
+const bookings = (seatsMax = 100, counters: readonly string[] = [], define = defineMachine) =>
+  define("bookings", {
+    state: () => ({ booked: new Map<string, number>(), ...Object.fromEntries(counters.map((name) => [name, 0])) }),
+    commands: {
+      book(state, { guest, seats }: Booking) {
+        if (seats > seatsMax) throw new Rejection("too-many");
+        state.booked.set(guest, seats);
+        if (seats < 0) throw new Error("a bug after the change");
+        for (const name of counters) Reflect.set(state, name, Reflect.get(state, name) + 1);
+      },
+    },
+    queries: { all: (state) => state },
+  });
+type Bookings = Group<ReturnType<typeof bookings>>;
+
+/** Nodes that keep their disks from one build to the next. */
+function serviceOf(nodes: Nodes, expect: number, snapshotEveryEntries = 1_000) {
+  const disks = new Map<string, SimDisk>();
+  const code = { ...THIS_CODE, compareEveryMs: 3_000 };
+  const start = async (name: string, machine: AnyMachine, options: NodeOptions = {}): Promise<Bookings> => {
+    if (nodes.has(name)) await nodes.network(name).close();
+    const disk = disks.get(name) ?? new SimDisk(name, nodes.world.random.fork(name));
+    disks.set(name, disk);
+    const network = await nodes.start(name, { disk, code, ...options });
+    const role = name === "observer" ? ({ leadership: "observer" } as const) : { expect };
+    return network.groups.join("shop", { ...role, machine, tuning: { snapshotEveryEntries } }) as unknown as Bookings;
+  };
+  const deploy = async (...build: Parameters<typeof start>): Promise<Bookings> => {
+    const group = await start(...build);
+    await group.when.online();
+    await nodes.sleep(1_000);
+    return group;
+  };
+  const startAll = async (machine: AnyMachine): Promise<Bookings> => {
+    await start("cyd", machine);
+    await start("bob", machine);
+    return deploy("ada", machine);
+  };
+  const crash = (name: string): void => {
+    nodes.kill(name);
+    disks.get(name)?.crash();
+  };
+  return { start, startAll, deploy, crash };
+}
+
+const reportOf = (nodes: Nodes, name = "ada"): string =>
+  nodes
+    .network(name)
+    .status()
+    .problems.find(({ code }) => code === "history-changed")?.message ?? "";
+const reporters = (nodes: Nodes) =>
+  nodes.log.filter(({ fields }) => fields.problem === "history-changed").map(({ node }) => node);
+const hasAlert = (nodes: Nodes): boolean =>
+  /^mosaik_group_history_changed\{.*\} 1$/m.test(nodes.network("ada").metrics());
+
+async function book(group: Bookings, count: number, prefix = "guest"): Promise<void> {
+  for (let at = 0; at < count; at++) await group.execute({ book: { guest: `${prefix}-${at}`, seats: 1 } });
+}
+
+scenario("a new rule is reported at each start, and a rollback brings the booking back", async (nodes) => {
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", bookings(100, ["count"]))).execute(CHOIR);
+  for (let starts = 0; starts < 2; starts++) {
+    await book(await deploy("ada", bookings(4)), 1);
+    match(reportOf(nodes), /state in `booked` than .* until the next snapshot.*`context.version`/);
+    ok(hasAlert(nodes));
+  }
+  const { result } = await (await deploy("ada", bookings())).query("all");
+  deepEqual([result.booked.get("choir"), reportOf(nodes), hasAlert(nodes)], [9, "", false]);
+});
+
+scenario("a new rule is reported after a crash, until the next snapshot", async (nodes) => {
+  const { deploy, crash } = serviceOf(nodes, 1, 40);
+  await (await deploy("ada", bookings())).execute(CHOIR);
+  await nodes.sleep(1_000);
+  crash("ada");
+  const group = await deploy("ada", bookings(4));
+  match(reportOf(nodes), /`booked`/);
+  await book(group, 45);
+  await nodes.sleep(1_000);
+  equal(reportOf(nodes), "");
+  await group.execute({ book: { guest: "trio", seats: 3 } });
+  await deploy("ada", bookings(2));
+  match(reportOf(nodes), /`booked`/, "it logs digests again");
+});
+
+scenario("a new member checks the log that it gets from the others", async (nodes) => {
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", bookings())).execute(CHOIR);
+  await nodes.sleep(1_000);
+  // The new field keeps the comparison of replicas from reporting it too.
+  await deploy("observer", bookings(4, ["count"]));
+  await deploy("bob", bookings(4, ["count"]));
+  deepEqual(reporters(nodes), ["observer", "bob"]);
+});
+
+scenario("the report names no key of the users' data", async (nodes) => {
+  const table = (factor: number) =>
+    defineMachine("table", {
+      state: (): Record<string, number> => ({ house: 0 }),
+      commands: { book: (state, { guest, seats }: Booking) => void Reflect.set(state, guest, factor * seats) },
+    });
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", table(1))).execute(CHOIR);
+  await deploy("ada", table(2));
+  match(reportOf(nodes), /a different state than/);
+  doesNotMatch(JSON.stringify(nodes.log), /choir/);
+});
+
+/** @param chunks - the number of chunks in a snapshot */
+function tally(factor: number, reads = { count: 0 }, chunks = 1): AnyMachine {
+  const create = () => ({
+    seats: 0,
+    apply({ book }: { book: Booking }) {
+      this.seats += factor * book.seats;
+    },
+    applyBatch(commands: readonly { book: Booking }[]) {
+      return commands.map((command) => this.apply(command));
+    },
+    query() {},
+    *snapshot() {
+      reads.count++;
+      for (let at = 0; at < chunks; at++) yield this.seats;
+    },
+    restore([seats]: Iterable<unknown>) {
+      this.seats = seats as number;
+    },
+  });
+  return defineStateMachine("tally", { create, batchAcrossCalls: true });
+}
+
+scenario("a class with shared batches is checked under load, and raises no alert", async (nodes) => {
+  const { deploy, crash } = serviceOf(nodes, 1, 100_000);
+  const group = await deploy("ada", tally(1, undefined, 600));
+  const endMs = nodes.nowMs() + 1_500;
+  const call = async (): Promise<void> => {
+    while (nodes.nowMs() < endMs) await Promise.all([group.execute(CHOIR), nodes.sleep(3)]);
+  };
+  await Promise.all([call(), nodes.sleep(1).then(call), nodes.sleep(2).then(call)]);
+  crash("ada");
+  await deploy("ada", tally(1, undefined, 600));
+  equal(reportOf(nodes), "");
+  await deploy("ada", tally(2, undefined, 600));
+  match(reportOf(nodes), /a different snapshot/);
+  ok(!hasAlert(nodes));
+});
+
+scenario("the leader rests after a digest, takes one when it closes, and none of an unchanged state", async (nodes) => {
+  const reads = { count: 0 };
+  const { deploy } = serviceOf(nodes, 1);
+  const group = await deploy("ada", tally(1, reads, 2_000));
+  for (let round = 0; round < 5; round++) await Promise.all([group.execute(CHOIR), nodes.sleep(500)]);
+  equal(reads.count, 1);
+  await deploy("ada", tally(1, reads, 2_000));
+  await nodes.sleep(60_000);
+  await nodes.network("ada").close();
+  equal(reads.count, 3, "one at the first close, and one for the check");
+});
+
+scenario("a digest that takes too long is skipped, with one warning", async (nodes) => {
+  const group = await serviceOf(nodes, 1).deploy("ada", tally(1, undefined, Number.POSITIVE_INFINITY));
+  for (let round = 0; round < 5; round++)
+    await Promise.all([nodes.within(300, group.execute(CHOIR)), nodes.sleep(100)]);
+  await nodes.network("ada").close();
+  equal(nodes.log.filter(({ message }) => message.includes("reading the state takes too long")).length, 1);
+});
+
+for (const count of [3, 50]) {
+  scenario(`a canary with a new field is neither reported nor repaired after ${count} commands`, async (nodes) => {
+    const { startAll, deploy } = serviceOf(nodes, 3, 40);
+    await book(await startAll(bookings()), count);
+    const canary = await deploy("cyd", bookings(100, ["count"]));
+    await book(canary, 2);
+    const before = (await canary.query("all")).result;
+    await nodes.sleep(15_000);
+    deepEqual([(await canary.query("all")).result, reporters(nodes)], [before, []]);
+  });
+}
+
+scenario("a removed field is not reported, although the members keep different values of it", async (nodes) => {
+  const { startAll, deploy } = serviceOf(nodes, 3, 20);
+  await book(await startAll(bookings(100, ["count"])), 3);
+  for (const name of [...NAMES, ...NAMES]) await book(await deploy(name, bookings()), 25, name);
+  await nodes.sleep(15_000);
+  deepEqual(reporters(nodes), []);
+});
+
+scenario("migrated replicas are compared without the order of their keys", async (nodes) => {
+  expectErrors(nodes, "replicas differ, so the minority will copy the majority's state");
+  const guests = (version: number, drift = { seats: 0 }) =>
+    defineMachine("guests", {
+      version,
+      state: () => ({ list: [] as object[] }),
+      commands: {
+        book(state, { guest, seats }: Booking) {
+          state.list.push({ ...(version > 1 && { isPaid: false }), guest, seats: seats + drift.seats });
+          return state.list[0];
+        },
+      },
+      migrations:
+        version > 1 ? { 2: ({ list }) => ({ list: list.map((one: object) => ({ ...one, isPaid: false })) }) } : {},
+    });
+  const { startAll, deploy } = serviceOf(nodes, 3, 30);
+  await book(await startAll(guests(1)), 3);
+  for (const name of NAMES) await book(await deploy(name, guests(2)), 35);
+  const drift = { seats: 0 };
+  const group = await deploy("ada", guests(2, drift));
+  await book(group, 1);
+  await nodes.sleep(15_000);
+  deepEqual([reporters(nodes), nodes.log.filter(({ level }) => level === "error")], [[], []]);
+  drift.seats = 1;
+  await book(group, 1);
+  drift.seats = 0;
+  await nodes.sleep(15_000);
+});
+
+const released = await releaseWith<Build & { defineMachine: typeof defineMachine }>(
+  "0.7.0",
+  'export { defineMachine } from "./src/groups/index.ts";',
+);
+
+scenario(
+  "an unchanged state machine is never reported through crashes and failed commands, next to 0.7.0",
+  async (nodes) => {
+    const { startAll, deploy, crash } = serviceOf(nodes, 3, 30);
+    const random = nodes.world.random.fork("faults");
+    await startAll(bookings());
+    for (let round = 0; round < 12; round++) {
+      const name = random.pick([...NAMES, "observer"]);
+      if (nodes.has(name) && random.chance(1, 2)) crash(name);
+      const group =
+        round % 3 === 0
+          ? await deploy(name, bookings(100, [], released.defineMachine), { create: released.createNode })
+          : await deploy(name, bookings());
+      await book(group, random.below(8), `round-${round}`);
+      const failure = await group
+        .execute({ book: { guest: `failed-${round}`, seats: -1 } })
+        .catch((error) => error.code);
+      equal(failure, "command-failed");
+      await nodes.sleep(random.pick([0, 100, 4_000]));
+    }
+    deepEqual(reporters(nodes), []);
+  },
+);
