@@ -1,75 +1,18 @@
 // A new build replays the stored log. If it gets a different state than the group had, the member reports `history-changed`.
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
-import { Rejection } from "../../../src/env/index.ts";
-import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
-import { type AnyMachine, defineMachine, defineStateMachine, type Group } from "../../../src/groups/index.ts";
-import { SimDisk } from "../../../src/storage/index.ts";
-import { type Build, releaseWith } from "../../compat/builds/builds.ts";
-import { expectErrors, type NodeOptions, type Nodes, scenario } from "../../support/groups/nodes.ts";
-
-type Booking = { guest: string; seats: number };
-const CHOIR = { book: { guest: "choir", seats: 9 } };
-const NAMES = ["ada", "bob", "cyd"];
-
-/** @param counters - more fields of `state()`, which count the bookings */
-const bookings = (seatsMax = 100, counters: readonly string[] = [], define = defineMachine) =>
-  define("bookings", {
-    state: () => ({ booked: new Map<string, number>(), ...Object.fromEntries(counters.map((name) => [name, 0])) }),
-    commands: {
-      book(state, { guest, seats }: Booking) {
-        if (seats > seatsMax) throw new Rejection("too-many");
-        state.booked.set(guest, seats);
-        if (seats < 0) throw new Error("a bug after the change");
-        for (const name of counters) Reflect.set(state, name, Reflect.get(state, name) + 1);
-      },
-    },
-    queries: { all: (state) => state },
-  });
-type Bookings = Group<ReturnType<typeof bookings>>;
-
-/** Nodes that keep their disks from one build to the next. */
-function serviceOf(nodes: Nodes, expect: number, snapshotEveryEntries = 1_000) {
-  const disks = new Map<string, SimDisk>();
-  const code = { ...THIS_CODE, compareEveryMs: 3_000 };
-  const start = async (name: string, machine: AnyMachine, options: NodeOptions = {}): Promise<Bookings> => {
-    if (nodes.has(name)) await nodes.network(name).close();
-    const disk = disks.get(name) ?? new SimDisk(name, nodes.world.random.fork(name));
-    disks.set(name, disk);
-    const network = await nodes.start(name, { disk, code, ...options });
-    const role = name === "observer" ? ({ leadership: "observer" } as const) : { expect };
-    return network.groups.join("shop", { ...role, machine, tuning: { snapshotEveryEntries } }) as unknown as Bookings;
-  };
-  const deploy = async (...build: Parameters<typeof start>): Promise<Bookings> => {
-    const group = await start(...build);
-    await group.when.online();
-    await nodes.sleep(1_000);
-    return group;
-  };
-  const startAll = async (machine: AnyMachine): Promise<Bookings> => {
-    await start("cyd", machine);
-    await start("bob", machine);
-    return deploy("ada", machine);
-  };
-  const crash = (name: string): void => {
-    nodes.kill(name);
-    disks.get(name)?.crash();
-  };
-  return { start, startAll, deploy, crash };
-}
-
-const reportOf = (nodes: Nodes, name = "ada"): string =>
-  nodes
-    .network(name)
-    .status()
-    .problems.find(({ code }) => code === "history-changed")?.message ?? "";
-const reporters = (nodes: Nodes) =>
-  nodes.log.filter(({ fields }) => fields.problem === "history-changed").map(({ node }) => node);
-const hasAlert = (nodes: Nodes): boolean =>
-  /^mosaik_group_history_changed\{.*\} 1$/m.test(nodes.network("ada").metrics());
-
-async function book(group: Bookings, count: number, prefix = "guest"): Promise<void> {
-  for (let at = 0; at < count; at++) await group.execute({ book: { guest: `${prefix}-${at}`, seats: 1 } });
-}
+import { type AnyMachine, defineMachine, defineStateMachine } from "../../../src/groups/index.ts";
+import { expectErrors, scenario } from "../../support/groups/nodes.ts";
+import {
+  type Booking,
+  book,
+  bookings,
+  CHOIR,
+  hasAlert,
+  NAMES,
+  reporters,
+  reportOf,
+  serviceOf,
+} from "./bookings-kit.ts";
 
 scenario("a new rule is reported at each start, and a rollback brings the booking back", async (nodes) => {
   const { deploy } = serviceOf(nodes, 1);
@@ -227,32 +170,3 @@ scenario("migrated replicas are compared without the order of their keys", async
   drift.seats = 0;
   await nodes.sleep(15_000);
 });
-
-const released = await releaseWith<Build & { defineMachine: typeof defineMachine }>(
-  "0.7.0",
-  'export { defineMachine } from "./src/groups/index.ts";',
-);
-
-scenario(
-  "an unchanged state machine is never reported through crashes and failed commands, next to 0.7.0",
-  async (nodes) => {
-    const { startAll, deploy, crash } = serviceOf(nodes, 3, 30);
-    const random = nodes.world.random.fork("faults");
-    await startAll(bookings());
-    for (let round = 0; round < 12; round++) {
-      const name = random.pick([...NAMES, "observer"]);
-      if (nodes.has(name) && random.chance(1, 2)) crash(name);
-      const group =
-        round % 3 === 0
-          ? await deploy(name, bookings(100, [], released.defineMachine), { create: released.createNode })
-          : await deploy(name, bookings());
-      await book(group, random.below(8), `round-${round}`);
-      const failure = await group
-        .execute({ book: { guest: `failed-${round}`, seats: -1 } })
-        .catch((error) => error.code);
-      equal(failure, "command-failed");
-      await nodes.sleep(random.pick([0, 100, 4_000]));
-    }
-    deepEqual(reporters(nodes), []);
-  },
-);
