@@ -20,8 +20,10 @@ import { runSqlite } from "./sqlite/index.ts";
 import { runStreams } from "./streams/index.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
-/** Every so many mixed runs use 0.3.0, which keeps collections at version 2, or 0.5.0, which keeps a database at version 1. */
+/** Every so many mixed runs use 0.3.0, which keeps collections at version 2. */
 const SEEDS_PER_OLDER_RELEASE = 4;
+/** These keep a database at versions 1 and 2. Each gets one of every `SEEDS_PER_OLDER_RELEASE` seeds. */
+const OLDER_DATABASE_RELEASES = ["0.5.0", "0.6.0"];
 const SEEDS_PER_OUTAGE_RUN = 20;
 const SEEDS_PER_SCALING_RUN = 3;
 const isSqliteSeed = (seed: number): boolean => seed % 2 === 1;
@@ -104,9 +106,10 @@ export const runSeedSqlite: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runSqlite(seed, { keepTrace })), core: undefined };
 };
 
-/** A database run in which members switch between today's code and a release, mostly the latest. It needs the git history. */
+/** A database run in which members switch between today's code and a release. It needs the git history. */
 export const runSeedSqliteMixed: SeedRunner = async (seed, keepTrace) => {
-  const release = await (seed % SEEDS_PER_OLDER_RELEASE === 0 ? releaseOf("0.5.0") : latestRelease());
+  const older = OLDER_DATABASE_RELEASES[seed % SEEDS_PER_OLDER_RELEASE];
+  const release = await (older === undefined ? latestRelease() : releaseOf(older));
   return { ...(await runSqlite(seed, { keepTrace, release })), core: undefined };
 };
 
