@@ -23,6 +23,11 @@ export function copyOf({ files, identitySeed }: FileDisk): StoredNode {
   return { identitySeed: hex(identitySeed), files: Object.fromEntries(copies) };
 }
 
+/** Drops the files whose path includes `text`. */
+export function withoutFiles<T extends StoredNode>(node: T, text: string): T {
+  return { ...node, files: Object.fromEntries(Object.entries(node.files).filter(([path]) => !path.includes(text))) };
+}
+
 export async function exportOf(group: Pick<Group, "export">): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of group.export()) chunks.push(chunk);

@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { scenario } from "../../support/groups/nodes.ts";
 import { recording } from "../recordings.ts";
-import { restart } from "../stored-nodes.ts";
+import { restart, withoutFiles } from "../stored-nodes.ts";
 import type { RecordedNode } from "./record.ts";
 import { joinShipping, openOrders, ordersOf } from "./shop.ts";
 
@@ -9,14 +9,10 @@ const { log, snapshot } = recording<Record<"log" | "snapshot", RecordedNode>>("0
 /** Not the seed of the recorder, because the restarted process would then draw the same session key as the recorded one. */
 const SEEDS = [2];
 
-function without(node: RecordedNode, text: string): RecordedNode {
-  return { ...node, files: Object.fromEntries(Object.entries(node.files).filter(([path]) => !path.includes(text))) };
-}
-
 for (const [name, recorded] of Object.entries({
   "its file and its log": log,
   "its file and its snapshot": snapshot,
-  "only its log": without(log, "data.sqlite"),
+  "only its log": withoutFiles(log, "data.sqlite"),
 })) {
   scenario(
     `a locked database of 0.6.0 is restored from ${name}, and each undelivered message becomes one job`,
