@@ -12,10 +12,13 @@ process.once("SIGTERM", () => void network.close());
 const cron = network.groups.join("nightly-invoices");
 const everyMs = Number(process.env["CRON_EVERY_MS"] ?? 1_000);
 
-await cron.whileLeader(async ({ term, signal }) => {
+async function sendInvoices({ term, signal }: { term: number; signal: AbortSignal }): Promise<void> {
   while (!signal.aborted) {
     // Use `term` as a fencing token: if your database rejects terms below the highest it has seen, a stale leader can do no harm.
     console.log(`invoices, in term ${term}`);
     await network.clock.sleep(everyMs, { signal });
   }
-}); // resolves when the network closes
+}
+
+// With `onError`, the job starts again after an error, on a different node if there is one.
+await cron.whileLeader(sendInvoices, { onError: console.error }); // resolves when the network closes

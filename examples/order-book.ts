@@ -111,11 +111,14 @@ async function publishFills(signal: AbortSignal): Promise<void> {
 
 /** Only the leader uses the streams, because every member would get every order and see every fill. */
 async function runExchange(): Promise<void> {
-  await book.whileLeader(async ({ signal }) => {
-    // After a strong query, all earlier commands are applied. So `watch` sees neither the log replay of a restart nor the previous leader's fills.
-    await book.query("top", { consistency: "strong", signal });
-    await Promise.all([publishFills(signal), placeOrders(signal)]);
-  });
+  await book.whileLeader(
+    async ({ signal }) => {
+      // After a strong query, all earlier commands are applied. So `watch` sees neither the log replay of a restart nor the previous leader's fills.
+      await book.query("top", { consistency: "strong", signal });
+      await Promise.all([publishFills(signal), placeOrders(signal)]);
+    },
+    { onError: console.error },
+  );
 }
 
 /** A trader, whose name makes its order ids unique. Sending orders and receiving fills needs only the streams, so it works on any node. */

@@ -51,6 +51,18 @@ test("local collections have the type and the waits of a real group", async () =
   for (const call of [offline, group.sync(), group.when.online()]) await rejects(call, { code: "closed" });
 });
 
+test("`whileLeader` with `onError` tries again as local time advances", async () => {
+  const group = localCollections();
+  const errors: unknown[] = [];
+  const leading = group.whileLeader(() => Promise.reject("boom"), { onError: (error) => errors.push(error) });
+  await new Promise(setImmediate);
+  deepEqual(errors, ["boom"]);
+  await group.advance(3_500);
+  equal(errors.length, 3);
+  await group.close();
+  await leading;
+});
+
 test("`whileLeader` runs until local collections close", async () => {
   const group = localCollections();
   const signals: AbortSignal[] = [];
