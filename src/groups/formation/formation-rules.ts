@@ -111,6 +111,16 @@ export function decideFormation(view: FormationView): FormationStep {
 }
 
 /**
+ * Decides whether a voter starts a new group's first election. The member that formed the group does, unless only some of the voters are reluctant.
+ * Then the normal voter with the lowest ID does.
+ */
+export function campaignsFirst(self: Seen, otherVoters: readonly Seen[], hasFormedGroup: boolean): boolean {
+  const voters = [self, ...otherVoters];
+  const normal = voters.filter(({ status }) => !status.isReluctant).sort(byPeer);
+  return normal.length === 0 || normal.length === voters.length ? hasFormedGroup : normal[0] === self;
+}
+
+/**
  * Decides whether a free member may accept a genesis that names it. Its sender may have asked other addresses than this member, or none, so the member
  * needs its own answers, and none of them may show an open incarnation or a lost store.
  */
