@@ -5,4 +5,5 @@
 
 export { base64Of, bytesOf } from "./base64.ts";
 export { exactNumber, hasInexactNumber } from "./exact-numbers.ts";
+export { encodeAsPlainData } from "./plain-data.ts";
 export { tagged, taggedBuiltIn, untagged } from "./tags.ts";

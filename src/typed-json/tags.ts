@@ -2,7 +2,7 @@ import { mosaikError, wrongCall } from "../env/index.ts";
 import { base64Of, bytesOf } from "./base64.ts";
 
 /** The 512 levels of `LIMITS.valueDepthMax`, and room for the call or event around a value. */
-const WRITTEN_DEPTH_MAX = 520;
+export const WRITTEN_DEPTH_MAX = 520;
 /** Also has room for the request around a call. */
 const READ_DEPTH_MAX = 530;
 /** Converting decimal digits takes more than linear time, so longer bigints are hexadecimal. */
@@ -52,13 +52,11 @@ function write(value: unknown, depth: number): unknown {
 
 /** Goes by the names of classes, because objects from another realm (`node:vm`, Jest) have different prototypes. */
 function writeObject(value: object, inner: (value: unknown) => unknown): unknown {
-  const prototype = Object.getPrototypeOf(value);
-  // Fastify's parameters, queries and cookies have an empty prototype.
-  const inheritsNothing = !prototype || (!Object.getPrototypeOf(prototype) && !Reflect.ownKeys(prototype).length);
-  if (inheritsNothing || Object.hasOwn(prototype, "isPrototypeOf")) {
+  if (isPlainObject(value)) {
     const fields = mapFields(value, inner);
     return tagOf(fields) ? { $object: fields } : fields;
   }
+  const prototype = Object.getPrototypeOf(value);
   // `Array.prototype` is an array itself.
   if (Array.isArray(value) && Array.isArray(prototype)) return [...value].map(inner);
   const type = Object.prototype.toString.call(value).slice(8, -1);
@@ -68,6 +66,13 @@ function writeObject(value: object, inner: (value: unknown) => unknown): unknown
   const result = isBuiltIn && taggedBuiltIn(type, value, inner);
   if (result) return result;
   throw notEncodable(`an instance of ${name}: ${type === "Promise" ? "await it first" : "use a plain copy"}`);
+}
+
+export function isPlainObject(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value);
+  // Fastify's parameters, queries and cookies have an empty prototype.
+  const inheritsNothing = !prototype || (!Object.getPrototypeOf(prototype) && !Reflect.ownKeys(prototype).length);
+  return inheritsNothing || Object.hasOwn(prototype, "isPrototypeOf");
 }
 
 /** Tags an object of the built-in class `type`, if that class has a tag. `inner` converts the contents of a map or set. */
@@ -85,7 +90,7 @@ export function taggedBuiltIn(type: string, value: object, inner: (value: unknow
   };
 }
 
-function notEncodable(what: string): Error {
+export function notEncodable(what: string): Error {
   return mosaikError("not-encodable", `a value contains ${what}`, { outcome: "not-applied" });
 }
 
