@@ -79,8 +79,8 @@ export class ClientConnection {
     }
     const answer = sender.send(text, options);
     if (kind === "write" && text) for (const listener of this.writeListeners) listener(answer);
-    const { position, result, sent, session } = await answer;
-    return { position, result: untagged(result) as R, sent, session };
+    const { position, result, accepted, sent, session } = await answer;
+    return { position, result: untagged(result) as R, accepted: untagged(accepted), sent, session };
   }
 
   /** The fields of a new request, except for its number. */

@@ -1,5 +1,5 @@
 import { type ErrorCode, MosaikError, mosaikError, type Outcome } from "../env/index.ts";
-import { base64Of, tagged, untagged } from "../typed-json/index.ts";
+import { base64Of, encodeAsPlainData, tagged, untagged } from "../typed-json/index.ts";
 import type { ClientEnv } from "./waits.ts";
 
 /** How often a rejected call is retried in case the gateways differ, as during a deploy. The retries take a few seconds. */
@@ -20,12 +20,16 @@ export interface Failure {
 export interface CallAnswer {
   readonly position?: number;
   readonly result?: unknown;
+  readonly accepted?: unknown;
   readonly error?: Failure;
 }
 
+/** The methods that carry a job's value, progress or result, which may contain class instances. */
+const JOB_WRITES: readonly unknown[] = ["add", "save", "finish"];
+
 /** Returns the JSON of a call, which also captures its arguments. @throws `not-encodable` */
 export function encode(...call: unknown[]): string {
-  return JSON.stringify(tagged(call));
+  return JSON.stringify(JOB_WRITES.includes(call[1]) ? encodeAsPlainData(call, tagged) : tagged(call));
 }
 
 /** Appends a field to the JSON of an object that is not empty. `value` is JSON too, so nothing is encoded twice. */

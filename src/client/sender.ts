@@ -47,6 +47,8 @@ export type SendOptions = Deadline &
 export interface Answered<R = unknown> {
   readonly position: number;
   readonly result: R;
+  /** The value of an `update`, if the schema has stripped fields from it. Gateways before 0.8.0 do not send it. */
+  readonly accepted?: unknown;
   /** When the call's request was first sent. */
   readonly sent: ClockReading;
   readonly session: string | undefined;
@@ -303,8 +305,8 @@ export class CallSender {
       batch.discard();
       this.#lengthMax = Math.min(this.#lengthMax, body.length) / 2;
     }
-    const failure = batch.receive(reply, (call, { position, result, error }) =>
-      this.#settle(call, { position, result, error, sent, session: fields.session } as CallAnswer),
+    const failure = batch.receive(reply, (call, { position, result, accepted, error }) =>
+      this.#settle(call, { position, result, accepted, error, sent, session: fields.session } as CallAnswer),
     );
     if (isOpen) this.#lastFailure = failure;
     if (reply.isMisdirected) for (const call of calls) if (call.deadlineMs < Infinity) this.#giveUp(call);

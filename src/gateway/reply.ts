@@ -110,7 +110,8 @@ function answerText(answer: RemoteAnswer): string {
   const { position } = answer;
   if ("error" in answer) return JSON.stringify({ position, error: describe(answer.error) });
   try {
-    return `{"position":${position},"result":${jsonOf(answer.result)}}`;
+    const accepted = answer.accepted === undefined ? "" : `,"accepted":${jsonOf(answer.accepted)}`;
+    return `{"position":${position},"result":${jsonOf(answer.result)}${accepted}}`;
   } catch {
     const init = { outcome: "applied", details: { position: answer.position } } as const;
     return answerText({

@@ -79,8 +79,11 @@ export class RemoteWrites {
     const written = new Map<string, Set<Key | undefined>>();
     let failure: Request<unknown>["failure"];
     let bytes = 0;
-    for (const call of callsOf(writes)) {
+    let acceptedValue: Request<unknown>["acceptedValue"];
+    const calls = callsOf(writes);
+    for (const call of calls) {
       const request = this.#requestOf(call, context.caller, scope);
+      if (calls.length === 1) acceptedValue = request.acceptedValue;
       if (request.isTake === true && call[1] !== "splice")
         throw badOption("writes", `cannot include \`${call[1]}\`, because the removed item would be lost`);
       failure ??= request.failure;
@@ -94,7 +97,7 @@ export class RemoteWrites {
         bytes = checkCommandBytes(bytes + encodedBytesMax(operation));
       }
     }
-    return { operations, preconditions, failure, resultOf: () => true };
+    return { operations, preconditions, failure, acceptedValue, resultOf: () => true };
   }
 
   /** Validates a write, and checks the caller's access to every collection that its operations name. */
