@@ -7,7 +7,9 @@ import { type TestContext, test } from "node:test";
 import { transformSync } from "esbuild";
 import * as zod from "zod";
 import * as mosaik from "../../../src/index.ts";
+import { SimDisk } from "../../../src/storage/index.ts";
 import * as testing from "../../../src/testing/index.ts";
+import { scenario } from "../../support/groups/nodes.ts";
 import { textOf } from "./programs.ts";
 
 const PAGE = textOf("docs/guides/changing.md");
@@ -56,11 +58,31 @@ test("each release of the guide can take over from all earlier ones", (t) => {
   release(t, [firstClass, lastClass]);
 });
 
+for (const [style, sources] of Object.entries({
+  functions: [first, second, third, fourth],
+  class: [firstClass, lastClass],
+})) {
+  scenario(`the guide's releases keep their bookings, and report no problem: ${style}`, async (nodes) => {
+    type Seats = mosaik.StateMachineDefinition<unknown, unknown, undefined, string>;
+    const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
+    for (const [at, source] of sources.entries()) {
+      const { Seats, commands } = load<{ Seats: Seats; commands(random: () => number): unknown }>(source);
+      const network = await nodes.start("ada", { disk });
+      const seats = network.groups.join("seats", { machine: Seats, expect: 1 });
+      await seats.execute(commands(() => 0.5 + at / 10));
+      equal((await seats.query(style === "class" ? 25 : { holder: 25 })).result, "bob");
+      await nodes.sleep(1_000);
+      deepEqual(network.status().problems, []);
+      await network.close();
+    }
+  });
+}
+
 test("the guide's test fails without the steps that the guide asks for", (t) => {
   const message = /^```text\n(.*?)\n```$/ms.exec(PAGE)?.[1]?.replaceAll("\n", " ");
   throws(() => release(t, [first, third.replace("context.version >= 2 && ", "")]), { message });
   throws(() => release(t, [third, fourth.replace("state.holders = state.taken;", "")]), /state\.holders/);
-  throws(() => release(t, [firstClass, lastClass.replace(" ?? []", "")]), /snapshot\[0\]\.waiting is undefined/);
+  throws(() => release(t, [firstClass, lastClass.replace(" ?? []", "")]), /cannot restore the snapshot/);
 });
 
 test("the guide's schema accepts a user without the new field", async (t) => {
