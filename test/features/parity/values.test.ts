@@ -31,7 +31,10 @@ parity(
       return job.id === "finished" ? job.finish(() => new Order()) : new Order();
     });
     await soon(() => [...group.collection(Orders).jobs("done")].length === 3);
-    for (const id of ["returned", "finished"]) deepEqual((await orders.get(id))?.result, PLAIN);
+    for (const id of ["returned", "finished"]) {
+      const job = await orders.get(id);
+      deepEqual(job?.state === "done" && job.result, PLAIN);
+    }
     group.collection(Orders).schedule("often", 1_000, new Order());
     await soon(() => seen.length >= 4);
     deepEqual(seen.slice(0, 4), Array(4).fill([PLAIN, PLAIN]));
