@@ -6,7 +6,7 @@ import { kindOf as plainKindOf } from "./plain/plain-kinds.ts";
 // biome-ignore lint/suspicious/noExplicitAny: the previous shape has no type in this build
 export type Migrations = Readonly<Record<number, (state: any) => unknown>>;
 
-export interface Migration {
+export interface StateMigration {
   readonly version: number;
   readonly convert: (state: object) => unknown;
 }
@@ -15,7 +15,7 @@ export interface Migration {
 const SEARCHED_MAX = 10_000;
 
 /** Validates the option, and returns its migrations, oldest first. @throws `bad-option` */
-export function checkMigrations(migrations: Migrations | undefined, versionMax: number): readonly Migration[] {
+export function checkMigrations(migrations: Migrations | undefined, versionMax: number): readonly StateMigration[] {
   if (migrations === undefined) return [];
   if (typeof migrations !== "object" || migrations === null || plainKindOf(migrations) !== "record")
     throw badOption("migrations", `must be an object such as \`{ 2: (state) => { ... } }\`, got ${kindOf(migrations)}`);
@@ -32,7 +32,7 @@ export function checkMigrations(migrations: Migrations | undefined, versionMax: 
 }
 
 /** Runs these migrations in order. @throws whatever one of them throws; `bad-option` */
-export function migrate(stored: object, migrations: readonly Migration[]): object {
+export function migrate(stored: object, migrations: readonly StateMigration[]): object {
   let state = stored;
   for (const { version, convert } of migrations) {
     const option = `migrations.${version}`;

@@ -1,5 +1,5 @@
 import { badOption, kindOf } from "../../env/index.ts";
-import { type Migration, migrate } from "./migrations.ts";
+import { migrate, type StateMigration } from "./migrations.ts";
 import { builderOf, isPlainSnapshot } from "./plain/plain-chunks.ts";
 import { kindOf as plainKindOf } from "./plain/plain-kinds.ts";
 import type { RestoreReport } from "./runtime.ts";
@@ -11,7 +11,7 @@ const FIELDS_MAX = 1_024;
 interface Shape<Chunk> {
   /** A new result of `state()`, whose values may move into the restored state. */
   readonly initial: object;
-  readonly migrations: readonly Migration[];
+  readonly migrations: readonly StateMigration[];
   readonly restore: ((chunks: Iterable<Chunk>, version: number) => object) | undefined;
 }
 

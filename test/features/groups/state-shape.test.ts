@@ -1,6 +1,7 @@
-import { deepEqual, equal, match, rejects } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { defineMachine } from "../../../src/groups/index.ts";
-import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { expectErrors, scenario } from "../../support/groups/nodes.ts";
+import { over, told } from "../../support/groups/problem-kit.ts";
 import { backUp, deployer, nodesThatLogged, repeat, restoring } from "../../support/groups/redeploy.ts";
 
 type State = Record<string, number>;
@@ -15,11 +16,6 @@ const First = defineMachine("till", counting("sold"));
 const Renamed = defineMachine("till", renamed);
 const OBSERVER = { role: { leadership: "observer" } } as const;
 const NO_ROLLBACK = /can no longer be rolled back/;
-const upgradeProblem = (nodes: Nodes, name: string) =>
-  nodes
-    .network(name)
-    .status()
-    .problems.find(({ code }) => code === "upgrade-needed");
 
 scenario("a new field is added and a deleted key is not, from a store, a transfer or a backup", async (nodes) => {
   const commands = { ...counting("sold").commands, take: (state: State) => delete state.gift };
@@ -92,9 +88,10 @@ for (const [kind, Next] of Object.entries({
     await nodes.network("cyd").close();
     await repeat(100, () => bob.execute("sell"));
     for (const [name, options] of Object.entries({ cyd: {}, eve: OBSERVER })) {
-      await deploy(name, First, options);
-      await nodes.sleep(5_000);
-      match(upgradeProblem(nodes, name)?.message ?? "", /upgrade it to version 2/, name);
+      const outdated = await deploy(name, First, options);
+      await told(nodes, name, "upgrade-needed", /upgrade it to version 2/);
+      await outdated.close();
+      await over(nodes, name, "upgrade-needed");
       deepEqual((await (await deploy(name, Next, options)).query("all")).result, { sales: 130 });
     }
     deepEqual(nodesThatLogged(nodes, /has gained|lacks the field/), []);
