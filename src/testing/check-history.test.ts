@@ -10,8 +10,8 @@ type Apply = (state: { value: unknown }, input: number, context: ApplyContext) =
 const cell = (set: Apply, options: object = {}, name = "cell") =>
   defineMachine(name, {
     state: () => ({ value: 0 as unknown }),
-    commands: { set },
-    queries: { value: (state) => state.value },
+    commands: { set: set as (...args: Parameters<Apply>) => undefined },
+    queries: { value: (state) => state.value as undefined },
     ...options,
   });
 const storing = (make: (input: number, context: ApplyContext) => unknown, options?: object, name?: string) =>
