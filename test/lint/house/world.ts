@@ -29,7 +29,7 @@ const MODULES: Readonly<Record<string, ReadonlySet<string> | undefined>> = {
     "createHash createHmac createPublicKey createPrivateKey sign verify createCipheriv createDecipheriv timingSafeEqual hkdfSync KeyObject X509Certificate",
   ),
   "node:net": names("isIP isIPv4 isIPv6"),
-  "node:zlib": names("deflateRawSync inflateRawSync crc32 constants"),
+  "node:zlib": names("deflateRawSync inflateRawSync brotliCompressSync brotliDecompressSync crc32 constants"),
   "node:v8": names("serialize deserialize"),
   "node:worker_threads": names("markAsUntransferable"),
   "@noble/hashes/blake3.js": undefined,
@@ -99,6 +99,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/collections\/queue\/schedule\.ts$/, names: names("Date") },
   // Dates are values that are encoded and decoded.
   { path: /^src\/wire\/value-(kinds|reader|writer)\.ts$/, names: names("Date") },
+  { path: /^src\/typed-json\/plain-data\.ts$/, names: names("Date") },
   { path: /^src\/typed-json\/tags\.ts$/, names: names("Date globalThis") },
   // The platform of `mosaik/client`, which the simulator replaces. The client also parses the `Date` header.
   {
