@@ -9,7 +9,7 @@ from itertools import islice
 from typing import Any
 from unittest.mock import ANY, patch
 
-from support import TOKEN, ServerTest, request, until
+from support import TOKEN, Response, ServerTest, request, until
 
 from mosaik import BigInt, Change, Client, MosaikError, Opaque, Transaction
 
@@ -77,6 +77,34 @@ class Collections(ServerTest):
         self.stock.update("v", lambda old: {**(old or {}), "cents": (old or {})["cents"] + 1})
         self.assertEqual(stored(), {**before, "cents": ANY})
         self.assertIsInstance(dict(self.stock)["v"]["cents"], BigInt)
+
+    def test_update_returns_the_accepted_value(self) -> None:
+        def respond(body: Any) -> Response:
+            """Answers like a gateway with a schema, which `mosaik serve` lacks."""
+            status, headers, text = proxy.forward(body)
+            reply = json.loads(text)
+            if body["calls"][0][1] == "transaction":
+                reply["answers"][0] |= fields
+            return status, headers, json.dumps(reply).encode()
+
+        proxy = self.proxy()
+        proxy.respond = respond
+        shop = self.connect(proxy.url)
+        stock, motd = shop.map("stock"), shop.cell("motd")
+        self.addCleanup(motd.delete)
+        value = {"sizes": {1}, "extra": True}
+        cases: list[tuple[dict[str, Any], Any]] = [
+            ({}, value),
+            ({"accepted": {"sizes": {"$set": [1]}}}, {"sizes": {1}}),
+            ({"accepted": {}}, {}),
+        ]
+        with shop.locks("shipping").acquire("update") as held:
+            for fields, expected in cases:
+                for lease in (None, held):
+                    with self.subTest(fields=fields, lease=lease):
+                        self.assertEqual(stock.update("tea", lambda _: value, lease=lease), expected)
+                        self.assertEqual(motd.update(lambda _: value, lease=lease), expected)
+                        self.assertIsNone(shop.transaction(lambda tx: tx.set(motd, motd.get()), lease=lease))
 
     def test_queues_are_looked_up_after_gevent_has_patched_them(self) -> None:
         with patch("queue.SimpleQueue", wraps=queue.SimpleQueue) as patched:

@@ -38,7 +38,8 @@ class Collection:
     def _write(self, method: str, *args: Any, lease: Lease | None = None, **fields: Any) -> Any:
         check_no_transaction(f"`{method}` would not be part of the transaction: write through the callback's argument")
         call = [self.name, method, *args, options(**fields)]
-        return lease._write(self._connection, call) if lease else self._connection.write(call)
+        answer = lease._write(self._connection, call) if lease else self._connection.write(call)
+        return answer.result
 
     def _entry(self, *key: Any) -> Entry[Any] | None:
         entry = read_entry(self._connection, self.name, *key).result
@@ -46,13 +47,14 @@ class Collection:
 
     def _update(self, key: list[Any], change: Callable[[Any], V], lease: Lease | None) -> V:
         def run(transaction: Any) -> V:
-            entry, _, stored = read_entry(self._connection, self.name, *key)
+            answer = read_entry(self._connection, self.name, *key)
+            entry, stored = answer.result, answer.json
             value = change(entry["value"] if entry else None)
             encoded = encode_change(stored["value"] if entry else None, value)
             transaction._add(self, "set", *key, encoded, keepLifetime=True)
             return value
 
-        return transact(self._connection, run, lease)
+        return transact(self._connection, run, lease, is_update=True)
 
     def _read_by_offset(self, method: str, **fields: Any) -> Iterator[Any]:
         offset, limit = 0, 1000

@@ -51,6 +51,7 @@ class Transaction:
         self._checks: list[list[Any]] = []
         self._writes: list[Encoded] = []
         self._has_ended = False
+        self._accepted: Any = None
 
     @overload
     def set(self, map: _Map[K, V], key: K, value: V, /, *, ttl: float | None = None) -> None: ...
@@ -91,10 +92,10 @@ class Transaction:
         """Returns `False` after a conflict."""
         call = ["", "transaction", {"checks": self._checks, "writes": writes}]
         try:
-            if lease:
-                return bool(lease._write(self._connection, call))
-            if writes:
-                return bool(self._connection.write(call, self._history))
+            if lease or writes:
+                answer = lease._write(self._connection, call) if lease else self._connection.write(call, self._history)
+                self._accepted = answer.accepted
+                return bool(answer.result)
             return not self._checks or bool(self._connection.send(call, history=self._history).result)
         except MosaikError as error:
             # The group has restarted since the reads.
@@ -120,7 +121,9 @@ def read_entry(connection: Connection, name: str, *key: Any) -> Answer:
     return answer
 
 
-def transact(connection: Connection, run: Callable[[Transaction], V], lease: Lease | None) -> V:
+def transact(
+    connection: Connection, run: Callable[[Transaction], V], lease: Lease | None, *, is_update: bool = False
+) -> V:
     check_no_transaction("transactions cannot be nested, and `update` is a transaction")
     if inspect.iscoroutinefunction(run):
         raise TypeError("a transaction cannot be an `async` function")
@@ -136,6 +139,8 @@ def transact(connection: Connection, run: Callable[[Transaction], V], lease: Lea
                 raise
         else:
             if transaction._commit(transaction._take_writes(), lease):
+                if is_update and transaction._accepted is not None:
+                    result = transaction._accepted
                 return result
         finally:
             transaction._has_ended = True
