@@ -102,7 +102,7 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
   /**
    * Stores `value` under `key`. Removes the key's expiry, unless you pass a new one. Resolves with
    * `{ position, result }`, which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold. Calls
-   * apply in order even if you do not await them, unless one has to wait for other writers of the same key.
+   * apply in order even if you do not await them.
    */
   set(key: K, value: In, options?: WriteOptions & Lifetime): Written;
   /**
