@@ -178,6 +178,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
   { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },
+  // Backups in an S3 bucket.
+  { path: /^src\/cli\/destination\/bucket-request\.ts$/, names: names("node:http node:https aws4fetch") },
   // The server of `mosaik serve`.
   { path: /^src\/cli\/serve\//, names: names("node:http node:https node:net") },
   // `STORAGE_CONFORMANCE`, which only a test runner runs.
