@@ -22,13 +22,19 @@ export const EXIT = {
 /** An option as `util.parseArgs` reads it, with its line of the help. */
 export interface CliOption {
   readonly type: "string" | "boolean";
+  /** A string option that may be repeated. */
+  readonly multiple?: true;
   /** The placeholder of the value in the help, as `1s` in `--wait 1s`. */
   readonly value?: string;
   readonly help: string;
 }
 export type CliOptions = Readonly<Record<string, CliOption>>;
 
-export type CliValues<O extends CliOptions> = { readonly [Name in keyof O]: ValueOf<O[Name]["type"]> };
+export type CliValues<O extends CliOptions> = {
+  readonly [Name in keyof O]: O[Name] extends { multiple: true }
+    ? readonly string[] | undefined
+    : ValueOf<O[Name]["type"]>;
+};
 type ValueOf<Type> = Type extends "boolean" ? boolean : string | undefined;
 
 /** One call of a command. */

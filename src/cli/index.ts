@@ -25,7 +25,9 @@ function runCommand(): void {
   });
   process.stderr.on("error", () => {});
   const { env: variables, stdout, stderr } = process;
-  void main(process.argv.slice(2), { variables, stdout, stderr, signals }).then((exitCode) => {
+  // Node would otherwise exit with 0 in the middle of a command.
+  const idle = new Promise((resolve) => process.once("beforeExit", resolve));
+  void main(process.argv.slice(2), { variables, stdout, stderr, signals, idle }).then((exitCode) => {
     process.exitCode = exitCode;
     // Flush first, so that a pipe gets all output and a full disk is reported.
     stdout.write("", () => setImmediate(() => process.exit()));

@@ -1,7 +1,7 @@
 import { nearestName, VERSION } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
 import { type CliCommand, EXIT } from "./cli-command.ts";
-import { type CliFailure, failureOf, wrongUsage } from "./cli-failure.ts";
+import { CliFailure, failureOf, wrongUsage } from "./cli-failure.ts";
 import { COMMANDS, SECTIONS } from "./commands/index.ts";
 import { helpText, overviewText } from "./help.ts";
 import { Output, type TextWriter } from "./output.ts";
@@ -16,6 +16,8 @@ export interface ProcessContext {
   readonly stdout: TextWriter;
   readonly stderr: TextWriter;
   readonly signals: EndSignals;
+  /** Resolves if the event loop runs empty, after which a waiting command can never finish. */
+  readonly idle?: Promise<unknown>;
 }
 
 /** Runs one call of `mosaik`. @returns the exit code */
@@ -24,11 +26,17 @@ export async function main(args: readonly string[], context: ProcessContext): Pr
   const output = new Output(ownArguments(args).includes("--json"), context);
   try {
     refuseSecrets(args);
-    return await run(args, output, context);
+    const finished = run(args, output, context);
+    return await (context.idle === undefined ? finished : Promise.race([finished, context.idle.then(throwUnfinished)]));
   } catch (error) {
     // A command that was stopped by a signal reports no error.
     return context.signals.exitCode ?? report(failureOf(error), output);
   }
+}
+
+function throwUnfinished(): never {
+  const message = "the command stopped before it finished, so its outcome is unknown: please report this bug in mosaik";
+  throw new CliFailure(EXIT.unknown, "unfinished", message);
 }
 
 async function run(

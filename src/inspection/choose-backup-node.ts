@@ -25,7 +25,7 @@ const TOO_OLD = "runs a version before 0.7.0: back up on its host, with `--data-
 export async function chooseBackupNode(
   surveyor: Surveyor,
   only: UniqueId | undefined,
-  options: RemoteBackupOptions,
+  { except = [], ...options }: RemoteBackupOptions & { readonly except?: readonly UniqueId[] },
 ): Promise<BackupNode> {
   const survey = await surveyor.poll();
   options.signal.throwIfAborted();
@@ -33,9 +33,13 @@ export async function chooseBackupNode(
   const reports = only === undefined ? survey.reports : membersIn(survey, only);
   const labels = groupsOf(reports);
   const addressed = groupsOf(reports.filter(({ id }) => surveyor.isAddressed(id)));
-  const wanted = only === undefined ? [...(addressed.size > 0 ? addressed : labels).keys()] : [only];
-  if (wanted.length === 0) throw new ReadError("not-read", "no node that answered has joined a group");
-  const otherGroups = [...labels].flatMap(([id, label]) => (only !== undefined || wanted.includes(id) ? [] : [label]));
+  const joined = only === undefined ? [...(addressed.size > 0 ? addressed : labels).keys()] : [only];
+  if (joined.length === 0) throw new ReadError("not-read", "no node that answered has joined a group");
+  const wanted = joined.filter((id) => !except.includes(id));
+  if (wanted.length === 0) throw new ReadError("not-read", "`--except` names every group");
+  const otherGroups = [...labels].flatMap(([id, label]) =>
+    only !== undefined || wanted.includes(id) || except.includes(id) ? [] : [label],
+  );
   const nameOf = nodeNames(survey);
   const reasons: string[] = [];
   for (const { id } of rankNodes(reports, wanted)) {

@@ -40,6 +40,7 @@ export interface OpenSurvey {
     group: string | undefined,
     secrets: OneOrMore<string> | undefined,
     limit: { readonly timeoutMs: number; readonly signal: AbortSignal },
+    except: readonly string[],
   ): Promise<BackupNode>;
   close(): Promise<void>;
 }
@@ -71,10 +72,11 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     reader: (group, own) =>
       new CollectionReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
     recovery: (group, own) => new RemoteRecovery(env, surveyor, idOfName(id, group), secretsOf(own)[0]),
-    backup: (group, own, limit) =>
+    backup: (group, own, limit, except) =>
       chooseBackupNode(surveyor, group === undefined ? undefined : idOfName(id, group), {
         env,
         groupSecrets: secretsOf(own),
+        except: except.map((name) => idOfName(id, name)),
         ...limit,
       }),
     close: () => inspector.close(),

@@ -19,6 +19,8 @@ export interface ManifestGroup {
   /** In lowercase hex. */
   readonly sha256: string;
   readonly position: number;
+  /** False for an in-memory group. Missing if the node or the command is older than 0.8.0. */
+  readonly onDisk?: boolean;
 }
 
 export interface Manifest {
@@ -28,6 +30,21 @@ export interface Manifest {
   /** When the backup started, in ISO 8601. */
   readonly createdAt: string;
   readonly groups: readonly ManifestGroup[];
+  /** The groups that `--except` named, if any. Since 0.8.0. */
+  readonly except?: readonly string[];
+}
+
+interface Positions {
+  readonly groups: readonly Pick<ManifestGroup, "name" | "position" | "onDisk">[];
+}
+
+/** Names the groups on disk whose position is lower in the later backup, as after a restart with an empty volume. */
+export function fallenGroups(earlier: Positions, later: Positions): string[] {
+  return earlier.groups.flatMap(({ name, position, onDisk }) => {
+    const next = later.groups.find((group) => group.name === name);
+    // The earlier backup decides, because a service that has lost its data directory may now run in memory.
+    return next !== undefined && next.position < position && (onDisk ?? next.onDisk ?? true) ? [name] : [];
+  });
 }
 
 /** Returns a safe file name for a group. It differs from all in `taken`, even on a file system that ignores case. */
@@ -45,7 +62,7 @@ export function encodeManifest(manifest: Manifest): string {
 
 /** Validates a manifest, and drops the fields that it does not know. @throws `CliFailure` with the code `bad-manifest` */
 export function parseManifest(text: string): Manifest {
-  const { version, network, createdAt, groups }: Record<string, unknown> = Object(parseJson(text));
+  const { version, network, createdAt, groups, except }: Record<string, unknown> = Object(parseJson(text));
   if (isCount(version) && version > 1) throw badManifest("is from a newer version of mosaik: upgrade this one");
   if (version !== 1) throw badField("version");
   if (typeof network !== "string" || network === "") throw badField("network");
@@ -55,7 +72,8 @@ export function parseManifest(text: string): Manifest {
   if (new Set(parsed.map(({ name }) => name)).size < parsed.length) throw badManifest("lists a group twice");
   if (new Set(parsed.map(({ file }) => file.toLowerCase())).size < parsed.length)
     throw badManifest("lists a file twice");
-  return { version, network, createdAt, groups: parsed };
+  if (except !== undefined && !isNames(except)) throw badField("except");
+  return { version, network, createdAt, groups: parsed, ...(except !== undefined && { except }) };
 }
 
 function parseJson(text: string): unknown {
@@ -68,7 +86,7 @@ function parseJson(text: string): unknown {
 }
 
 function parseGroup(group: unknown, at: number): ManifestGroup {
-  const { name, kind, file, bytes, sha256, position }: Record<string, unknown> = Object(group);
+  const { name, kind, file, bytes, sha256, position, onDisk }: Record<string, unknown> = Object(group);
   const bad = (field: string): CliFailure => badField(`groups[${at}].${field}`);
   if (typeof name !== "string" || name === "") throw bad("name");
   if (kind !== "state" && kind !== "database") throw bad("kind");
@@ -76,7 +94,12 @@ function parseGroup(group: unknown, at: number): ManifestGroup {
   if (!isCount(bytes)) throw bad("bytes");
   if (typeof sha256 !== "string" || !/^[0-9a-f]{64}$/.test(sha256)) throw bad("sha256");
   if (!isCount(position)) throw bad("position");
-  return { name, kind, file, bytes, sha256, position };
+  if (onDisk !== undefined && typeof onDisk !== "boolean") throw bad("onDisk");
+  return { name, kind, file, bytes, sha256, position, ...(onDisk !== undefined && { onDisk }) };
+}
+
+function isNames(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((name) => typeof name === "string" && name !== "");
 }
 
 function isCount(value: unknown): value is number {

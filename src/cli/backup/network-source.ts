@@ -13,12 +13,14 @@ const GRACE_MS = 3_000;
  * Runs `work` with a node that it finds over the network.
  *
  * @param group - undefined for all groups
+ * @param except - the groups that the node need not have, and whose secrets are not needed
  * @throws `CliFailure`
  */
 export async function withNetworkSource<T>(
   call: Pick<CliCall, "settings" | "signals" | "output">,
   group: string | undefined,
   work: (source: BackupSource) => Promise<T>,
+  except: readonly string[] = [],
 ): Promise<T> {
   const { settings, signals, output } = call;
   const { BackupError, VisitError } = await import("../../inspection/index.ts");
@@ -26,7 +28,7 @@ export async function withNetworkSource<T>(
   let node: BackupNode | undefined;
   try {
     const timeoutMs = settings.hasTimeout ? settings.timeoutMs : LIMITS.operatorIdleMs;
-    node = await survey.backup(group, settings.readGroupSecrets(), { timeoutMs, signal: signals.asked });
+    node = await survey.backup(group, settings.readGroupSecrets(), { timeoutMs, signal: signals.asked }, except);
     const { backup, otherGroups } = node;
     if (otherGroups.length > 0)
       output.note(`mosaik: other nodes have groups that need a separate backup: ${otherGroups.join(", ")}`);

@@ -1,49 +1,99 @@
 /** Keeps the latest backups in folders that are named after their time. A folder has such a name only while it is complete. */
-import { promises as files } from "node:fs";
+import { existsSync, promises as files } from "node:fs";
 import { join } from "node:path";
 import { realFileSystem } from "../../storage/file/index.ts";
-import { MANIFEST_FILE, parseManifest } from "./manifest.ts";
+import { writeWholeFile } from "../atomic-file.ts";
+import { fallenGroups, MANIFEST_FILE, type Manifest, parseManifest } from "./manifest.ts";
 import type { WrittenBackup } from "./write-folder.ts";
 
 const OWN_NAME = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z(\.part|\.deleted)?$/;
 /** An incomplete folder that has changed within this time may belong to a backup that is still running. */
 const ABANDONED_AFTER_MS = 10 * 60_000;
 
-/** Adds a backup to `parent`. Only then it deletes the same network's backups beyond `keep`, and what killed commands have left. */
+/** Marks a backup that may have the only copy of some data. */
+const MARK_FILE = "keep.txt";
+
+export interface RotatedBackup extends WrittenBackup {
+  /** The folders that stay until the operator deletes them, because a group's position fell after them. */
+  readonly marked: readonly string[];
+}
+
+interface StoredBackup extends Manifest {
+  readonly folder: string;
+}
+
+/** Adds a backup to `parent`, and only then deletes the same network's backups beyond `keep`. The new one and marked ones count, but always stay. */
 export async function rotate(
   parent: string,
   keep: number,
   write: (folder: string) => Promise<WrittenBackup>,
-): Promise<WrittenBackup> {
-  const own = new Date().toISOString().replaceAll(":", "-");
-  const folder = join(parent, own);
+): Promise<RotatedBackup> {
+  // They may take the disk space that this backup needs. A failure must not prevent the backup, and the second attempt reports it.
+  await removeLeftovers(parent).catch(() => undefined);
+  const folder = join(parent, new Date().toISOString().replaceAll(":", "-"));
   const written = await write(`${folder}.part`);
+  // Sparing later backups keeps two commands that finish together from deleting each other's.
+  const earlier = (await listBackups(parent, written.network)).filter((backup) => backup.folder < folder);
+  // After the rename, the next command would compare itself with this backup, so a crash would lose the mark.
+  await markBeforeFalls(earlier, written);
   await files.rename(written.folder, folder);
   await realFileSystem().syncDirectory(parent);
-  const others = (await files.readdir(parent)).filter((name) => OWN_NAME.test(name) && name !== own);
-  let kept = 1;
-  for (const name of others.sort().reverse()) {
-    const path = join(parent, name);
-    try {
-      if (name.endsWith(".deleted")) await files.rm(path, { recursive: true, force: true });
-      else if (name.endsWith(".part")) await removeIfAbandoned(path);
-      // Sparing later backups keeps two commands that finish together from deleting each other's.
-      else if (name < own && (await networkOf(path)) === written.network && ++kept > keep) await remove(path);
-    } catch (error) {
-      // Another command has renamed or deleted it.
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    }
-  }
-  return { ...written, folder };
+  const folders = earlier.map((backup) => backup.folder);
+  const marked = folders.filter((path) => existsSync(join(path, MARK_FILE)));
+  const unmarked = folders.filter((path) => !marked.includes(path));
+  for (const path of unmarked.slice(Math.max(0, keep - 1 - marked.length))) await remove(path).catch(ignoreMissing);
+  await removeLeftovers(parent);
+  return { ...written, folder, marked };
 }
 
-/** Returns undefined unless the folder has a valid manifest. */
-async function networkOf(folder: string): Promise<string | undefined> {
-  try {
-    return parseManifest(await files.readFile(join(folder, MANIFEST_FILE), "utf8")).network;
-  } catch {
-    return undefined;
+/** Compares each group with the latest backup that has it, because a backup during startup can miss a group. */
+async function markBeforeFalls(latestFirst: readonly StoredBackup[], written: WrittenBackup): Promise<void> {
+  let { groups } = written;
+  for (const backup of latestFirst) {
+    const fallen = fallenGroups(backup, { groups });
+    if (fallen.length > 0) {
+      const text = `The position of ${fallen.join(", ")} fell after this backup, so mosaik keeps it until you delete its folder.\n`;
+      await writeWholeFile(join(backup.folder, MARK_FILE), (write) => write(Buffer.from(text)));
+    }
+    groups = groups.filter(({ name }) => !backup.groups.some((group) => group.name === name));
   }
+}
+
+/** Lists the folders that a rotation has created, the latest first. */
+async function listFolders(parent: string): Promise<string[]> {
+  const names = (await files.readdir(parent).catch(ignoreMissing)) ?? [];
+  return names
+    .filter((name) => OWN_NAME.test(name))
+    .sort()
+    .reverse()
+    .map((name) => join(parent, name));
+}
+
+/** Lists a network's complete backups with a valid manifest, the latest first. */
+async function listBackups(parent: string, network: string): Promise<StoredBackup[]> {
+  const backups: StoredBackup[] = [];
+  for (const folder of await listFolders(parent)) {
+    if (!folder.endsWith("Z")) continue;
+    const manifest = await files
+      .readFile(join(folder, MANIFEST_FILE), "utf8")
+      .then(parseManifest)
+      .catch(() => undefined);
+    if (manifest?.network === network) backups.push({ ...manifest, folder });
+  }
+  return backups;
+}
+
+/** Deletes what killed commands have left. */
+async function removeLeftovers(parent: string): Promise<void> {
+  for (const folder of await listFolders(parent)) {
+    if (folder.endsWith(".deleted")) await files.rm(folder, { recursive: true, force: true });
+    else if (folder.endsWith(".part")) await removeIfAbandoned(folder).catch(ignoreMissing);
+  }
+}
+
+/** Another command may rename or delete a folder at any time. */
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== "ENOENT") throw error;
 }
 
 async function removeIfAbandoned(folder: string): Promise<void> {

@@ -52,7 +52,7 @@ it("leaves nothing after a failure, and lets only one backup use a folder", asyn
   deepEqual(readdirSync(folder).sort(), ["jobs.backup", MANIFEST_FILE]);
 });
 
-it("deletes only its own old backups and leftovers, and only after a success", async () => {
+it("deletes only its own folders: leftovers before a backup, and old backups after a success", async () => {
   const parent = join(home, "kept");
   const day = (number: number): string => `2020-01-0${number}T00-00-00.000Z`;
   for (const name of [day(2), day(3), "by-hand"]) await write(join(parent, name));
@@ -60,12 +60,11 @@ it("deletes only its own old backups and leftovers, and only after a success", a
   const [abandoned, running] = [`${day(5)}.part`, `${day(6)}.part`];
   for (const name of [day(4), abandoned, running, `${day(7)}.deleted`]) mkdirSync(join(parent, name));
   utimesSync(join(parent, abandoned), 0, 0);
-  const before = readdirSync(parent).sort();
   await rejects(
     rotate(parent, 2, (folder) => write(folder, ["broken"])),
     /exited/,
   );
-  deepEqual(readdirSync(parent).sort(), before);
+  deepEqual(readdirSync(parent).sort(), [day(1), day(2), day(3), day(4), running, "by-hand"]);
   const { folder } = await rotate(parent, 2, write);
   deepEqual(readdirSync(parent).sort(), [day(1), day(3), day(4), running, basename(folder), "by-hand"]);
 });

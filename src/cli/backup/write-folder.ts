@@ -10,6 +10,7 @@ import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
 import { withProgress } from "../progress.ts";
+import { withGroupFailures } from "./group-failure.ts";
 import { encodeManifest, fileNameOf, MANIFEST_FILE, type Manifest, type ManifestGroup } from "./manifest.ts";
 import { saveGroups } from "./save-groups.ts";
 import type { BackupSource } from "./source.ts";
@@ -29,15 +30,19 @@ export async function writeFolder(
   source: BackupSource,
   folder: string,
   output: Pick<Output, "progress">,
+  except: readonly string[] = [],
 ): Promise<WrittenBackup> {
   const createdAt = new Date().toISOString();
-  const { network, groups } = await source.list();
-  if (groups.length === 0)
+  const { network, groups: joined } = await source.list();
+  if (joined.length === 0)
     throw new CliFailure(EXIT.no, "no-group", "the node has joined no group, so there is nothing to back up");
+  const groups = joined.filter(({ name }) => !except.includes(name));
+  if (groups.length === 0)
+    throw new CliFailure(EXIT.no, "no-group", "`--except` names every group, so there is nothing to back up");
   const names: string[] = [];
   for (const group of groups) names.push(fileNameOf(group, names));
   const save = async (group: BackupGroup, pieces: ReturnType<BackupSource["read"]>): Promise<SavedGroup> => {
-    const { name, kind } = group;
+    const { name, kind, onDisk } = group;
     const file = names[groups.indexOf(group)] as string;
     const hash = createHash("sha256");
     const { bytes, result } = await writeWholeFile(join(folder, file), (write) =>
@@ -48,15 +53,25 @@ export async function writeFolder(
     );
     const { position, entriesLeftOut } = result;
     const sha256 = hash.digest("hex");
-    return { name, kind, file, bytes, sha256, position, ...(entriesLeftOut !== undefined && { entriesLeftOut }) };
+    return {
+      name,
+      kind,
+      file,
+      bytes,
+      sha256,
+      position,
+      ...(onDisk !== undefined && { onDisk }),
+      ...(entriesLeftOut !== undefined && { entriesLeftOut }),
+    };
   };
   const isNew = await claim(folder);
   try {
-    const saved = await saveGroups({ env: realEnv(), source, groups, save });
-    const manifest = encodeManifest({ version: 1, network, createdAt, groups: saved });
+    const saved = await saveGroups({ env: realEnv(), source: withGroupFailures(source), groups, save });
+    const content = { network, createdAt, groups: saved, ...(except.length > 0 && { except: [...new Set(except)] }) };
+    const manifest = encodeManifest({ version: 1, ...content });
     await writeWholeFile(join(folder, MANIFEST_FILE), (write) => write(Buffer.from(manifest)));
     if (isNew) await realFileSystem().syncDirectory(dirname(resolve(folder)));
-    return { folder, network, createdAt, groups: saved };
+    return { folder, ...content };
   } catch (error) {
     for (const name of [MANIFEST_FILE, ...names, CLAIM_FILE]) await files.rm(join(folder, name), { force: true });
     if (isNew) await files.rmdir(folder).catch(() => undefined);

@@ -12,6 +12,8 @@ import { isBrokenPipe } from "../signals.ts";
 
 const NO_NODE =
   "no node specified: pass `--data-dir DIR` or set MOSAIK_DATA_DIR. To use the network, pass `--at HOST:PORT` or set MOSAIK_BOOTSTRAP";
+const WHY_MARKED =
+  "because a group's position fell after it, so the service may have restarted empty: restore that backup, or delete it if you do not need it";
 
 export const backup = defineCommand({
   name: "backup",
@@ -35,16 +37,19 @@ The folder is complete once it has a \`manifest.json\`.`,
   options: {
     all: { type: "boolean", help: "save all groups into the folder that is the only argument" },
     keep: { type: "string", value: "N", help: "with --all: add a dated subfolder, and keep the latest N" },
+    except: { type: "string", multiple: true, value: "GROUP", help: "with --all: leave out a group; may be repeated" },
     ...NETWORK_OPTIONS,
     ...OPERATOR_OPTIONS,
   },
   async run(call) {
-    const { all, keep } = call.values;
+    const { all, keep, except = [] } = call.values;
     if (keep !== undefined && !all) throw wrongUsage("`--keep` requires `--all`");
-    const backUp = all ? planAll(call, keep) : planOne(call);
+    if (except.length > 0 && !all) throw wrongUsage("`--except` requires `--all`");
+    if (except.includes("")) throw wrongUsage("`--except` is empty: pass the name of a group");
+    const backUp = all ? planAll(call, keep, except) : planOne(call);
     if (call.settings.prefersDataDir) return backUp(localSource(call));
     if (call.settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
-    return withNetworkSource(call, all ? undefined : call.arguments[0], backUp);
+    return withNetworkSource(call, all ? undefined : call.arguments[0], backUp, except);
   },
 });
 
@@ -79,7 +84,7 @@ function planOne(call: Call): PlannedBackup {
   };
 }
 
-function planAll(call: Call, keep: string | undefined): PlannedBackup {
+function planAll(call: Call, keep: string | undefined, except: readonly string[]): PlannedBackup {
   const { output } = call;
   const [path = "", ...more] = call.arguments;
   if (path === "" || more.length > 0 || isStandardOutput(path))
@@ -88,8 +93,13 @@ function planAll(call: Call, keep: string | undefined): PlannedBackup {
   return async (source) => {
     const { writeFolder } = await import("../backup/write-folder.ts");
     const { rotate } = await import("../backup/rotation.ts");
-    const write = (folder: string): ReturnType<typeof writeFolder> => writeFolder(source, folder, output);
-    const written = await (keep === undefined ? write(path) : rotate(path, Number(keep), write)).catch((error) => {
+    const write = (folder: string): ReturnType<typeof writeFolder> => writeFolder(source, folder, output, except);
+    const writeAndRotate = async (): ReturnType<typeof rotate> => {
+      const rotated = await rotate(path, Number(keep), write);
+      for (const folder of rotated.marked) output.note(`mosaik: keeping ${folder}, ${WHY_MARKED}`);
+      return rotated;
+    };
+    const written = await (keep === undefined ? write(path) : writeAndRotate()).catch((error) => {
       const { syscall, message } = Object(error) as NodeJS.ErrnoException;
       throw syscall === undefined
         ? error

@@ -65,7 +65,8 @@ async function readArchive(pieces: AsyncGenerator<Uint8Array, void, void>, reade
   for await (const { header, body } of explained(input.pipeThrough(createTarDecoder({ strict: true })))) {
     const name = header.name.slice(header.name.lastIndexOf("/") + 1);
     if (header.type !== "file" || !(name === MANIFEST_FILE || GROUP_FILE.test(name))) {
-      await body.cancel();
+      // The decoder reads ahead, so cancelling this body could drop that of a later entry, which would then never end.
+      for await (const _ of explained(body));
       continue;
     }
     if (names.has(name)) throw badBackup(`the archive has ${name} twice: archive only one backup's folder`);

@@ -97,17 +97,23 @@ async function putInPlace(dataDir: string, { moves }: StagedBackup): Promise<voi
 }
 
 /** Warns of the groups in the directory that the backup lacks. @returns their ids, because a directory does not record names */
-function warnOfOtherGroups({ output }: Call, dataDir: string, { network, groups }: Manifest): readonly string[] {
+function warnOfOtherGroups(
+  { output }: Call,
+  dataDir: string,
+  { network, groups, except = [] }: Manifest,
+): readonly string[] {
   const saved = new Set<string>(groups.map(({ name }) => idOfName(UniqueId.from(network), name)));
   const others = listGroupIds(dataDir).filter((id) => !saved.has(id));
-  for (const id of others)
+  const leftOut = new Set<string>(except.map((name) => idOfName(UniqueId.from(network), name)));
+  for (const id of others.filter((other) => !leftOut.has(other)))
     output.note(
       `mosaik: the backup lacks the group with the id ${id}, which starts empty if the service still joins it`,
     );
   return others;
 }
 
-function describe({ network, createdAt, groups }: Manifest): string {
+function describe({ network, createdAt, groups, except = [] }: Manifest): string {
   const lines = groups.map(({ name, position, bytes }) => `  ${name} at position ${position}, ${bytes} bytes`);
+  for (const name of except) lines.push(`  ${name} was left out with \`--except\`, and will start empty`);
   return [`backup of ${network} from ${createdAt}`, ...lines].join("\n");
 }
