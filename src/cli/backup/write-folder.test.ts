@@ -38,6 +38,8 @@ it("stores each group in a separate file, whatever its name, and rejects an edit
   throws(() => parseManifest(text.replace("___up", "../up")), /groups\[0\]\.file/);
   throws(() => parseManifest(text.replace("a_b-2", "a_b")), /a file twice/);
   throws(() => parseManifest(text.replace('"version": 1', '"version": 2')), /newer version/);
+  throws(() => parseManifest(text.replace('"version"', '"except": [1], "version"')), /`except`/);
+  throws(() => parseManifest(text.replace('"position"', '"onDisk": 1, "position"')), /onDisk/);
   throws(() => parseManifest(text.slice(0, -9)), /not valid JSON/);
 });
 

@@ -9,7 +9,7 @@ import { waitUntilCurrent } from "./wait-until-current.ts";
  * even the leader's replica may lack one.
  */
 export async function* exportMember(
-  member: Pick<GroupMember, "leader" | "raftNode" | "reads" | "sendSoon">,
+  member: Pick<GroupMember, "isLeader" | "leader" | "raftNode" | "reads" | "sendSoon">,
   context: MemberContext,
   precedence: Pick<Precedence, "isOutranked">,
   signal: AbortSignal | undefined,
@@ -23,5 +23,8 @@ export async function* exportMember(
     currency = (await waitUntilCurrent(member.reads, deadlineUs, signal)) ? "confirmed" : "unconfirmed";
     signal?.throwIfAborted();
   }
+  // A lone leader opens its group for the first command, so until then it has acknowledged nothing.
+  const isProvisional = member.raftNode?.isOpen === false && member.raftNode.voters.length === 1;
+  if (isProvisional && member.isLeader && !precedence.isOutranked) currency = "confirmed";
   return yield* exportState(context, member.raftNode, currency, signal);
 }

@@ -72,6 +72,8 @@ it("rejects wrong arguments before it looks for a node", async () => {
     [[], /GROUP is missing/],
     [["--all", "-"], /takes one folder/],
     [["--all", home, "--keep", "0"], /at least 1/],
+    [["stock", "--except", "carts"], /requires `--all`/],
+    [["--all", home, "--except", ""], /is empty/],
     [["stock", "--keep", "1"], /requires `--all`/],
   ] as const) {
     const { exitCode, stderr } = await mosaik(["backup", ...args, "--data-dir", home]);
