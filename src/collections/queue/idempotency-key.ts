@@ -1,9 +1,12 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../env/index.ts";
-import type { JobRecord } from "../state/queue/index.ts";
+import { IDEMPOTENCY_KEY_LENGTH, type JobRecord, type NewJob, NO_EXTRAS } from "../state/queue/index.ts";
 
 /** A job waits no longer than this for the wall clock, which a test may have frozen. */
 const TICK_MS_MAX = 20;
+
+/** The option of `add` in which an outbox passes the `key` of a message's row. */
+export const MESSAGE_KEY: unique symbol = Symbol.for("mosaik.messageKey");
 
 /**
  * Hashes the fields that no attempt or `retry` changes. Other systems store the result, so it must stay the same in all releases. A job that was added
@@ -12,10 +15,26 @@ const TICK_MS_MAX = 20;
 export function idempotencyKeyOf(
   group: string,
   queue: string,
-  { id, serial, dueAtMs, lane, value }: JobRecord,
+  { id, serial, dueAtMs, lane, value, extras }: JobRecord,
 ): string {
-  const name = JSON.stringify([group, queue, id, serial, dueAtMs, lane ?? null]);
-  return createHash("sha256").update(name).update(value, "latin1").digest("hex").slice(0, 32);
+  return extras?.idempotencyKey ?? hash([group, queue, id, serial, dueAtMs, lane ?? null], value);
+}
+
+/**
+ * Stores a key that depends only on the message's row, because a restored message becomes a job at a different position and time. It must also stay the
+ * same in all releases. Needs version 5.
+ */
+export function withMessageKey(group: string, queue: string, messageKey: string, { job, replaces }: NewJob): NewJob {
+  const extras = { ...(job.extras ?? NO_EXTRAS), idempotencyKey: hash([group, queue, messageKey]) };
+  return { job: { ...job, extras }, replaces };
+}
+
+function hash(fields: readonly unknown[], value = ""): string {
+  return createHash("sha256")
+    .update(JSON.stringify(fields))
+    .update(value, "latin1")
+    .digest("hex")
+    .slice(0, IDEMPOTENCY_KEY_LENGTH);
 }
 
 /**

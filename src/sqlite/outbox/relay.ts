@@ -7,7 +7,9 @@ import {
   type Delivered,
   Deliveries,
   EncodedJobValue,
+  internalsOf,
   isOutboxPaused,
+  MESSAGE_KEY,
   type Queue,
   ReceivedCounts,
 } from "../../collections/index.ts";
@@ -168,12 +170,12 @@ export class Relay {
     return rows.length === count;
   }
 
-  /** Waits while a backup pauses the deliveries. @throws `group-offline` */
+  /** Waits while a backup pauses the deliveries, and until the group's version is known, because a job's key depends on it. @throws `group-offline` */
   async #untilResumed(): Promise<void> {
     const { group, signal } = this.#options;
     while (!signal.aborted) {
       if (group.state !== "online") await group.sync({ signal });
-      if (!isOutboxPaused(group)) return;
+      if (!isOutboxPaused(group) && internalsOf(group)?.member.knownVersion !== undefined) return;
       await this.#sleep(PAUSE_CHECK_MS);
     }
   }
@@ -205,7 +207,8 @@ export class Relay {
           ids.delete(origin ?? incarnation);
           ids.set(origin ?? incarnation, id);
           const job = typeof value === "string" ? parse(value) : new EncodedJobValue(value);
-          on(queue).add(job, { id: key, ...(parse(options) as object) });
+          const jobOptions = { id: key, ...(parse(options) as object), [MESSAGE_KEY]: key };
+          on(queue).add(job, jobOptions);
           keys.add(key);
         }
         const after = { ids: [...ids].slice(-INCARNATIONS_MAX), keys: [...keys].slice(-KEYS_MAX), readAt };

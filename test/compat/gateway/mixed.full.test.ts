@@ -105,7 +105,7 @@ async function serveWith(build: typeof previous, node: SimulatedNode, expect: nu
   return { group, fetch, results };
 }
 
-test("clients and gateways of 0.4.0 work with new ones, before and after the group moves to version 4", () =>
+test("clients and gateways of 0.4.0 work with new ones, before and after the group moves to version 5", () =>
   underSeeds(async (sim) => {
     sim.creatorOf = ({ name }) => (name === "ada" ? CURRENT : previous).createNode;
     const [ada, bob] = await nodes(sim, "ada", "bob");
@@ -135,13 +135,13 @@ test("clients and gateways of 0.4.0 work with new ones, before and after the gro
     const upgraded = await serveWith(WITH_GATEWAY, bob, 2);
     const version = () => internalsOf(served.group)?.member.version;
     for (let left = 60; left > 0 && version() === 3; left--, await sim.sleep(15_000)) await served.results(set("a"));
-    equal(version(), 4);
+    equal(version(), 5);
     await useEachClient(upgraded.fetch);
     const [c, d] = ["c", "d"].map((key) => ({ ...set(key), session: `${SESSION}-2` })) as [object, object];
     deepEqual([await served.results(c), await upgraded.results(d)], [[true], ["bad-option"]]);
   }));
 
-test("0.4.0 restores an export of version 4", async () => {
+test("0.4.0 restores an export of version 5", async () => {
   const backup = await simulated(async (world) => {
     const { group, numbered } = await serveOne(world);
     await numbered(1, COUNT, ["mails", "add", 1, { attempts: 2 }]);

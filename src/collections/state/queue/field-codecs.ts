@@ -4,6 +4,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/ind
 import { LIFETIME_MS_MAX } from "../lifetime-codec.ts";
 import { readPriority } from "../ranking-collection.ts";
 import {
+  IDEMPOTENCY_KEY_LENGTH,
   type JobExtras,
   type JobName,
   type JobSpec,
@@ -16,7 +17,7 @@ import {
 
 // The parts that operations and snapshots share. Every function that reads throws `DecodeError`.
 
-const SPEC = { lane: 1, priority: 2, due: 4, after: 8, extras: 16 } as const;
+const SPEC = { lane: 1, priority: 2, due: 4, after: 8, extras: 16, idempotencyKey: 32 } as const;
 
 export function readId(reader: ByteReader): string {
   const length = reader.varint(LIMITS.collectionKeyBytesMax);
@@ -52,7 +53,8 @@ export function writeSpec(writer: ByteWriter, spec: JobSpec): void {
     (priority === 0 ? 0 : SPEC.priority) |
     (dueAtMs === 0 ? 0 : SPEC.due) |
     (after.length === 0 ? 0 : SPEC.after) |
-    (extras === undefined ? 0 : SPEC.extras);
+    (extras === undefined ? 0 : SPEC.extras) |
+    (extras?.idempotencyKey === undefined ? 0 : SPEC.idempotencyKey);
   writer.u8(flags).text(id).latin1(value);
   if (lane !== undefined) writer.text(lane);
   if (priority !== 0) writer.float64(priority);
@@ -66,11 +68,13 @@ export function writeSpec(writer: ByteWriter, spec: JobSpec): void {
     .varint(backoffMs + 1)
     .latin1(traceparent)
     .latin1(tracestate);
+  if (extras.idempotencyKey !== undefined) writer.latin1(extras.idempotencyKey);
 }
 
 export function readSpec(reader: ByteReader): JobSpec {
   const flags = reader.u8();
-  if (flags >= 2 * SPEC.extras) throw new DecodeError("unknown job flag");
+  const lastFlag = flags & SPEC.extras ? SPEC.idempotencyKey : SPEC.extras;
+  if (flags >= 2 * lastFlag) throw new DecodeError("unknown job flag");
   return {
     id: readId(reader),
     value: reader.latin1(LIMITS.commandBytesMax),
@@ -78,20 +82,23 @@ export function readSpec(reader: ByteReader): JobSpec {
     priority: flags & SPEC.priority ? readPriority(reader) : 0,
     dueAtMs: flags & SPEC.due ? readMs(reader) : 0,
     after: flags & SPEC.after ? readMany(reader, LIMITS.jobAfterMax, readName) : NO_JOBS,
-    extras: flags & SPEC.extras ? readExtras(reader) : undefined,
+    extras: flags & SPEC.extras ? readExtras(reader, flags) : undefined,
   };
 }
 
-function readExtras(reader: ByteReader): JobExtras {
+function readExtras(reader: ByteReader, flags: number): JobExtras {
   const [attempts, backoff] = [reader.varint(), reader.varint(LIFETIME_MS_MAX + 1)];
   const [traceparent, tracestate] = [reader.latin1(LIMITS.jobTraceBytesMax), reader.latin1(LIMITS.jobTraceBytesMax)];
-  return { attempts, backoffMs: backoff === 0 ? undefined : backoff - 1, traceparent, tracestate };
+  const backoffMs = backoff === 0 ? undefined : backoff - 1;
+  if ((flags & SPEC.idempotencyKey) === 0) return { attempts, backoffMs, traceparent, tracestate };
+  return { attempts, backoffMs, traceparent, tracestate, idempotencyKey: reader.latin1(IDEMPOTENCY_KEY_LENGTH) };
 }
 
 /** An upper bound of what `writeSpec` writes. */
 export function encodedSpecBytesMax({ id, value, lane = "", after, extras }: JobSpec): number {
   let bytes = 32 + 3 * (id.length + lane.length) + value.length;
   if (extras !== undefined) bytes += 20 + extras.traceparent.length + extras.tracestate.length;
+  if (extras?.idempotencyKey !== undefined) bytes += 1 + IDEMPOTENCY_KEY_LENGTH;
   for (const name of after) bytes += 4 + Buffer.byteLength(name.queue) + Buffer.byteLength(name.id);
   return bytes;
 }

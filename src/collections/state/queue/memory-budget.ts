@@ -160,7 +160,10 @@ function jobBytes(job: JobRecord): number {
 /** A job pays for its edges, even though they are in the queues of the jobs that it waits for. */
 function specBytes({ id, value, lane, after, extras }: JobSpec): number {
   const ofEdges = after.length === 0 ? 0 : edgeBytes(after);
-  const ofExtras = extras === undefined ? 0 : EXTRAS_BYTES + extras.traceparent.length + extras.tracestate.length;
+  const ofExtras =
+    extras === undefined
+      ? 0
+      : EXTRAS_BYTES + extras.traceparent.length + extras.tracestate.length + (extras.idempotencyKey?.length ?? 0);
   return JOB_BYTES + textBytes(id) + value.length + (lane === undefined ? 0 : textBytes(lane)) + ofEdges + ofExtras;
 }
 

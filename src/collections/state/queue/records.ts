@@ -23,7 +23,11 @@ export interface JobExtras {
   /** Both are empty if there is none. */
   readonly traceparent: string;
   readonly tracestate: string;
+  /** Only a job from an outbox stores its key. Since version 5. */
+  readonly idempotencyKey?: string | undefined;
 }
+
+export const IDEMPOTENCY_KEY_LENGTH = 32;
 
 export const NO_EXTRAS: JobExtras = { attempts: 0, backoffMs: undefined, traceparent: "", tracestate: "" };
 

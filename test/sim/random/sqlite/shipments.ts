@@ -14,14 +14,14 @@ export const SHIPMENTS_MIGRATION = `${OUTBOX_MIGRATION};
 
 /** An outbox, and a worker on each member. Each transfer must become exactly one job. */
 export class Shipments {
-  /** By transfer, the jobs that workers have started. All attempts at one job have the same key. */
+  /** By transfer, the jobs that workers have started. All attempts at one job have the same key and time. A second delivery has a later time. */
   readonly #jobs = new Map<number, Set<string>>();
 
   start({ node, db }: Home, expect: number): void {
     const group = node.network.collections.join("jobs", { expect });
     openOutbox(db, group, Receipts);
-    group.collection(Receipts).work(({ value, idempotencyKey }) => {
-      this.#jobs.set(value, (this.#jobs.get(value) ?? new Set()).add(idempotencyKey));
+    group.collection(Receipts).work(({ value, idempotencyKey, dueAtMs }) => {
+      this.#jobs.set(value, (this.#jobs.get(value) ?? new Set()).add(`${idempotencyKey} ${dueAtMs}`));
     });
   }
 
