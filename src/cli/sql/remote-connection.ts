@@ -17,12 +17,13 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
 
 const HINTS: Readonly<Record<string, string>> = {
   SQLITE_READONLY: ": pass `--write`, and use a token that may write",
-  SQLITE_TOOBIG: ". To load a dump, run it in `sqlite3`, and pass that file to `mosaik restore`",
+  SQLITE_TOOBIG:
+    ". Split a transaction of over 16 MiB into several. To load a dump, run it in `sqlite3`, and pass that file to `mosaik restore`",
 };
 
 const TOO_LARGE = {
   code: "SQLITE_TOOBIG",
-  message: `a SQL request may have at most ${LIMITS.sqlRequestBytesMax} bytes: split the statement`,
+  message: `a SQL request may have at most ${LIMITS.sqlRequestBytesMax} bytes: split it`,
 };
 
 type WireValue = { readonly type: string; readonly value?: string | number; readonly base64?: string };
@@ -34,10 +35,24 @@ export interface SqlAnswer {
   readonly changes: number;
 }
 
+export const NO_ANSWER: SqlAnswer = { columns: [], rows: [], changes: 0 };
+
+/** `failedIndex` is the number of statements if the commit has failed. */
+type BatchAnswer =
+  | { readonly answers: readonly SqlAnswer[] }
+  | { readonly error: unknown; readonly failedIndex: number };
+
+interface WireResult {
+  readonly cols: readonly { readonly name: string }[];
+  readonly rows: readonly WireValue[][];
+  readonly affected_row_count: number;
+}
+
 /** Sends the body of a pipeline request, and returns that of the response. */
 type Transport = (body: string, baseUrl: string | undefined) => Promise<string>;
 
 export class RemoteConnection {
+  readonly mayWrite: boolean;
   isInTransaction = false;
   /** A request has failed as a whole, so the connection's state is unknown, and nothing more may be sent. */
   isBroken = false;
@@ -47,7 +62,8 @@ export class RemoteConnection {
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(call: CliCall<SqlOptions>, database: string) {
-    const { url } = call.values;
+    const { url, write } = call.values;
+    this.mayWrite = write === true;
     this.#transport = url === undefined ? viaSocket(call, database) : viaGateway(call, url, database);
   }
 
@@ -57,12 +73,20 @@ export class RemoteConnection {
     const [executed, state] = await this.#send(isLast ? [...requests, { type: "close" }] : requests);
     this.isInTransaction = state?.response?.is_autocommit === false;
     if (executed.type !== "ok") throw failureOf(executed.error);
-    const { cols, rows, affected_row_count: changes } = executed.response.result;
-    return {
-      columns: cols.map(({ name }: { name: string }) => name),
-      rows: rows.map((row: WireValue[]) => row.map(cellOf)),
-      changes,
-    };
+    return answerOf(executed.response.result);
+  }
+
+  /** Runs statements as one write. Never rejects. @returns undefined if nothing has run, because the node's version is before 0.8.0 */
+  async batch(statements: readonly string[]): Promise<BatchAnswer | undefined> {
+    try {
+      const [{ error, response }] = await this.#send([{ type: "mosaik_batch", statements }]);
+      if (error?.message.includes("unknown `type`")) return undefined;
+      if (error !== undefined) throw failureOf(error);
+      if (response.error !== undefined) return { error: failureOf(response.error), failedIndex: response.statement };
+      return { answers: response.results.map(answerOf) };
+    } catch (error) {
+      return { error, failedIndex: statements.length };
+    }
   }
 
   /** Keeps the connection from expiring. Never rejects. */
@@ -142,6 +166,12 @@ function viaGateway({ settings, signals, values }: CliCall<SqlOptions>, url: str
 
 function failureOf({ code, message }: { readonly code: string; readonly message: string }): CliFailure {
   return new CliFailure(EXIT_CODES[code] ?? EXIT.no, code, `${message}${HINTS[code] ?? ""}`);
+}
+
+function answerOf(result: WireResult | number): SqlAnswer {
+  if (typeof result === "number") return { ...NO_ANSWER, changes: result };
+  const { cols, rows, affected_row_count: changes } = result;
+  return { columns: cols.map(({ name }) => name), rows: rows.map((row) => row.map(cellOf)), changes };
 }
 
 function cellOf({ type, value, base64 = "" }: WireValue): SqlValue {

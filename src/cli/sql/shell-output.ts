@@ -8,10 +8,12 @@ const WIDTH_MAX = 60;
 export interface ShellAnswer extends SqlAnswer {
   /** Its one column is printed without a heading, and keeps its tabs. */
   readonly isListing?: boolean;
+  /** Replaces `changes`, except in JSON. */
+  readonly shownChanges?: number;
 }
 
 export function show(output: Output, answer: ShellAnswer): void {
-  const { rows, changes, isListing } = answer;
+  const { rows, shownChanges: changes = answer.changes, isListing } = answer;
   if (output.isJson) return output.print(documentOf(answer), "");
   for (const line of isListing ? rows.flat().flatMap((cell) => linesOf(cell, "\t")) : tableOf(answer))
     output.line(line);

@@ -3,6 +3,7 @@ import { wrongUsage } from "../cli-failure.ts";
 import type { RemoteConnection } from "./remote-connection.ts";
 import { entriesOf, readScript } from "./shell-input.ts";
 import type { ShellAnswer } from "./shell-output.ts";
+import { StatementSender } from "./statement-sender.ts";
 
 const READ_DEPTH_MAX = 16;
 const HELP = [
@@ -15,22 +16,34 @@ const HELP = [
 export class Shell {
   hasQuit = false;
   readonly #connection: RemoteConnection;
+  readonly #sender: StatementSender;
   readonly #signal: AbortSignal;
   readonly #onAnswer: (answer: ShellAnswer) => void;
   #readDepth = 0;
 
   constructor(connection: RemoteConnection, signal: AbortSignal, onAnswer: (answer: ShellAnswer) => void) {
     this.#connection = connection;
+    this.#sender = new StatementSender(connection, onAnswer);
     this.#signal = signal;
     this.#onAnswer = onAnswer;
   }
 
   /** Runs entries up to the first error or `.quit`. @param isFinal - no input follows @throws `CliFailure` */
   async run(entries: readonly string[], isFinal = false): Promise<void> {
+    try {
+      await this.#runEntries(entries, isFinal);
+    } catch (error) {
+      this.#sender.discard();
+      throw error;
+    }
+    await this.#sender.flush();
+  }
+
+  async #runEntries(entries: readonly string[], isFinal: boolean): Promise<void> {
     for (const [at, entry] of entries.entries()) {
       if (this.hasQuit) return;
       if (entry.startsWith(".")) await this.#runCommand(entry);
-      else this.#onAnswer(await this.#connection.execute(entry, isFinal && at === entries.length - 1));
+      else await this.#sender.send(entry, isFinal && at === entries.length - 1);
     }
   }
 
@@ -39,6 +52,7 @@ export class Shell {
     const argument = given.replace(/^(["'])(.*)\1$/, "$2");
     const pattern = argument.replaceAll("'", "''") || "%";
     const objects = `sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND tbl_name LIKE '${pattern}'`;
+    if (name !== ".read") await this.#sender.flush();
     switch (name) {
       case ".tables":
         return this.#list(`SELECT name FROM ${objects} AND type IN ('table', 'view') ORDER BY name`);
@@ -67,6 +81,6 @@ export class Shell {
       throw wrongUsage("`.read` is nested too deeply: check for a file that reads itself");
     const script = await readScript(file, `\`${file}\``, this.#signal);
     this.#readDepth++;
-    await this.run(entriesOf(script)).finally(() => this.#readDepth--);
+    await this.#runEntries(entriesOf(script), false).finally(() => this.#readDepth--);
   }
 }

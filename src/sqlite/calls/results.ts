@@ -7,6 +7,8 @@ import type { QueryOptions, Result, Value } from "../types.ts";
 
 /** Creating the rows of so many values takes about 10 ms. */
 const STEP_VALUES = 65_536;
+/** The same for results without rows. */
+const STEP_RESULTS = 4_096;
 /** Errors whose stack already leads to the application's call. */
 const ATTRIBUTED = /* @__PURE__ */ shareAcrossCopies("attributed-sql-errors", new WeakSet<object>());
 
@@ -70,6 +72,7 @@ export async function resultsOf<Row>(
     if (types) Object.assign(result, { declaredTypes });
     // Reading the id of a transaction's statement has an effect, so copying or printing the result must not.
     results.push(Object.defineProperty(result, "lastInsertRowid", { get: () => table.lastRowid ?? 0 }) as Result<Row>);
+    if (results.length % STEP_RESULTS === 0) await new Promise<void>((resolve) => env.after(0, resolve));
   }
   return results;
 }

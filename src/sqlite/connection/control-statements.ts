@@ -1,17 +1,14 @@
 /** Recognizes the statements that a connection handles itself, because they concern it and not the data. */
-import { firstWordsOf, splitScript } from "../text/index.ts";
+import { type Boundary, boundaryOf, firstWordsOf, splitScript } from "../text/index.ts";
 import { type PragmaAnswer, tuningAnswerOf } from "./tuning-pragmas.ts";
 
 export type Control =
-  | { readonly type: "begin"; readonly isReadOnly: boolean }
-  | { readonly type: "commit" | "rollback" }
+  | Boundary
   | { readonly type: "savepoint" | "release" | "rollback-to"; readonly name: string }
   /** Without a value, it is a question. */
   | { readonly type: "foreign-keys"; readonly isOn: boolean | undefined }
   | { readonly type: "tuning"; readonly answer: PragmaAnswer };
 
-const BEGIN = /^begin( deferred| immediate| exclusive)?( transaction)?( readonly)?$/;
-const END = /^(commit|end|rollback)( transaction)?$/;
 const SAVEPOINT = /^(?:(savepoint)|(release)(?: savepoint)?|rollback(?: transaction)? to(?: savepoint)?) (.+)$/s;
 const PRAGMA = /^pragma (?:main \. )?(\w+)(?: = (.+)| \( (.+) \))?$/s;
 const FIRST_WORD = /^(begin|commit|end|rollback|savepoint|release|pragma)$/;
@@ -25,9 +22,9 @@ export function controlOf(sql: string): Control | undefined {
   const words = firstWordsOf(sql, WORDS_MAX);
   const { statements, rest } = splitScript(sql);
   if (words.length === WORDS_MAX || statements.length + Number(rest !== "") > 1) return undefined;
+  const boundary = boundaryOf(sql);
+  if (boundary !== undefined) return boundary;
   const text = words.join(" ");
-  if (BEGIN.test(text)) return { type: "begin", isReadOnly: text.endsWith("readonly") };
-  if (END.test(text)) return { type: words[0] === "rollback" ? "rollback" : "commit" };
   const [, savepoint, release, name] = SAVEPOINT.exec(text) ?? [];
   if (name !== undefined)
     return { type: savepoint ? "savepoint" : release ? "release" : "rollback-to", name: unquoted(name) };

@@ -93,10 +93,7 @@ async function runAtomically(
   try {
     return [done, ...(await runner.executeAll(statements, isReadOnly)).map((result) => ({ result })), done, undefined];
   } catch (error) {
-    const isOfStatement = MosaikError.is(error, "command-rejected");
-    const failed =
-      (isOfStatement ? error.details.statement : undefined) ??
-      (isOfStatement && statements.length === 1 ? 0 : statements.length);
+    const failed = failedIndexOf(error, statements.length);
     const upToCommit = [...statements, "COMMIT"].map((_, at) =>
       at < failed ? done : at === failed ? { error } : undefined,
     );
@@ -104,4 +101,10 @@ async function runAtomically(
     const isUndone = MosaikError.is(error) && error.outcome !== "unknown" && error.outcome !== "applied";
     return [done, ...upToCommit, isUndone ? done : { error }];
   }
+}
+
+/** The index of the statement that caused a batch's error, or `count` if the commit has failed. */
+export function failedIndexOf(error: unknown, count: number): number {
+  if (!MosaikError.is(error, "command-rejected")) return count;
+  return error.details.statement ?? (count === 1 ? 0 : count);
 }

@@ -5,7 +5,7 @@ import type { ConnectionHandle } from "../connection/connection.ts";
 import { controlOf, endsInTransaction, isOwnPragma, statementsOf } from "../connection/control-statements.ts";
 
 import { firstWordsOf, parameterNamesOf } from "../text/index.ts";
-import { type BatchStepOutcome, runSteps, type StepRunner } from "./batch.ts";
+import { type BatchStepOutcome, failedIndexOf, runSteps, type StepRunner } from "./batch.ts";
 import {
   codeOf,
   columnsText,
@@ -13,6 +13,7 @@ import {
   encodeResult,
   errorText,
   type JsonFields,
+  listOf,
   malformed,
   resultText,
   type Statement,
@@ -29,6 +30,8 @@ const REPLY_CHARACTERS_MAX = 32 * 1_024 * 1_024;
 const USED_CHARACTERS_MAX = LIMITS.sqlRequestBytesMax;
 /** A stored text counts this much besides its length. */
 const TEXT_CHARACTERS = 128;
+/** A large batch gets more time, because a timeout would not stop it, and would only hide its outcome. */
+const MS_PER_STATEMENT = 0.5;
 
 /** The room for stored texts that several streams share. */
 export interface TextBudget {
@@ -162,6 +165,8 @@ export class Stream implements StepRunner {
         return `"result":${resultText(await this.execute(statementOf(request["stmt"], this.#textOf)))}`;
       case "batch":
         return `"result":${batchText(await runSteps(this, stepsOf(request["batch"], this.#textOf)))}`;
+      case "mosaik_batch":
+        return this.#runCompactBatch(listOf(request["statements"], "statements"));
       case "sequence":
         return this.#runScript(sqlOf(request, this.#textOf)).then(() => "");
       case "describe":
@@ -176,6 +181,27 @@ export class Stream implements StepRunner {
         return this.close().then(() => "");
       default:
         throw malformed("a request has an unknown `type`");
+    }
+  }
+
+  /**
+   * Runs a transaction of `mosaik sql` as one write. In libsql's own `batch`, the steps and results of short statements take several times the size of
+   * their SQL, so here a statement is a string, and a result without columns is its number of changes. Since 0.8.0.
+   */
+  async #runCompactBatch(statements: readonly unknown[]): Promise<string> {
+    if (!statements.every((sql) => typeof sql === "string")) throw malformed("`statements` must hold only strings");
+    this.#checkMayRun(undefined);
+    const pairs = statements.map((sql) => [sql] as const);
+    const timeoutMs = this.#connection.transactionTimeoutMs + Math.floor(MS_PER_STATEMENT * pairs.length);
+    try {
+      const results: (string | number)[] = [];
+      for (const result of await this.#track(this.#connection.batch(pairs, { ...OPTIONS, timeoutMs }))) {
+        if (result.columns?.length === 0) results.push(result.changes);
+        else results.push(resultText(this.#count(await encodeResult(this.#env, result, true))));
+      }
+      return `"results":[${results.join(",")}]`;
+    } catch (error) {
+      return `"error":${errorText(error)},"statement":${failedIndexOf(error, pairs.length)}`;
     }
   }
 

@@ -7,6 +7,14 @@ const TOKEN = new RegExp(
   "g",
 );
 const TRIGGER = /^(explain (query plan )?)?create (temp |temporary )?trigger\b/;
+const BEGIN = /^begin( deferred| immediate| exclusive)?( transaction)?( readonly)?$/;
+const END = /^(commit|end|rollback)( transaction)?$/;
+/** One more than the longest `BEGIN` has. */
+const BOUNDARY_WORDS = 5;
+
+export type Boundary =
+  | { readonly type: "begin"; readonly isReadOnly: boolean }
+  | { readonly type: "commit" | "rollback" };
 
 interface Token {
   readonly text: string;
@@ -23,6 +31,14 @@ export function firstWordsOf(sql: string, count: number): string[] {
   const words: string[] = [];
   for (const { text } of tokensOf(sql)) if (text !== ";" && words.push(text.toLowerCase()) === count) break;
   return words;
+}
+
+/** Recognizes a statement that starts or ends a transaction. */
+export function boundaryOf(sql: string): Boundary | undefined {
+  if (/^(select|insert|update|delete)/i.test(sql)) return undefined;
+  const text = firstWordsOf(sql, BOUNDARY_WORDS).join(" ");
+  if (BEGIN.test(text)) return { type: "begin", isReadOnly: text.endsWith("readonly") };
+  return END.test(text) ? { type: text.startsWith("rollback") ? "rollback" : "commit" } : undefined;
 }
 
 /** @returns the statements that end with a semicolon, and the text after them, which is empty if it has only comments */

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { LibsqlServer } from "../../../src/sqlite/libsql/server.ts";
 import { runMain } from "./in-process.ts";
 import { serveHere, TOKEN } from "./serve-kit.ts";
 
@@ -31,6 +32,35 @@ it("`mosaik serve` passes its SQL limits to its databases", async () => {
   match((await runMain(["sql", "orders", count, "--url", limited.url], variables)).stderr, /after 5000 steps/);
   for (const option of ["--max-steps=many", "--sql-timeout=0s"])
     match((await runMain(["serve", "shop", "database:orders", option], variables)).stderr, /must be/);
+});
+
+const write = (script: string) => runMain(["sql", "orders", script, "--write", "--url", served.url], variables);
+
+it("a transaction of over 16 MiB writes nothing, and the error says what to do", async () => {
+  for (const mebibytes of [17, 25]) {
+    const inserts = `INSERT INTO large VALUES ('${"x".repeat(2 ** 20)}');`.repeat(mebibytes);
+    const { exitCode, stderr } = await write(`BEGIN; CREATE TABLE large (text); ${inserts} COMMIT`);
+    match(stderr, /Split a transaction of over 16 MiB into several/);
+    deepEqual([exitCode, (await write(".tables large")).stdout], [1, ""]);
+  }
+});
+
+it("a node of 0.7.0 gets a transaction's statements one by one", async (context) => {
+  const error = '{"message":"the request is malformed: a request has an unknown `type`","code":"SQLITE_ERROR"}';
+  const reply = `{"baton":null,"base_url":null,"results":[{"type":"error","error":${error}}]}`;
+  context.mock.method(globalThis, "fetch", async () => new Response(reply), { times: 1 });
+  equal(
+    (await write("BEGIN; CREATE TABLE old (n); INSERT INTO old VALUES (7); COMMIT; SELECT n FROM old")).stdout,
+    "n\n7\n",
+  );
+});
+
+it("a compact batch rejects a reader's write, and statements that are not strings", async () => {
+  const headers = { authorization: `Bearer ${TOKEN}`, "content-type": "application/json", "mosaik-read-only": "1" };
+  const batches = [["CREATE TABLE denied (a)"], [1], null].map((statements) => ({ type: "mosaik_batch", statements }));
+  const body = JSON.stringify({ requests: [...batches, { type: "close" }] });
+  const reply = await fetch(`${served.url}orders/v3/pipeline`, { method: "POST", headers, body });
+  match(await reply.text(), /SQLITE_READONLY.*only strings.*must be an array/);
 });
 
 for (const way of ["gateway", "socket"]) {
@@ -80,6 +110,35 @@ for (const way of ["gateway", "socket"]) {
       const failed = await sql(`BEGIN; DELETE FROM ${way}; SELECT nothing; COMMIT`, "--write");
       match(failed.stderr, /statement 3 failed/);
       deepEqual([refused.exitCode, open.exitCode, failed.exitCode, await count()], [1, 1, 1, 2]);
+    });
+
+    it("keeps the result and the number of each statement in a transaction", async () => {
+      const body = `SAVEPOINT a; DELETE FROM ${way}; ROLLBACK TO a; SELECT count(*) AS n FROM ${way}`;
+      const { results } = JSON.parse((await sql(`BEGIN; ${body}; END`, "--write", "--json")).stdout);
+      deepEqual([results.length, results[2].changes, results[4].rows], [6, 2, [{ n: 2 }]]);
+      for (const [script, error] of [
+        [`BEGIN; ${body}; COMMIT; BEGIN; DELETE FROM missing; COMMIT`, /statement 8 failed: no such table/],
+        [`BEGIN; DELETE FROM ${way};\n.read missing.sql\nCOMMIT`, /statement 3 failed: cannot read/],
+        [`BEGIN; DELETE FROM ${way}; BEGIN; COMMIT`, /statement 3 failed: cannot start/],
+        [`BEGIN; DELETE FROM ${way}; ROLLBACK; COMMIT`, /statement 4 failed: cannot commit/],
+        [`BEGIN READONLY; DELETE FROM ${way}; COMMIT`, /statement 2 failed: .*readonly/],
+      ] as const)
+        match((await sql(script, "--write")).stderr, error);
+      match((await sql(`BEGIN; DELETE FROM ${way}; COMMIT`)).stderr, /statement 2 failed: .*pass `--write`/);
+      equal(
+        (await sql("BEGIN; CREATE TABLE draft (a);\n.tables draft\nDROP TABLE draft; COMMIT", "--write")).stdout,
+        "draft\n",
+      );
+      equal(await count(), 2);
+    });
+
+    it("sends a transaction as one write, with the files that it reads", async (context) => {
+      const file = join(folder, "rows.sql");
+      writeFileSync(file, `INSERT INTO ${way} VALUES (2, 'tea');\n`.repeat(5_000));
+      const { mock } = context.mock.method(LibsqlServer.prototype, "serve");
+      const { stderr } = await sql(`BEGIN;\n.read ${file}\nCOMMIT;`, "--write");
+      // The second request closes the connection.
+      deepEqual([stderr, mock.callCount(), await count()], ["5000 rows changed\n", 2, 5_002]);
     });
   });
 }
