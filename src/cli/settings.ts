@@ -71,6 +71,11 @@ export class Settings extends NodeSettings {
     throw wrongUsage("MOSAIK_EXPECT must be the number of members needed to form the group, such as 3");
   }
 
+  /** All environment variables, for the settings of a bucket. */
+  get variables(): Variables {
+    return this.#variables;
+  }
+
   /** True if the user asked for the library's log. */
   get hasLog(): boolean {
     return Boolean(this.#variables["MOSAIK_LOG"]);

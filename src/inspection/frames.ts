@@ -112,12 +112,14 @@ export interface Question {
   readonly backup?: BackupRequest | undefined;
 }
 
-const BACKUP_STEPS = ["describe", "start", "next", "cancel", "complete", "outbox"] as const;
+const BACKUP_STEPS = ["describe", "start", "next", "cancel", "complete", "outbox", "revision"] as const;
 const OUTBOX_ACTIONS = ["read", "pause", "resume"] as const;
 
 export interface BackupRequest extends Pick<ReadRequest, "group" | "proof"> {
   /** After `start`, each `next` returns a chunk, and the last one a summary. `complete` reports that the backup is stored. */
   readonly step: (typeof BACKUP_STEPS)[number];
+  /** Only for the step `revision`: the interval of the backups. Since 0.8.0. */
+  readonly intervalMs?: number | undefined;
   /** Only for the step `outbox`. */
   readonly outbox?: { readonly action: (typeof OUTBOX_ACTIONS)[number]; readonly id: string } | undefined;
 }
@@ -178,6 +180,7 @@ export function encodeQuestion({ id, topic, since, read, recovery, backup }: Que
   if (recovery !== undefined) writer.id(recovery.group).bytes(recovery.proof).u8(RECOVERY_STEPS.indexOf(recovery.step));
   if (backup !== undefined) writer.id(backup.group).bytes(backup.proof).u8(BACKUP_STEPS.indexOf(backup.step));
   if (backup?.outbox !== undefined) writer.u8(OUTBOX_ACTIONS.indexOf(backup.outbox.action)).text(backup.outbox.id);
+  if (backup?.intervalMs !== undefined) writer.varint(backup.intervalMs);
   if (read === undefined) return writer.finish();
   const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
@@ -211,6 +214,7 @@ function readBackup(reader: ByteReader): BackupRequest {
   const [group, proof] = [reader.id(), reader.bytes(LIMITS.helloProofBytesMax).slice()];
   const step = BACKUP_STEPS[reader.u8()];
   if (step === undefined) throw new DecodeError("unknown step of a backup");
+  if (step === "revision") return { group, proof, step, intervalMs: reader.varint() };
   if (step !== "outbox") return { group, proof, step };
   const action = OUTBOX_ACTIONS[reader.u8()];
   if (action === undefined) throw new DecodeError("unknown action for an outbox");

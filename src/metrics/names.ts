@@ -120,6 +120,11 @@ export const METRICS = {
     "group",
     "Unix time of the last complete backup that this process served, or 0 if none.",
   ),
+  groupBackupInterval: gauge(
+    "group_backup_interval_seconds",
+    "group",
+    "Interval of `mosaik backup --every`, once that command has reached this process.",
+  ),
   groupCollections: gauge("group_collections_bytes", "group", "Memory used by the group's collections."),
   groupCollectionsMax: gauge(
     "group_collections_max_bytes",

@@ -18,6 +18,7 @@ export {
   controlOutboxRemotely,
   type DeliveryMarks,
   type OutboxRequest,
+  readRevision,
 } from "./backup.ts";
 export type { LeavePlan } from "./leave.ts";
 export { OperatorError, type OperatorRequest } from "./messages.ts";

@@ -8,6 +8,7 @@ const VERSION = 1;
 const TASKS = [
   "backup",
   "complete-backup",
+  "read-revision",
   "list-groups",
   "control-outbox",
   "find-for-restore",
@@ -43,6 +44,8 @@ export interface OperatorRequest {
   readonly body?: string;
   /** For `control-outbox`, which validates it. Since 0.7.0. */
   readonly outbox?: unknown;
+  /** For `read-revision`: the interval of the backups. Since 0.8.0. */
+  readonly intervalMs?: number;
 }
 
 /** What ends a task that waits for other nodes. */
@@ -71,7 +74,7 @@ export function encodeRequest(request: OperatorRequest): string {
 
 /** @throws OperatorError */
 export function decodeRequest(line: string): OperatorRequest {
-  const { version, task, group, node, isForced, timeoutMs, body, outbox } = fieldsOf(line);
+  const { version, task, group, node, isForced, timeoutMs, body, outbox, intervalMs } = fieldsOf(line);
   const known = TASKS.find((one) => one === task);
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
@@ -87,6 +90,7 @@ export function decodeRequest(line: string): OperatorRequest {
     ...(Number.isSafeInteger(timeoutMs) && { timeoutMs: timeoutMs as number }),
     ...(typeof body === "string" && { body }),
     ...(outbox !== undefined && { outbox }),
+    ...(Number.isSafeInteger(intervalMs) && { intervalMs: intervalMs as number }),
   };
 }
 

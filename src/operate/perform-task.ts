@@ -7,6 +7,7 @@ import {
   controlOutbox,
   type DeliveryMarks,
   type OutboxRequest,
+  readRevision,
 } from "./backup.ts";
 import { leave, planLeave } from "./leave.ts";
 import { OperatorError, type OperatorRequest } from "./messages.ts";
@@ -31,7 +32,7 @@ export interface OperatedNode extends Voters {
 /** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
 export async function* performTask(
   node: OperatedNode,
-  { task, group, node: voter, isForced = false, timeoutMs = 0, body = "", outbox }: OperatorRequest,
+  { task, group, node: voter, isForced = false, timeoutMs = 0, body = "", outbox, intervalMs = 0 }: OperatorRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, object, void> {
   if (task === "find-for-restore") return findForRestore(node, group);
@@ -45,6 +46,8 @@ export async function* performTask(
     case "complete-backup":
       completeBackup(node, joined);
       return { group };
+    case "read-revision":
+      return { revision: await readRevision(joined, intervalMs, signal) };
     case "control-outbox":
       return controlOutbox(node, joined, outbox, signal);
     case "read-sql":

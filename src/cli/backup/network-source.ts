@@ -36,6 +36,7 @@ export async function withNetworkSource<T>(
       list: async () => ({ network: settings.requireNetwork(), groups: backup.groups }),
       controlOutbox: (name, request) => backup.controlOutbox(name, request),
       read: (name) => backup.read(name),
+      readRevision: (name, intervalMs) => backup.readRevision(name, intervalMs),
       complete: (names) => backup.complete(names),
     });
   } catch (error) {

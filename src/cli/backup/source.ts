@@ -7,6 +7,8 @@ export interface BackupSource {
   controlOutbox(group: string, request: OutboxRequest): Promise<DeliveryMarks>;
   /** Yields a group's backup, whose content is fixed once the first byte has arrived. */
   read(group: string): AsyncGenerator<Uint8Array, BackupSummary, void>;
+  /** Runs the node's `readRevision`. Undefined if the node cannot tell, or is older than 0.8.0. */
+  readRevision(group: string, intervalMs: number): Promise<string | undefined>;
   /** Reports that the backups of these groups are stored. */
   complete(groups: readonly string[]): Promise<void>;
 }

@@ -22,6 +22,7 @@ function write(folder: string, names = ["jobs"], network = "shop"): ReturnType<t
       if (name === "broken") throw new Error("the node exited");
       return { position: 1 };
     },
+    readRevision: async () => undefined,
     complete: async () => {},
   };
   return writeFolder(source, folder, { progress() {} });

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { promises as files } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { realEnv } from "../../env/index.ts";
-import type { BackupGroup, BackupSummary } from "../../operate/index.ts";
+import type { BackupGroup, BackupListing, BackupSummary } from "../../operate/index.ts";
 import { realFileSystem } from "../../storage/file/index.ts";
 import { writeAll, writeWholeFile } from "../atomic-file.ts";
 import { EXIT } from "../cli-command.ts";
@@ -33,12 +33,7 @@ export async function writeFolder(
   except: readonly string[] = [],
 ): Promise<WrittenBackup> {
   const createdAt = new Date().toISOString();
-  const { network, groups: joined } = await source.list();
-  if (joined.length === 0)
-    throw new CliFailure(EXIT.no, "no-group", "the node has joined no group, so there is nothing to back up");
-  const groups = joined.filter(({ name }) => !except.includes(name));
-  if (groups.length === 0)
-    throw new CliFailure(EXIT.no, "no-group", "`--except` names every group, so there is nothing to back up");
+  const { network, groups } = await listGroups(source, except);
   const names: string[] = [];
   for (const group of groups) names.push(fileNameOf(group, names));
   const save = async (group: BackupGroup, pieces: ReturnType<BackupSource["read"]>): Promise<SavedGroup> => {
@@ -77,6 +72,17 @@ export async function writeFolder(
     if (isNew) await files.rmdir(folder).catch(() => undefined);
     throw error;
   }
+}
+
+/** Lists the groups to save. @throws `CliFailure` if there is none */
+export async function listGroups(source: BackupSource, except: readonly string[]): Promise<BackupListing> {
+  const { network, groups: joined } = await source.list();
+  if (joined.length === 0)
+    throw new CliFailure(EXIT.no, "no-group", "the node has joined no group, so there is nothing to back up");
+  const groups = joined.filter(({ name }) => !except.includes(name));
+  if (groups.length === 0)
+    throw new CliFailure(EXIT.no, "no-group", "`--except` names every group, so there is nothing to back up");
+  return { network, groups };
 }
 
 /** @returns true if it has created the folder */

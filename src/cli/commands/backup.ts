@@ -2,11 +2,13 @@ import { orAborted } from "../../env/index.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
 import { localSource } from "../backup/local-source.ts";
 import { withNetworkSource } from "../backup/network-source.ts";
+import { reportComplete, reportStored, warnOfMissingWrites } from "../backup/report.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, failureOf, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
+import { isUrl } from "../series/names.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 import { isBrokenPipe } from "../signals.ts";
 
@@ -31,25 +33,39 @@ For a database, it is an ordinary SQLite file.
 
 \`--all FOLDER\` saves every group of the node into a new or empty folder, so
 that databases agree with the queues of their outboxes. That needs a quorum.
-The folder is complete once it has a \`manifest.json\`.`,
+The folder is complete once it has a \`manifest.json\`.
+
+With \`--every\`, \`--keep-days\` or \`s3://BUCKET/PREFIX\`, it adds to a series:
+a full backup each day, and only the changes in between.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,
   options: {
     all: { type: "boolean", help: "save all groups into the folder that is the only argument" },
     keep: { type: "string", value: "N", help: "with --all: add a dated subfolder, and keep the latest N" },
+    every: { type: "string", value: "1m", help: "with --all: add to a series until stopped" },
+    "keep-days": { type: "string", value: "7", help: "with --all: how long a series keeps backups" },
     except: { type: "string", multiple: true, value: "GROUP", help: "with --all: leave out a group; may be repeated" },
     ...NETWORK_OPTIONS,
     ...OPERATOR_OPTIONS,
   },
   async run(call) {
-    const { all, keep, except = [] } = call.values;
-    if (keep !== undefined && !all) throw wrongUsage("`--keep` requires `--all`");
+    const { all, keep, every, "keep-days": keepDays, except = [] } = call.values;
+    for (const option of ["keep", "every", "keep-days"] as const)
+      if (call.values[option] !== undefined && !all) throw wrongUsage(`\`--${option}\` requires \`--all\``);
     if (except.length > 0 && !all) throw wrongUsage("`--except` requires `--all`");
     if (except.includes("")) throw wrongUsage("`--except` is empty: pass the name of a group");
-    const backUp = all ? planAll(call, keep, except) : planOne(call);
-    if (call.settings.prefersDataDir) return backUp(localSource(call));
-    if (call.settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
-    return withNetworkSource(call, all ? undefined : call.arguments[0], backUp, except);
+    const withSource = <T>(work: (source: BackupSource) => Promise<T>): Promise<T> => {
+      if (call.settings.prefersDataDir) return work(localSource(call));
+      if (call.settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
+      return withNetworkSource(call, all ? undefined : call.arguments[0], work, except);
+    };
+    if (!all) return withSource(planOne(call));
+    const path = destinationOf(call);
+    if ((every ?? keepDays) === undefined && !isUrl(path)) return withSource(planAll(call, keep, except));
+    if (keep !== undefined)
+      throw wrongUsage("`--keep` cannot be used with a bucket, `--every` or `--keep-days`: use only `--keep-days N`");
+    const { backUpSeries } = await import("../series/back-up-series.ts");
+    return backUpSeries(call, { path, every, keepDays, except: [...new Set(except)] }, withSource);
   },
 });
 
@@ -78,17 +94,22 @@ function planOne(call: Call): PlannedBackup {
     const text = `${group} at position ${position}, ${bytes} bytes`;
     if (isToOutput) output.note(text);
     else output.print({ group, position, bytes, file: path, entriesLeftOut }, text);
-    if (entriesLeftOut === undefined) await reportComplete(call, source, [group]);
-    else warnOfMissingWrites(call, "the backup", entriesLeftOut);
+    if (entriesLeftOut === undefined) await reportComplete(output, source, [group]);
+    else warnOfMissingWrites(output, "the backup", entriesLeftOut);
     return EXIT.done;
   };
 }
 
-function planAll(call: Call, keep: string | undefined, except: readonly string[]): PlannedBackup {
-  const { output } = call;
+function destinationOf(call: Call): string {
   const [path = "", ...more] = call.arguments;
   if (path === "" || more.length > 0 || isStandardOutput(path))
     throw wrongUsage("`--all` takes one folder, and no group or pipe: mosaik backup --all FOLDER");
+  return path;
+}
+
+function planAll(call: Call, keep: string | undefined, except: readonly string[]): PlannedBackup {
+  const { output } = call;
+  const path = destinationOf(call);
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) throw wrongUsage("`--keep` must be a whole number, at least 1");
   return async (source) => {
     const { writeFolder } = await import("../backup/write-folder.ts");
@@ -107,35 +128,9 @@ function planAll(call: Call, keep: string | undefined, except: readonly string[]
     });
     const lines = written.groups.map(({ name, position, bytes }) => `${name} at position ${position}, ${bytes} bytes`);
     output.print(written, [...lines, `saved in ${written.folder}`].join("\n"));
-    const current: string[] = [];
-    for (const { name, entriesLeftOut } of written.groups) {
-      if (entriesLeftOut === undefined) current.push(name);
-      else warnOfMissingWrites(call, `the backup of \`${name}\``, entriesLeftOut);
-    }
-    await reportComplete(call, source, current);
+    await reportStored(output, source, written.groups);
     return EXIT.done;
   };
-}
-
-/** Only warns if it fails, because the backup is already stored. */
-async function reportComplete({ output }: Call, source: BackupSource, groups: readonly string[]): Promise<void> {
-  try {
-    await source.complete(groups);
-  } catch (error) {
-    output.note(`mosaik: the backup is complete, but the node did not record its time: ${failureOf(error).message}`);
-  }
-}
-
-function warnOfMissingWrites({ output }: Call, subject: string, entriesLeftOut: number): void {
-  if (entriesLeftOut === 0) {
-    output.note(`mosaik: ${subject} may lack acknowledged writes, because the leader did not confirm it in time.`);
-    output.note("Back up again, or on a different node.");
-    return;
-  }
-  const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
-  output.note(`mosaik: ${subject} leaves out ${entries}, which may hold acknowledged writes.`);
-  output.note("To include them, back up again. If the quorum is lost, first restore it or run `mosaik recover`.");
-  output.note("If a command blocks the database, see the problem `database-behind`.");
 }
 
 /** @returns undefined if the pipe was closed early, which leaves the backup incomplete */

@@ -15,6 +15,9 @@ With \`--yes\`, it replaces all groups of a stopped node. Then run
 \`mosaik discard --all\` on every other node. \`GROUP FILE\` restores one group,
 which you must first discard on all nodes. FILE may be a pipe or \`-\`.
 
+FOLDER may also be a series, in a folder or at \`s3://BUCKET/PREFIX\`.
+\`--if-empty\` is for the entry point of a service with one process.
+
 Run either on one node's host, as the service's user. Then start exactly as many nodes
 as \`expect\` specifies, including this one.
 
@@ -24,6 +27,9 @@ Exit codes: 0 done, 1 rejected, 2 \`--all\` with a data directory but no termina
   options: {
     all: { type: "boolean", help: "restore all groups from a backup's folder" },
     yes: { type: "string", value: "NETWORK", help: "confirm that `--all` replaces all groups" },
+    before: { type: "string", value: "TIME", help: "use the last backup of a series by then" },
+    into: { type: "string", value: "FOLDER", help: "write a plain backup folder instead" },
+    "if-empty": { type: "boolean", help: "restore only into an empty data directory" },
     "from-group": { type: "string", value: "NAME", help: "restore a backup of group NAME as GROUP" },
     "accept-data-loss": { type: "string", value: "GROUP", help: "restore a member's file without its journal" },
     ...OPERATOR_OPTIONS,
@@ -31,6 +37,12 @@ Exit codes: 0 done, 1 rejected, 2 \`--all\` with a data directory but no termina
   },
   async run(call) {
     const { all, yes, "from-group": fromGroup, "accept-data-loss": accepted } = call.values;
+    const { before, into, "if-empty": ifEmpty } = call.values;
+    if (!all && (ifEmpty || (before ?? into) !== undefined))
+      throw wrongUsage("`--before`, `--into` and `--if-empty` require `--all`");
+    if (into !== undefined && (ifEmpty || yes !== undefined))
+      throw wrongUsage("`--into` changes no data directory, so it cannot be used with `--if-empty` or `--yes`");
+    if (ifEmpty && yes === undefined) throw wrongUsage("`--if-empty` requires `--yes NETWORK`");
     const expected = all ? ["FOLDER"] : ["GROUP", "FILE"];
     const missing = expected[call.arguments.length];
     if (call.arguments.length !== expected.length)
@@ -43,8 +55,8 @@ Exit codes: 0 done, 1 rejected, 2 \`--all\` with a data directory but no termina
         throw wrongUsage(
           "`--from-group` and `--accept-data-loss` apply to one group, so they cannot be used with `--all`",
         );
-      const { restoreAll } = await import("../restore/restore-all.ts");
-      return restoreAll(call, file, yes);
+      const { restoreFrom } = await import("../series/restore-series.ts");
+      return restoreFrom(call, { source: file, yes, before, into, ifEmpty });
     }
     const [group = ""] = call.arguments;
     if (yes !== undefined)

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import { isPendingBackup, RESTORE_FOLDER, UNFINISHED } from "../../operate/index.ts";
 import { lockDirectory, realFileSystem } from "../../storage/file/index.ts";
+import { writeWholeFile } from "../atomic-file.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 
@@ -21,9 +22,12 @@ export async function whileUnfinished<T>(
   dataDir: string,
   command: keyof typeof UNFINISHED,
   work: () => Promise<T>,
+  marker = "",
 ): Promise<T> {
   const real = realFileSystem();
-  await files.writeFile(join(dataDir, UNFINISHED[command]), "");
+  const path = join(dataDir, UNFINISHED[command]);
+  // After a crash, a marker without its content would look like that of a different command.
+  await (marker === "" ? files.writeFile(path, "") : writeWholeFile(path, (write) => write(Buffer.from(marker))));
   await real.syncDirectory(dataDir);
   const result = await work();
   // A restore also completes an interrupted discard.

@@ -20,12 +20,18 @@ import {
 } from "./data-dir.ts";
 import { listGroupIds, moveAllAside } from "./discard-groups.ts";
 import { checkFreeSpace, spaceFor } from "./free-space.ts";
+import { findReasonToSkip, IF_EMPTY_MARKER, reportSkipped } from "./if-empty.ts";
 import { type BackupInput, type StagedBackup, stageAll, verifyAll } from "./verify-all.ts";
 
 type Call = Pick<CliCall, "output" | "settings" | "signals">;
 
 /** @param confirmed - the value of `--yes`. @returns the exit code */
-export async function restoreAll(call: Call, source: string, confirmed: string | undefined): Promise<number> {
+export async function restoreAll(
+  call: Call,
+  source: BackupInput["source"],
+  confirmed: string | undefined,
+  ifEmpty = false,
+): Promise<number> {
   const { settings, output } = call;
   const onManifest = ({ network }: Manifest): void => {
     const text = `the backup is of network \`${network}\``;
@@ -42,20 +48,28 @@ export async function restoreAll(call: Call, source: string, confirmed: string |
   const folder = join(dataDir, RESTORE_FOLDER);
   const staging = join(folder, "all.groups.part");
   const replace = async (): Promise<void> => {
+    // A node may have run here before this command got the lock.
+    const reason = ifEmpty ? await findReasonToSkip(settings) : undefined;
+    if (reason !== undefined) return reportSkipped(output, reason);
     await giveToOwner(dataDir, [folder]);
     // A killed process may have left one.
     await files.rm(staging, { recursive: true, force: true });
+    // These are from this command's interrupted run, and the volume may have no space for a second copy.
+    if (ifEmpty) for (const path of listPending(dataDir)) await files.rm(path);
     await makeFolder(staging);
     try {
       const staged = await stageAll(call, { source, onManifest }, dataDir, staging);
       call.signals.asked.throwIfAborted();
       const notInBackup = warnOfOtherGroups(call, dataDir, staged.manifest);
-      const aside = await whileUnfinished(dataDir, "restore", async () => {
+      const swap = async (): Promise<readonly string[]> => {
         await putInPlace(dataDir, staged);
         return moveAllAside(dataDir);
-      });
-      const next = "run `mosaik discard --all` on every other node, and then start the service to restore these groups";
-      output.print({ ...staged.manifest, aside, notInBackup }, `${describe(staged.manifest)}\n${next}`);
+      };
+      const aside = await whileUnfinished(dataDir, "restore", swap, ifEmpty ? IF_EMPTY_MARKER : "");
+      const next = ifEmpty
+        ? "the service restores these groups when it starts"
+        : "run `mosaik discard --all` on every other node, and then start the service to restore these groups";
+      output.print({ ...staged.manifest, aside, notInBackup }, `${describeBackup(staged.manifest, source)}\n${next}`);
     } finally {
       await files.rm(staging, { recursive: true, force: true });
     }
@@ -68,7 +82,7 @@ async function dryRun(call: Call, input: BackupInput): Promise<number> {
   const { settings, output } = call;
   const manifest = await verifyAll(call, input);
   if (settings.given("MOSAIK_DATA_DIR", "data-dir") === undefined) {
-    output.print(manifest, `${describe(manifest)}\nthe backup is complete`);
+    output.print(manifest, `${describeBackup(manifest, input.source)}\nthe backup is complete`);
     return EXIT.done;
   }
   const dataDir = resolve(settings.requireDataDir());
@@ -77,7 +91,7 @@ async function dryRun(call: Call, input: BackupInput): Promise<number> {
   await checkFreeSpace(dataDir, needed);
   const notInBackup = warnOfOtherGroups(call, dataDir, manifest);
   const plan = `the backup is complete, and would replace all groups in ${dataDir}`;
-  output.print({ ...manifest, notInBackup }, `${describe(manifest)}\n${plan}`);
+  output.print({ ...manifest, notInBackup }, `${describeBackup(manifest, input.source)}\n${plan}`);
   const option = `--yes ${shellWord(manifest.network) ?? "NETWORK"}`;
   if (!output.isJson) output.note(`mosaik: nothing was changed, because \`${option}\` is missing`);
   // A script that omits the option must not mistake the check for a restore.
@@ -112,8 +126,12 @@ function warnOfOtherGroups(
   return others;
 }
 
-function describe({ network, createdAt, groups, except = [] }: Manifest): string {
+export function describeBackup(
+  { network, createdAt, groups, except = [] }: Manifest,
+  source: BackupInput["source"],
+): string {
   const lines = groups.map(({ name, position, bytes }) => `  ${name} at position ${position}, ${bytes} bytes`);
   for (const name of except) lines.push(`  ${name} was left out with \`--except\`, and will start empty`);
-  return [`backup of ${network} from ${createdAt}`, ...lines].join("\n");
+  const origin = typeof source === "string" ? [] : [source.origin];
+  return [...origin, `backup of ${network} from ${createdAt}`, ...lines].join("\n");
 }

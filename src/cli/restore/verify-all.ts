@@ -9,15 +9,25 @@ import type { Manifest, ManifestGroup } from "../backup/manifest.ts";
 import type { CliCall } from "../cli-command.ts";
 import type { CliFailure } from "../cli-failure.ts";
 import { withProgress } from "../progress.ts";
+import { withWorkFolder } from "../series/work-folder.ts";
 import { listPending } from "./data-dir.ts";
 import { type BackupEntry, badBackup, readEntries, readFile } from "./entries.ts";
 import { checkFreeSpace, findShortage, spaceFor } from "./free-space.ts";
 
 type Call = Pick<CliCall, "output" | "signals">;
 
+/** A point of a series. */
+export interface RebuiltBackup {
+  readonly manifest: Manifest;
+  /** Describes the series and the choice. */
+  readonly origin: string;
+  /** Durably writes the files that the manifest lists, and checks their digests. */
+  readonly writeFiles: (folder: string) => Promise<void>;
+}
+
 export interface BackupInput {
-  /** A folder, an archive or a pipe. */
-  readonly source: string;
+  /** A string is the path of a folder, an archive or a pipe. */
+  readonly source: string | RebuiltBackup;
   /** Throws to reject the backup. */
   onManifest(manifest: Manifest): void;
 }
@@ -30,6 +40,10 @@ export interface StagedBackup {
 
 /** Verifies a backup without storing it. The files of an archive can be read only once, so they are only compared with the manifest. */
 export async function verifyAll(call: Call, { source, onManifest }: BackupInput): Promise<Manifest> {
+  if (typeof source !== "string") {
+    onManifest(source.manifest);
+    return verifyRebuilt(call, source);
+  }
   const found = new Map<string, { sha256: string; path: string | undefined }>();
   const onEntry = async ({ name, path, read }: BackupEntry): Promise<void> => {
     found.set(name, { path, sha256: await hashOf(withProgress(call.output, `verifying ${name}`, read())) });
@@ -49,6 +63,10 @@ export async function stageAll(
   dataDir: string,
   staging: string,
 ): Promise<StagedBackup> {
+  if (typeof input.source !== "string") {
+    input.onManifest(input.source.manifest);
+    return stageRebuilt(call, input.source, dataDir, staging);
+  }
   const signal = call.signals.asked;
   const pendingSizes = listPending(dataDir).map((path) => statSync(path).size);
   const found = new Map<string, { sha256: string; path: string; shortage: CliFailure | undefined }>();
@@ -78,7 +96,34 @@ export async function stageAll(
   return { manifest, moves };
 }
 
-async function hashOf(
+/** Rebuilds the files in `staging` itself, so that a large database is written only once. */
+async function stageRebuilt(
+  call: Call,
+  backup: RebuiltBackup,
+  dataDir: string,
+  staging: string,
+): Promise<StagedBackup> {
+  const { manifest } = backup;
+  const needed = manifest.groups.reduce((sum, { bytes, kind }) => sum + spaceFor(bytes, kind === "database"), 0);
+  await checkFreeSpace(dataDir, needed);
+  await backup.writeFiles(staging);
+  for (const group of manifest.groups)
+    await checkContent(call, group, join(staging, group.file), join(staging, "check"));
+  const folder = new RestoreFolder(realFileSystem(), dataDir);
+  const moves = manifest.groups.map(({ name, file }) => ({ from: join(staging, file), to: folder.pathOf(name) }));
+  return { manifest, moves };
+}
+
+function verifyRebuilt(call: Call, { manifest, writeFiles }: RebuiltBackup): Promise<Manifest> {
+  return withWorkFolder(async (folder) => {
+    await folder.reserve(manifest.groups.reduce((sum, { bytes }) => sum + bytes, 0));
+    await writeFiles(folder.path);
+    for (const group of manifest.groups) await checkContent(call, group, join(folder.path, group.file), undefined);
+    return manifest;
+  });
+}
+
+export async function hashOf(
   pieces: AsyncIterable<Uint8Array>,
   write?: (bytes: Uint8Array) => Promise<void>,
 ): Promise<string> {

@@ -14,6 +14,16 @@ export async function* exportMember(
   precedence: Pick<Precedence, "isOutranked">,
   signal: AbortSignal | undefined,
 ): ReturnType<typeof exportState> {
+  const currency = await checkCurrency(member, context, precedence, signal);
+  return yield* exportState(context, member.raftNode, currency, signal);
+}
+
+export async function checkCurrency(
+  member: Pick<GroupMember, "isLeader" | "leader" | "raftNode" | "reads" | "sendSoon">,
+  context: MemberContext,
+  precedence: Pick<Precedence, "isOutranked">,
+  signal: AbortSignal | undefined,
+): Promise<Currency> {
   // A member that is still catching up knows of a leader, but cannot ask it yet.
   let currency: Currency = member.leader === undefined ? "unasked" : "unconfirmed";
   // The leader of an outranked group knows nothing of the writes in the real one.
@@ -26,5 +36,5 @@ export async function* exportMember(
   // A lone leader opens its group for the first command, so until then it has acknowledged nothing.
   const isProvisional = member.raftNode?.isOpen === false && member.raftNode.voters.length === 1;
   if (isProvisional && member.isLeader && !precedence.isOutranked) currency = "confirmed";
-  return yield* exportState(context, member.raftNode, currency, signal);
+  return currency;
 }

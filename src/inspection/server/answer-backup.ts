@@ -21,6 +21,7 @@ export interface BackedUpNode extends Omit<ReadableNode, "read"> {
       request: NonNullable<BackupRequest["outbox"]>,
       signal: AbortSignal,
     ): Promise<object>;
+    readRevision(joined: JoinedMember, intervalMs: number, signal: AbortSignal): Promise<string | undefined>;
     complete(joined: JoinedMember): void;
   };
 }
@@ -31,7 +32,7 @@ export interface BackedUpNode extends Omit<ReadableNode, "read"> {
  */
 export class BackupSession {
   readonly #node: BackedUpNode;
-  /** The members whose backup this client has fetched to its end. */
+  /** The members whose backup this client has fetched to its end, or whose revision it can compare with that of a stored one. */
   readonly #fetched = new WeakSet<object>();
   #transfer: BackupTransfer | undefined;
 
@@ -71,13 +72,18 @@ export class BackupSession {
 
   async #perform(
     joined: JoinedMember,
-    { step, outbox }: BackupRequest,
+    { step, outbox, intervalMs }: BackupRequest,
     { link }: InspectorLink,
     signal: AbortSignal,
   ): Promise<object> {
     const { backups, logger, scope } = this.#node;
     if (outbox !== undefined) return backups.controlOutbox(joined, outbox, signal);
-    if (step === "describe") return backups.describe(joined);
+    if (intervalMs !== undefined) {
+      const revision = await backups.readRevision(joined, intervalMs, signal);
+      if (revision !== undefined) this.#fetched.add(joined.member);
+      return { revision };
+    }
+    if (step === "describe") return { ...backups.describe(joined), hasRevision: true };
     this.end();
     if (step === "start") {
       logger.info({ group: joined.name, peer: link.remoteId }, "a client requested a backup over the network");

@@ -32,6 +32,7 @@ import { mdnsTargets } from "./mdns-targets.ts";
 import { quoteTargets } from "./quote-targets.ts";
 import { relayTargets } from "./relay-targets.ts";
 import { requestTargets } from "./request-targets.ts";
+import { seriesTargets } from "./series-targets.ts";
 import { serviceTargets } from "./service-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
 import { streamTargets } from "./stream-targets.ts";
@@ -137,6 +138,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...relayTargets,
   ...inspectionTargets,
   ...exportTargets,
+  ...seriesTargets,
   ...streamTargets,
   ...serviceTargets,
   ...topicTargets,

@@ -1,0 +1,38 @@
+/** Reports a stored backup to the node, or warns that it may lack writes. */
+import { failureOf } from "../cli-failure.ts";
+import type { Output } from "../output.ts";
+import type { BackupSource } from "./source.ts";
+
+export async function reportStored(
+  output: Output,
+  source: BackupSource,
+  groups: readonly { readonly name: string; readonly entriesLeftOut?: number | undefined }[],
+): Promise<void> {
+  const current: string[] = [];
+  for (const { name, entriesLeftOut } of groups) {
+    if (entriesLeftOut === undefined) current.push(name);
+    else warnOfMissingWrites(output, `the backup of \`${name}\``, entriesLeftOut);
+  }
+  await reportComplete(output, source, current);
+}
+
+/** Only warns if it fails, because the backup is already stored. */
+export async function reportComplete(output: Output, source: BackupSource, groups: readonly string[]): Promise<void> {
+  try {
+    await source.complete(groups);
+  } catch (error) {
+    output.note(`mosaik: the backup is complete, but the node did not record its time: ${failureOf(error).message}`);
+  }
+}
+
+export function warnOfMissingWrites(output: Output, subject: string, entriesLeftOut: number): void {
+  if (entriesLeftOut === 0) {
+    output.note(`mosaik: ${subject} may lack acknowledged writes, because the leader did not confirm it in time.`);
+    output.note("Back up again, or on a different node.");
+    return;
+  }
+  const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
+  output.note(`mosaik: ${subject} leaves out ${entries}, which may hold acknowledged writes.`);
+  output.note("To include them, back up again. If the quorum is lost, first restore it or run `mosaik recover`.");
+  output.note("If a command blocks the database, see the problem `database-behind`.");
+}

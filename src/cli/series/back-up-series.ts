@@ -1,0 +1,70 @@
+/** `mosaik backup --all` to a series, once or with `--every`. */
+import { promises as files } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { realEnv } from "../../env/index.ts";
+import { realFileSystem } from "../../storage/file/index.ts";
+import { reportStored } from "../backup/report.ts";
+import type { BackupSource } from "../backup/source.ts";
+import { type CliCall, EXIT } from "../cli-command.ts";
+import { failureOf, wrongUsage } from "../cli-failure.ts";
+import { isBucket, openDestination } from "../destination/open-destination.ts";
+import { countOf, durationMs } from "../settings.ts";
+import { DAY_MS } from "./names.ts";
+import type { SeriesPoint } from "./point.ts";
+import { repeatRounds } from "./rounds.ts";
+import { SeriesWriter } from "./series-writer.ts";
+
+const DEFAULT_KEEP_DAYS = 7;
+
+type Call = Pick<CliCall, "output" | "settings" | "signals">;
+
+export interface SeriesArguments {
+  readonly path: string;
+  readonly every: string | undefined;
+  readonly keepDays: string | undefined;
+  readonly except: readonly string[];
+}
+
+/** @param withSource - finds the node, which may be a different one in each round. @returns the exit code */
+export async function backUpSeries(
+  call: Call,
+  { path, every, keepDays: days, except }: SeriesArguments,
+  withSource: (work: (source: BackupSource) => Promise<void>) => Promise<void>,
+): Promise<number> {
+  const { output, settings } = call;
+  const signal = call.signals.asked;
+  const intervalMs = every === undefined ? undefined : intervalMsOf(every);
+  const keepDays = days === undefined ? DEFAULT_KEEP_DAYS : countOf("keep-days", days);
+  const destination = openDestination(path, settings.variables, signal);
+  const created = isBucket(path) ? undefined : await files.mkdir(path, { recursive: true, mode: 0o700 });
+  if (created !== undefined) await realFileSystem().syncDirectory(dirname(resolve(created)));
+  const writer = new SeriesWriter({ destination, except, keepDays, intervalMs, output, nowMs: Date.now });
+  const round = async (): Promise<void> => {
+    await withSource(async (source) => {
+      const { point, groups } = await writer.addPoint(source);
+      if (point !== undefined) printPoint(call, point);
+      const stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
+      if (!signal.aborted) await reportStored(output, source, stored);
+    });
+    await writer.expire().catch((error: unknown) => {
+      if (signal.aborted) return;
+      output.note(`mosaik: the backup is complete, but expired ones were not deleted: ${failureOf(error).message}`);
+    });
+  };
+  await (intervalMs === undefined ? round() : repeatRounds({ env: realEnv(), intervalMs, output, signal }, round));
+  // A closed output is no request to stop, so a supervisor should restart the command.
+  return intervalMs !== undefined && signal.reason === "SIGPIPE" ? EXIT.no : EXIT.done;
+}
+
+function intervalMsOf(text: string): number {
+  const intervalMs = /^(\d+(\.\d+)?[smh])+$/.test(text) ? (durationMs("every", text) ?? 0) : 0;
+  if (intervalMs >= 1_000 && intervalMs <= DAY_MS) return intervalMs;
+  throw wrongUsage("`--every` must be a duration from `1s` to `24h`, such as `30s`, `1m` or `2h`");
+}
+
+function printPoint({ output }: Call, { id, base, backup, completedAt, pages, missing }: SeriesPoint): void {
+  const isFull = base === null;
+  const storedBytes = pages.reduce((sum, one) => sum + (one?.bytes ?? 0), 0);
+  const text = `stored ${isFull ? "a full backup" : "an increment"} of ${backup.network} from ${backup.createdAt}, ${storedBytes} bytes`;
+  output.print({ point: id, isFull, storedBytes, completedAt, missing, ...backup }, text);
+}

@@ -1,0 +1,49 @@
+/**
+ * The names of the files in a series. A point is one backup, and a chain is a full backup with its increments.
+ *
+ * A point's id is `TIME-CHAIN-RANDOM`, so ids sort by time, two commands never write the same file, and a listing suffices to expire a chain.
+ */
+import { randomBytes } from "node:crypto";
+
+export const DAY_MS = 86_400_000;
+
+const ID = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z-[0-9a-f]{8}-[0-9a-f]{8}$/;
+const ENDING = /\.(json|keep|\d{1,6}\.pages)$/;
+
+export const manifestName = (id: string): string => `${id}.json`;
+export const markName = (id: string): string => `${id}.keep`;
+export const pagesName = (id: string, groupIndex: number): string => `${id}.${groupIndex}.pages`;
+
+/** @param baseId - undefined for a full backup, which starts a chain */
+export function newPointId(timeMs: number, baseId: string | undefined): string {
+  const random = randomBytes(4).toString("hex");
+  const time = new Date(timeMs).toISOString().replaceAll(":", "-");
+  return `${time}-${baseId === undefined ? random : chainOf(baseId)}-${random}`;
+}
+
+export function isPointId(value: unknown): value is string {
+  return typeof value === "string" && ID.test(value) && !Number.isNaN(startMsOf(value));
+}
+
+/** Returns the point that a file belongs to, or undefined if it is not part of a series. */
+export function pointIdOf(name: string): string | undefined {
+  const id = name.replace(ENDING, "");
+  return id !== name && isPointId(id) ? id : undefined;
+}
+
+export function startTimeOf(id: string): string {
+  return id.replace(/T(\d\d)-(\d\d)-(.{7}).*/, "T$1:$2:$3");
+}
+
+export function startMsOf(id: string): number {
+  return Date.parse(startTimeOf(id));
+}
+
+export function chainOf(id: string): string {
+  return id.split("-").at(-2) as string;
+}
+
+/** True for a bucket, and for a mistyped URL, which must be rejected instead of being taken for a folder. */
+export function isUrl(destination: string): boolean {
+  return /^(s3:|[a-z][a-z\d+.-]+:\/\/)/i.test(destination);
+}

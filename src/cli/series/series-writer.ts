@@ -1,0 +1,244 @@
+/** Adds points to a series. Each builds on this writer's previous one, so a second writer only adds a branch. */
+import { join } from "node:path";
+import { fallenGroups, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
+import type { BackupSource } from "../backup/source.ts";
+import { listGroups } from "../backup/write-folder.ts";
+import { wrongUsage } from "../cli-failure.ts";
+import type { Destination } from "../destination/destination.ts";
+import type { Output } from "../output.ts";
+import { type CapturedGroup, captureGroups, type GroupBaseline } from "./capture.ts";
+import { expireChains } from "./expiry.ts";
+import { DAY_MS, manifestName, markName, newPointId, pagesName, startMsOf, startTimeOf } from "./names.ts";
+import { PageDigests } from "./pages.ts";
+import { decodePoint, encodePoint, type PointContent, SeriesDamage, type SeriesPoint } from "./point.ts";
+import { filesOf, SeriesReader } from "./series-reader.ts";
+import { withWorkFolder } from "./work-folder.ts";
+
+/** S3 lists this many names per request. A longer listing is used for several rounds, so that each costs about one request. */
+const NAMES_PER_ROUND = 1_000;
+const LAST_SEEN_MAX = 1_000;
+
+export interface SeriesOptions {
+  readonly destination: Destination;
+  readonly except: readonly string[];
+  readonly keepDays: number;
+  /** Undefined for a single point, which is stored even if nothing has changed. */
+  readonly intervalMs: number | undefined;
+  readonly output: Pick<Output, "note">;
+  readonly nowMs: () => number;
+}
+
+export interface SeriesRound {
+  /** Undefined if nothing has changed. */
+  readonly point: SeriesPoint | undefined;
+  readonly groups: readonly CapturedGroup[];
+}
+
+export class SeriesWriter {
+  readonly #options: SeriesOptions;
+  /** This writer's last point, or else the latest one when it started. */
+  #previous: SeriesPoint | undefined;
+  /** That point and its bases. Empty if the next point must be a full backup. */
+  #chain: readonly SeriesPoint[] = [];
+  #baselines: readonly GroupBaseline[] = [];
+  #series: SeriesReader | undefined;
+  #roundsSinceListing = 0;
+  /** The marks that were reported since the last full backup. */
+  readonly #reportedMarks = new Set<string>();
+
+  constructor(options: SeriesOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves once the destination has the node's current state. @throws `CliFailure`; errors of `source` and the destination */
+  async addPoint(source: BackupSource): Promise<SeriesRound> {
+    const { except, intervalMs, nowMs } = this.#options;
+    const readRevision = async (group: string): Promise<string | undefined> =>
+      intervalMs === undefined ? undefined : source.readRevision(group, intervalMs);
+    const first = await listGroups(source, except);
+    // This also reports the interval, which the alert needs most if the destination is down.
+    for (const { name } of first.groups) await readRevision(name);
+    const series = await this.#list();
+    const latest = await this.#findLatest(series, first.network);
+    await this.#checkChain(series, latest);
+    const startMs = nowMs();
+    // The node may have joined more groups while the chain was read.
+    const { network, groups } = await listGroups(source, except);
+    const newestId = [series.ids.at(-1) ?? [], this.#previous?.id ?? []].flat().sort().at(-1);
+    const round = await withWorkFolder(async (folder) => {
+      const captured = await captureGroups({ source, groups, baselines: this.#baselines, readRevision, folder });
+      const isSame = captured.length === this.#baselines.length && captured.every(({ pages }) => pages === null);
+      if (isSame && intervalMs !== undefined && newestId === this.#previous?.id)
+        return { point: undefined, groups: captured };
+      const backup: Manifest = {
+        version: 1,
+        network,
+        createdAt: new Date(startMs).toISOString(),
+        groups: captured.map(({ entry }) => entry),
+        ...(except.length > 0 && { except }),
+      };
+      await this.#markIfFallen(series, latest, backup);
+      // The new point must sort last, even if the clock was set back.
+      const id = newPointId(Math.max(startMs, newestId ? startMsOf(newestId) + 1 : 0), this.#chain[0]?.id);
+      await this.#uploadPages(id, captured, folder.path);
+      return { point: await this.#commit(id, backup, captured), groups: captured };
+    });
+    this.#baselines = round.groups;
+    this.#series = series;
+    return round;
+  }
+
+  /** Deletes what has expired. Call it after `addPoint` has succeeded. */
+  async expire(): Promise<void> {
+    const { nowMs, keepDays } = this.#options;
+    // If the latest point lacks a group, a restore needs the one before it.
+    if (this.#series === undefined || this.#roundsSinceListing > 0 || this.#previous?.missing.length !== 0) return;
+    for (const id of await expireChains(this.#series, this.#previous.id, nowMs(), keepDays))
+      this.#reportMark(id, "a group");
+  }
+
+  async #list(): Promise<SeriesReader> {
+    const known = this.#series;
+    // Only a round that succeeds passes its listing on.
+    this.#series = undefined;
+    if (known !== undefined && ++this.#roundsSinceListing * NAMES_PER_ROUND < known.files.size) return known;
+    this.#roundsSinceListing = 0;
+    return SeriesReader.open(this.#options.destination);
+  }
+
+  /** Returns the latest readable point. @throws `CliFailure` if the destination holds something other than this network's series */
+  async #findLatest(series: SeriesReader, network: string): Promise<SeriesPoint | undefined> {
+    const { label } = series.destination;
+    const fix = "choose a different folder or prefix";
+    if (series.files.has(MANIFEST_FILE)) throw wrongUsage(`${label} holds a plain backup: ${fix}`);
+    for (const id of [...series.ids].reverse()) {
+      const point = await series.findPoint(id);
+      if (point === undefined) continue;
+      if (point.backup.network === network) return point;
+      throw wrongUsage(`${label} holds the backups of network \`${point.backup.network}\`, not \`${network}\`: ${fix}`);
+    }
+    return undefined;
+  }
+
+  /** Continues the stored chain after a start, and drops a chain that is a day old or damaged. */
+  async #checkChain(series: SeriesReader, latest: SeriesPoint | undefined): Promise<void> {
+    const { nowMs, output } = this.#options;
+    let isUsable = false;
+    try {
+      const isResuming = this.#previous === undefined && latest !== undefined;
+      if (isResuming) this.#chain = await series.readChain(latest.id);
+      const full = this.#chain.at(-1);
+      if (full !== undefined && Math.abs(nowMs() - Date.parse(full.backup.createdAt)) < DAY_MS) {
+        if (this.#roundsSinceListing === 0) checkListed(series, this.#chain);
+        if (isResuming) this.#baselines = await readBaselines(series, this.#chain);
+        isUsable = true;
+      }
+    } catch (error) {
+      if (!(error instanceof SeriesDamage)) throw error;
+      output.note(`mosaik: ${error.message} in ${series.destination.label}, so the next backup is a full one`);
+    }
+    this.#previous ??= latest;
+    if (isUsable) return;
+    this.#chain = [];
+    this.#baselines = [];
+    this.#reportedMarks.clear();
+  }
+
+  /** Runs before the new point exists, so that a crash cannot lose the mark. */
+  async #markIfFallen(series: SeriesReader, latest: SeriesPoint | undefined, backup: Manifest): Promise<void> {
+    const previous = this.#previous;
+    if (previous === undefined) return;
+    const earlier = [previous, latest !== undefined && latest.id > previous.id ? latest : undefined];
+    for (const { group, id } of previous.lastSeen)
+      if (hasGroup(backup, group)) earlier.push(await series.findPoint(id));
+    for (const point of earlier) {
+      const [fallen] = point === undefined ? [] : fallenGroups(point.backup, backup);
+      if (point === undefined || fallen === undefined) continue;
+      const text = "A group's position fell after this backup. Delete this file to let the backup expire.\n";
+      await series.destination.put(markName(point.id), Buffer.from(text));
+      this.#reportMark(point.id, `\`${fallen}\``);
+    }
+  }
+
+  #reportMark(id: string, group: string): void {
+    if (this.#reportedMarks.has(id)) return;
+    this.#reportedMarks.add(id);
+    const { output, destination } = this.#options;
+    const reason = `the position of ${group} fell after it, so the service may have restarted empty`;
+    const fix = `restore it with \`--before\`, or delete ${markName(id)} in ${destination.label} to let it expire`;
+    output.note(`mosaik: keeping the backup from ${startTimeOf(id)}, because ${reason}: ${fix}`);
+  }
+
+  async #uploadPages(id: string, groups: readonly CapturedGroup[], folder: string): Promise<void> {
+    const { destination } = this.#options;
+    const uploaded: string[] = [];
+    try {
+      for (const [index, { entry, pages }] of groups.entries()) {
+        if (pages === null) continue;
+        await destination.put(pagesName(id, index), { file: join(folder, entry.file) });
+        uploaded.push(pagesName(id, index));
+      }
+    } catch (error) {
+      // Otherwise each retry would fill the destination further.
+      await Promise.allSettled(uploaded.map((name) => destination.delete(name)));
+      throw error;
+    }
+  }
+
+  async #commit(id: string, backup: Manifest, groups: readonly CapturedGroup[]): Promise<SeriesPoint> {
+    const { destination, nowMs, output } = this.#options;
+    const [base] = this.#chain;
+    const bytes = encodePoint({
+      id,
+      completedAt: new Date(nowMs()).toISOString(),
+      base: base === undefined ? null : { id: base.id, sha256: base.sha256 },
+      backup,
+      pages: groups.map(({ pages }) => pages),
+      ...findAbsentGroups(this.#previous, backup),
+    });
+    const point = decodePoint(id, bytes);
+    await destination.put(manifestName(id), bytes);
+    this.#previous = point;
+    this.#chain = [point, ...this.#chain];
+    this.#baselines = groups;
+    for (const group of point.missing)
+      output.note(`mosaik: this backup lacks \`${group}\`, which the previous one has: the node may still be starting`);
+    return point;
+  }
+}
+
+function hasGroup({ groups }: Manifest, group: string): boolean {
+  return groups.some(({ name }) => name === group);
+}
+
+function findAbsentGroups(
+  previous: SeriesPoint | undefined,
+  backup: Manifest,
+): Pick<PointContent, "missing" | "lastSeen"> {
+  if (previous === undefined) return { missing: [], lastSeen: [] };
+  const gone = previous.backup.groups.map(({ name }) => name).filter((name) => !hasGroup(backup, name));
+  const stillGone = previous.lastSeen.filter(({ group }) => !hasGroup(backup, group));
+  return {
+    missing: gone.filter((name) => !backup.except?.includes(name)),
+    lastSeen: [...stillGone, ...gone.map((group) => ({ group, id: previous.id }))].slice(-LAST_SEEN_MAX),
+  };
+}
+
+/** @throws `SeriesDamage` unless the listing has all files that the chain's latest point needs */
+function checkListed({ files }: SeriesReader, chain: readonly SeriesPoint[]): void {
+  for (const { id } of chain) if (!files.has(manifestName(id))) throw new SeriesDamage(manifestName(id), "missing");
+  for (const group of chain[0]?.backup.groups ?? [])
+    for (const { name, bytes } of filesOf(chain, group.name))
+      if (files.get(name) !== bytes) throw new SeriesDamage(name, files.has(name) ? "damaged" : "missing");
+}
+
+/** Reads the pages themselves instead of stored digests, so that no increment builds on a damaged file. */
+async function readBaselines(series: SeriesReader, chain: readonly SeriesPoint[]): Promise<readonly GroupBaseline[]> {
+  const baselines: GroupBaseline[] = [];
+  for (const entry of chain[0]?.backup.groups ?? []) {
+    const digests = entry.kind === "database" ? new PageDigests() : undefined;
+    await series.readPages(chain, entry, (index, page) => digests?.set(index, page));
+    baselines.push({ entry, digests });
+  }
+  return baselines;
+}

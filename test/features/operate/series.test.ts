@@ -1,0 +1,344 @@
+// A series of backups, with a stand-in for the node and a clock that the test sets.
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, it } from "node:test";
+import type { BackupSource } from "../../../src/cli/backup/source.ts";
+import { wrongUsage } from "../../../src/cli/cli-failure.ts";
+import { openDestination } from "../../../src/cli/destination/open-destination.ts";
+import { DAY_MS } from "../../../src/cli/series/names.ts";
+import { PAGE_BYTES } from "../../../src/cli/series/pages.ts";
+import type { SeriesPoint } from "../../../src/cli/series/point.ts";
+import { type RoundSchedule, repeatRounds } from "../../../src/cli/series/rounds.ts";
+import { SeriesWriter } from "../../../src/cli/series/series-writer.ts";
+import { withWorkFolder } from "../../../src/cli/series/work-folder.ts";
+import { freeBytes } from "../../../src/storage/file/index.ts";
+import { ROOT } from "../../support/root.ts";
+import { run } from "./series-kit.ts";
+
+const home = mkdtempSync(join(tmpdir(), "mosaik-series-"));
+after(() => rmSync(home, { recursive: true, force: true }));
+
+const noise = (seed: string, outputLength: number): Buffer =>
+  createHash("shake128", { outputLength }).update(seed).digest();
+
+/** A service with the database `orders`, whose outbox feeds `jobs`. */
+class Shop {
+  readonly folder = mkdtempSync(join(home, "series-"));
+  readonly destination = openDestination(this.folder, {}, new AbortController().signal);
+  readonly groups = new Map<string, { bytes: Buffer; position: number }>();
+  readonly notes: string[] = [];
+  readonly calls: string[] = [];
+  network = "shop";
+  nowMs = Date.parse("2027-01-05T14:00:00Z");
+  writer = this.newWriter();
+  readonly source: BackupSource = {
+    list: async () => ({
+      network: this.network,
+      groups: [...this.groups.keys()].map((name) => ({
+        name,
+        kind: name === "orders" ? "database" : "state",
+        onDisk: name !== "cache",
+      })),
+    }),
+    controlOutbox: async (_group, { action }) => {
+      if (action !== "read") this.calls.push(action);
+      return { "orders/mail": "" };
+    },
+    read: (name) => this.#read(name),
+    readRevision: async (name) => String(this.groups.get(name)?.position),
+    complete: async () => {},
+  };
+
+  constructor() {
+    this.set("orders", "first", 10);
+    this.set("jobs", "jobs", 10);
+  }
+
+  async *#read(name: string): ReturnType<BackupSource["read"]> {
+    const group = this.groups.get(name);
+    ok(group);
+    for (let at = 0; at < group.bytes.length; at += 100_001) yield group.bytes.subarray(at, at + 100_001);
+    this.calls.push(name);
+    return { position: group.position };
+  }
+
+  set(name: string, content: string | Buffer, position = (this.groups.get(name)?.position ?? 0) + 1): void {
+    this.groups.set(name, { bytes: Buffer.from(content), position });
+  }
+
+  newWriter(except: string[] = []): SeriesWriter {
+    const output = { note: (text: string) => void this.notes.push(text) };
+    const nowMs = () => (this.nowMs += 1_000);
+    return new SeriesWriter({ destination: this.destination, except, keepDays: 7, intervalMs: 60_000, output, nowMs });
+  }
+
+  async add(orders?: string | Buffer, writer = this.writer): Promise<SeriesPoint> {
+    if (orders !== undefined) this.set("orders", orders);
+    const { point } = await writer.addPoint(this.source);
+    await writer.expire();
+    ok(point);
+    return point;
+  }
+
+  has({ id }: SeriesPoint): boolean {
+    return readdirSync(this.folder).some((name) => name.startsWith(id));
+  }
+
+  async restore(before?: string) {
+    const into = join(mkdtempSync(join(home, "into-")), "backup");
+    const ended = await run(["restore", "--all", this.folder, "--into", into, ...(before ? ["--before", before] : [])]);
+    equal(existsSync(into), ended.exitCode === 0);
+    const path = join(into, "orders.sqlite");
+    return { ...ended, into, orders: existsSync(path) ? readFileSync(path, "latin1") : undefined };
+  }
+}
+
+it("stores only changed pages, also after a restart, and restores each point of a file that shrinks and grows", async () => {
+  const shop = new Shop();
+  const full = noise("full", 600 * PAGE_BYTES);
+  const edited = Buffer.from(full).fill(7, 5_000, 5_010);
+  const versions = [
+    full,
+    edited,
+    edited.subarray(0, 9_000),
+    full.subarray(0, 5 * PAGE_BYTES),
+    full.subarray(0, PAGE_BYTES),
+  ];
+  const points = [];
+  for (const [at, version] of versions.entries()) {
+    if (at % 2 === 1) shop.writer = shop.newWriter();
+    points.push(await shop.add(version));
+  }
+  deepEqual(
+    points.map(({ pages }) => pages.map((one) => one && Math.floor(one.bytes / PAGE_BYTES))),
+    [
+      [0, 600],
+      [null, 1],
+      [null, 0],
+      [null, 4],
+      [null, 0],
+    ],
+  );
+  for (const [at, { completedAt }] of points.entries())
+    ok((await shop.restore(completedAt)).orders === versions[at]?.toString("latin1"), `point ${at}`);
+});
+
+it("uploads after the node is released, and pauses the outbox only if it must", async (test) => {
+  const shop = new Shop();
+  const put = shop.destination.put.bind(shop.destination);
+  test.mock.method(shop.destination, "put", (...args: Parameters<typeof put>) => {
+    shop.calls.push(args[0].replace(/.*\./, "."));
+    return put(...args);
+  });
+  await shop.add();
+  deepEqual(shop.calls.splice(4), [".pages", ".pages", ".json"]);
+  deepEqual(shop.calls.splice(0).sort(), ["jobs", "orders", "pause", "resume"]);
+  equal((await shop.writer.addPoint(shop.source)).point, undefined);
+  equal(shop.calls.length, 0);
+  shop.set("jobs", "more");
+  await shop.add();
+  deepEqual(shop.calls, ["jobs", ".pages", ".json"]);
+
+  let [deliveries, isPaused] = [0, false];
+  shop.source.controlOutbox = async (_group, { action }) => {
+    isPaused ||= action === "pause";
+    if (!isPaused) shop.set("jobs", `delivery ${++deliveries}`);
+    return { "orders/mail": String(deliveries) };
+  };
+  await shop.add();
+  equal(readFileSync(join((await shop.restore()).into, "jobs.backup"), "utf8"), `delivery ${deliveries}`);
+});
+
+it("reads every group of a node that reports no revision", async () => {
+  const shop = new Shop();
+  shop.source.readRevision = async () => undefined;
+  await shop.add();
+  await shop.add("second");
+  equal((await shop.restore()).orders, "second");
+});
+
+it("continues after a failed upload, whether or not the file arrived", async (test) => {
+  const shop = new Shop();
+  await shop.add();
+  const put = shop.destination.put.bind(shop.destination);
+  for (const ending of [".pages", ".json"])
+    for (const arrives of [false, true]) {
+      const { mock } = test.mock.method(shop.destination, "put", async (...args: Parameters<typeof put>) => {
+        if (arrives || !args[0].endsWith(ending)) await put(...args);
+        if (args[0].endsWith(ending)) throw new Error("no answer");
+      });
+      await rejects(shop.add(`${ending} ${arrives}`), /no answer/);
+      equal((await shop.restore()).exitCode, 0);
+      mock.restore();
+      ok((await shop.add()).base);
+      equal((await shop.restore()).orders, `${ending} ${arrives}`);
+    }
+});
+
+it("lets two commands share a destination, but not two networks", async () => {
+  const shop = new Shop();
+  await shop.add();
+  const other = shop.newWriter();
+  for (const text of ["second", "third"]) {
+    await shop.add(`before the ${text}`, other);
+    await Promise.all([shop.add(text), shop.add(undefined, other)]);
+    equal((await shop.restore()).orders, text);
+  }
+  shop.nowMs -= 3_600_000;
+  await shop.add("with a clock that was set back");
+  equal((await shop.restore()).orders, "with a clock that was set back");
+  shop.network = "blog";
+  await rejects(shop.add("other", shop.newWriter()), /network `shop`, not `blog`/);
+});
+
+it("starts a chain each day, and deletes one once its newest increment has expired", async () => {
+  const shop = new Shop();
+  const full = await shop.add();
+  const orphan = join(shop.folder, `${full.id.slice(0, -8)}00000000.0.pages`);
+  for (const path of [orphan, join(shop.folder, "notes.json")]) writeFileSync(path, "");
+  shop.nowMs += 0.9 * DAY_MS;
+  const increment = await shop.add("second");
+  deepEqual([increment.base?.sha256, existsSync(orphan)], [full.sha256, true]);
+  shop.nowMs += 6.5 * DAY_MS;
+  equal((await shop.add()).base, null);
+  deepEqual([shop.has(full), existsSync(orphan)], [true, false]);
+  shop.nowMs += 0.6 * DAY_MS;
+  await shop.add("third");
+  deepEqual([shop.has(full), shop.has(increment), existsSync(join(shop.folder, "notes.json"))], [false, false, true]);
+  shop.nowMs += 100 * DAY_MS;
+  await shop.writer.expire();
+  equal((await shop.restore()).orders, "third");
+});
+
+for (const isMissedFirst of [false, true])
+  it(`keeps the backup from before an empty restart${isMissedFirst ? " whose first round missed the group" : ""}`, async () => {
+    const shop = new Shop();
+    shop.set("cache", "warm", 9);
+    await shop.add();
+    shop.set("cache", "cold", 1);
+    const last = await shop.add("precious");
+    equal(shop.notes.length, 0);
+    shop.groups.delete("orders");
+    if (isMissedFirst) await shop.add();
+    shop.writer = shop.newWriter();
+    await shop.add("empty");
+    match(shop.notes.splice(0).join(), /position of `orders` fell/);
+    shop.nowMs += 9 * DAY_MS;
+    await shop.add();
+    match(shop.notes.join(), /keeping the backup/);
+    const before = /further ahead in `orders`.*--before (.*)`/.exec((await shop.restore()).text)?.[1];
+    equal((await shop.restore(before)).orders, "precious");
+    rmSync(join(shop.folder, `${last.id}.keep`));
+    await shop.add("later");
+    equal(shop.has(last), false);
+  });
+
+it("restores the point before one that lacks a group, unless `--except` named it", async () => {
+  const shop = new Shop();
+  await shop.add();
+  shop.groups.delete("jobs");
+  shop.nowMs += 9 * DAY_MS;
+  const partial = await shop.add("second");
+  match(shop.notes.join(), /lacks `jobs`/);
+  const restored = await shop.restore();
+  equal(restored.orders, "first");
+  match(restored.text, /lacks `jobs`, so the one before it is used/);
+  equal((await shop.restore(partial.completedAt)).orders, "second");
+  shop.set("jobs", "back", 11);
+  await shop.add();
+  await shop.add("third", shop.newWriter(["jobs"]));
+  const { orders, text } = await shop.restore();
+  equal(orders, "third");
+  match(text, /jobs was left out/);
+});
+
+it("`--before` skips a backup that had only started, and needs a zone", async () => {
+  const shop = new Shop();
+  await shop.add();
+  const { backup } = await shop.add("second");
+  equal((await shop.restore(backup.createdAt)).orders, "first");
+  match((await shop.restore("2027-01-05T14:30+01:00")).text, /no backup was complete.*2 backups, from/);
+  for (const time of ["2027-01-05T14:03:00", "2027-01-05", "2027-02-30T00:00:00Z", "yesterday"])
+    equal((await shop.restore(time)).exitCode, 2, time);
+});
+
+it("names the last good point after damage, and does not build on a damaged chain", async () => {
+  const flip = (path: string) =>
+    writeFileSync(
+      path,
+      readFileSync(path).map((byte, at) => (at === 4 ? byte ^ 1 : byte)),
+    );
+  for (const ending of [".json", ".1.pages"])
+    for (const damage of [rmSync, flip]) {
+      const shop = new Shop();
+      await shop.add();
+      const { id } = await shop.add("second");
+      await shop.add("third");
+      damage(join(shop.folder, id + ending));
+      const { exitCode, text } = await shop.restore();
+      equal(exitCode, 1);
+      ok(text.includes(`${id}${ending} is ${damage === flip ? "damaged" : "missing"}`), text);
+      equal((await shop.restore(/--before (.*)`/.exec(text)?.[1])).orders, "first");
+      equal((await shop.add(undefined, damage === flip ? shop.newWriter() : shop.writer)).base, null);
+      equal((await shop.restore()).orders, "third");
+    }
+});
+
+it("restores and continues a series of format 1", async () => {
+  const shop = new Shop();
+  const frozen = readFileSync(join(ROOT, "test/features/operate/series-format-1.json"), "utf8");
+  for (const [name, bytes] of Object.entries<string>(JSON.parse(frozen)))
+    writeFileSync(join(shop.folder, name), bytes, "base64");
+  const { orders, into } = await shop.restore();
+  deepEqual([orders, readFileSync(join(into, "jobs.backup"), "utf8")], [`${"a".repeat(5_000)}new`, "jobs"]);
+  shop.set("orders", "later", 20);
+  ok((await shop.add()).base);
+});
+
+it("keeps the interval, rests as long as a round ran, and retries sooner after a failure", async () => {
+  let nowMs = 0;
+  const env = {
+    clock: { monotonicMs: () => nowMs },
+    after(delayMs: number, callback: () => void) {
+      nowMs += delayMs;
+      setImmediate(callback);
+      return { cancel() {} };
+    },
+  } as unknown as RoundSchedule["env"];
+  const [starts, notes]: [number[], string[]] = [[], []];
+  const rounds = [1_000, 100_000, new Error("down"), new Error("down"), 1_000, wrongUsage("wrong network")];
+  const output = { note: (text: string) => void notes.push(text) };
+  const running = repeatRounds({ env, intervalMs: 60_000, output, signal: new AbortController().signal }, async () => {
+    starts.push(nowMs / 1_000);
+    const round = rounds.shift();
+    if (typeof round !== "number") throw round;
+    nowMs += round;
+  });
+  await rejects(running, /wrong network/);
+  deepEqual(starts, [0, 60, 260, 265, 275, 335]);
+  match(notes.join(), /tried again: down/);
+});
+
+it("bounds the work folder, and removes only abandoned ones", async () => {
+  const parent = mkdtempSync(join(home, "tmp-"));
+  mkdirSync(join(parent, "mosaik-backup-work-killed"));
+  writeFileSync(join(parent, "mosaik-backup-work-killed/orders.sqlite"), "");
+  await withWorkFolder(async (folder) => {
+    writeFileSync(join(folder.path, "orders.sqlite"), "");
+    await withWorkFolder(async () => {}, parent);
+    ok(existsSync(join(folder.path, "orders.sqlite")));
+    await rejects(folder.reserve(0.75 * ((await freeBytes(parent)) ?? 0)), /set TMPDIR/);
+  }, parent);
+  deepEqual(readdirSync(parent), []);
+});
+
+it("rejects options that do not fit together", async () => {
+  const backups = ["--every 500ms", "--every 0s", "--every 1", "--every 25h", "--every 1m --keep 2", "--keep-days 0"];
+  const restores = ["--if-empty", "--into x --yes shop", "--before 2027-01-05T14:03:00Z"];
+  for (const [command, lines] of Object.entries({ backup: backups, restore: restores }))
+    for (const line of lines)
+      equal((await run([command, "--all", home, "--data-dir", home, ...line.split(" ")])).exitCode, 2, line);
+});
