@@ -23,6 +23,7 @@ function startRotation(t: TestContext, keep: number) {
         yield Buffer.from(name);
         return { position: positions[name] as number };
       },
+      readRevision: async () => undefined,
       complete: async () => {},
     };
     // A folder is named after its millisecond.
