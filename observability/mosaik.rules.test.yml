@@ -93,7 +93,12 @@ tests:
   - name: leaders that change all the time
     interval: 1m
     input_series:
-      - { series: 'mosaik_group_term{network="shop",group="orders",instance="a"}', values: "2x20 3+1x20" }
+      - series: 'mosaik_group_term{network="shop",group="orders",instance="a"}'
+        values: "2x20 3+1x7 10x12"
+      - series: 'mosaik_group_failovers_total{network="shop",group="orders",instance="a"}'
+        values: "0x20 1 1 2 2 3 3 4x14"
+      - series: 'mosaik_group_failovers_total{network="shop",group="orders",instance="b"}'
+        values: "0x21 1 1 2 2 3 3 4x13"
     alert_rule_test:
       - { eval_time: 25m, alertname: MosaikLeadersChange, exp_alerts: [] }
       - eval_time: 28m
@@ -103,6 +108,141 @@ tests:
             exp_annotations:
               summary: "orders had 8 elections in 15 minutes"
               description: "Leaders keep stalling for a second or more. Check for a blocked event loop, a slow disk or packet loss."
+      - { eval_time: 40m, alertname: MosaikLeadersChange, exp_alerts: [] }
+
+  - name: three rolling restarts of five nodes in 15 minutes, in which every restart moves the leader
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_term{network="shop",group="orders",instance="a"}'
+        values: "2x20 3+1x14 17x10"
+      - series: 'mosaik_group_failovers_total{network="shop",group="orders",instance="a"}'
+        values: "4x20 stale 0x3 stale 0x3 stale 0x14"
+    alert_rule_test:
+      - { eval_time: 25m, alertname: MosaikLeadersChange, exp_alerts: [] }
+      - { eval_time: 30m, alertname: MosaikLeadersChange, exp_alerts: [] }
+      - { eval_time: 35m, alertname: MosaikLeadersChange, exp_alerts: [] }
+      - { eval_time: 40m, alertname: MosaikLeadersChange, exp_alerts: [] }
+
+  - name: elections that no member counts as failovers
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_term{network="shop",group="orders",instance="a"}'
+        values: "2x20 6+4x20"
+    alert_rule_test:
+      - { eval_time: 27m, alertname: MosaikLeadersChange, exp_alerts: [] }
+      - eval_time: 28m
+        alertname: MosaikLeadersChange
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "orders had 32 elections in 15 minutes"
+              description: "Leaders keep stalling for a second or more. Check for a blocked event loop, a slow disk or packet loss."
+
+  - name: continuous backups stop, the node restarts, and later a different node serves them
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_online{network="shop",group="orders",instance="a"}'
+        values: "1x60"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}'
+        values: "0+60x10 600x3 stale 0x44"
+      - series: 'mosaik_group_backup_interval_seconds{network="shop",group="orders",instance="a"}'
+        values: "60x14 stale"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="b"}'
+        values: "0x39 2400+60x20"
+      - series: 'mosaik_group_backup_interval_seconds{network="shop",group="orders",instance="b"}'
+        values: "_x40 60x20"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+      - { eval_time: 17m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+      - { eval_time: 20m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+      - eval_time: 21m
+        alertname: MosaikBackupsMissed
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "The continuous backup of orders has stopped"
+              description: "Check that `mosaik backup --every` is running. Its log has the cause of each failure."
+      - eval_time: 39m
+        alertname: MosaikBackupsMissed
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "The continuous backup of orders has stopped"
+              description: "Check that `mosaik backup --every` is running. Its log has the cause of each failure."
+      - { eval_time: 41m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+      - { eval_time: 60m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+
+  - name: the first continuous backup never succeeds
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_group_online{network="shop",group="orders",instance="a"}', values: "1x40" }
+      - { series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}', values: "0x40" }
+      - { series: 'mosaik_group_backup_interval_seconds{network="shop",group="orders",instance="a"}', values: "60x40" }
+    alert_rule_test:
+      - { eval_time: 29m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+      - eval_time: 31m
+        alertname: MosaikBackupsMissed
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "The continuous backup of orders has stopped"
+              description: "Check that `mosaik backup --every` is running. Its log has the cause of each failure."
+
+  - name: no backups are missed with a long or a very short interval, without one, or in a group that was removed
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_online{network="shop",group="hourly",instance="a"}'
+        values: "1x60"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="hourly",instance="a"}'
+        values: "60x60"
+      - series: 'mosaik_group_backup_interval_seconds{network="shop",group="hourly",instance="a"}'
+        values: "3600x60"
+      - series: 'mosaik_group_online{network="shop",group="fast",instance="a"}'
+        values: "1x60"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="fast",instance="a"}'
+        values: "0 1+60x59"
+      - series: 'mosaik_group_backup_interval_seconds{network="shop",group="fast",instance="a"}'
+        values: "1x60"
+      - series: 'mosaik_group_online{network="shop",group="nightly",instance="a"}'
+        values: "1x60"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="nightly",instance="a"}'
+        values: "60x60"
+      - series: 'mosaik_group_online{network="shop",group="removed",instance="a"}'
+        values: "1x5 stale"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="removed",instance="a"}'
+        values: "60x5 stale"
+      - series: 'mosaik_group_backup_interval_seconds{network="shop",group="removed",instance="a"}'
+        values: "60x5 stale"
+    alert_rule_test:
+      - { eval_time: 30m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+      - { eval_time: 60m, alertname: MosaikBackupsMissed, exp_alerts: [] }
+
+  - name: all jobs of one queue fail for a while, unlike those of a queue with one good worker or with a single failure
+    interval: 1m
+    input_series:
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mail",result="done",instance="a"}'
+        values: "0+5x10 50x9 stale 0x18 5+5x9"
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mail",result="failed",instance="a"}'
+        values: "0x10 5+5x9 stale 0+5x18 90x9"
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mixed",result="failed",instance="a"}'
+        values: "0+5x50"
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mixed",result="done",instance="a"}'
+        values: "0x50"
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mixed",result="done",instance="b"}'
+        values: "0+1x50"
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="quiet",result="failed",instance="a"}'
+        values: "0x20 1x29"
+    alert_rule_test:
+      - { eval_time: 10m, alertname: MosaikQueueFailing, exp_alerts: [] }
+      - { eval_time: 28m, alertname: MosaikQueueFailing, exp_alerts: [] }
+      - eval_time: 31m
+        alertname: MosaikQueueFailing
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: mail, severity: warning }
+            exp_annotations:
+              summary: "All jobs in queue mail of orders are failing"
+              description: "No attempt has succeeded for 20 minutes. Find the error in the workers' logs, or with `mosaik jobs`."
+      - { eval_time: 42m, alertname: MosaikQueueFailing, exp_alerts: [] }
 
   - name: problems of one node
     interval: 1m

@@ -82,6 +82,11 @@ export const METRICS = {
     "group",
     "Latest Raft term known to this member. It increases with each election. `group.term` adds an offset to it.",
   ),
+  groupFailovers: counter(
+    "group_failovers_total",
+    "group",
+    "Elections that this member won after it lost its leader. Transfers do not count.",
+  ),
   groupCommitIndex: gauge("group_commit_index", "group", "Last log entry that this member knows to be committed."),
   groupAppliedIndex: gauge("group_applied_index", "group", "Last log entry that this member has applied."),
   groupCommandsApplied: counter(
