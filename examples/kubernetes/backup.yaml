@@ -38,7 +38,7 @@ spec:
           containers:
             - name: backup
               image: registry.example/stock:1
-              command: [mosaik, backup, --all, /backups, --keep, "4"]
+              command: [mosaik, backup, --all, /backups, --keep, "4", --timeout, 60s]
               securityContext:
                 allowPrivilegeEscalation: false
                 capabilities:

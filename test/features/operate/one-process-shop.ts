@@ -7,8 +7,9 @@ const Shipments = defineQueue<number>("shipments");
 const migrations = ["CREATE TABLE orders (id INTEGER PRIMARY KEY, shipments INTEGER DEFAULT 0)"];
 
 const network = await Network.fromEnv("shop");
-const db = openDatabase(network, defineDatabase("orders", { migrations }));
-const shipping = network.collections.join("shipping");
+const role = process.env["ROLE"] === "standby" ? ({ leadership: "observer" } as const) : {};
+const db = openDatabase(network, defineDatabase("orders", { migrations }), role);
+const shipping = network.collections.join("shipping", role);
 const outbox = openOutbox(db, shipping, Shipments);
 shipping.collection(Shipments).work(async ({ value }) => {
   await db.query("UPDATE orders SET shipments = shipments + 1 WHERE id = ?", [value]);

@@ -132,3 +132,28 @@ test("`mosaik serve` keeps running after it has left, and the command can be rep
   match(again.stdout, /^This node is not a member of any group/);
   await stop(second);
 });
+
+test("a standby takes over with the orders of a lost host", async ({ signal }) => {
+  const on = (name: string, ...more: readonly string[]): string =>
+    [ONE, `MOSAIK_DATA_DIR=${join(folder, name)}`, ...more].join("\n");
+  const promoted = on("standby", "MOSAIK_BOOTSTRAP=host-1:7000");
+  const primary = await start(1, on("primary"));
+  const standby = await start(2, `${promoted}\nROLE=standby`);
+  equal(await request(primary.url, "POST"), 1);
+  equal((await request<unknown[]>(standby.url, "GET")).length, 1);
+  await kill(primary.child);
+  await stop(standby.child);
+
+  const started = start(2, promoted);
+  for (const [, line = ""] of page.matchAll(/^mosaik (recover .*)/gm)) {
+    const recover = () => mosaik(line.split(" "), variablesOf(2, promoted));
+    let ended = await recover();
+    // The node gives no sign that it has loaded its groups, because it cannot become ready yet.
+    for (let attempt = 1; ended.exitCode !== 0 && attempt < 5; attempt++) ended = await sleep(2_000).then(recover);
+    equal(ended.exitCode, 0, ended.stderr);
+  }
+  const { url } = await started;
+  equal(await request(url, "POST"), 2);
+  while ((await request<{ shipments: number }[]>(url, "GET")).some(({ shipments }) => shipments === 0))
+    await sleep(100, undefined, { signal });
+});

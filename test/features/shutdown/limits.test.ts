@@ -47,7 +47,13 @@ const REQUESTS_MS = 10_000;
 /** One figure for every way to deploy, so that it still fits after a service gains jobs or a database. */
 const SHUTDOWN_MS = 35_000;
 /** These run only the CLI, so they have no member to shut down. */
-const WITHOUT_MEMBER = ["kubernetes/restore.yaml", "kubernetes/backup.yaml", "systemd/orders-backup.service"];
+const WITHOUT_MEMBER = [
+  "kubernetes/restore.yaml",
+  "kubernetes/backup.yaml",
+  "kubernetes/continuous-backup.yaml",
+  "systemd/orders-backup.service",
+  "systemd/orders-continuous-backup.service",
+];
 
 test("the grace period of every shipped manifest is the same, and outlasts the shutdown", () => {
   const folders = readdirSync(`${ROOT}examples`, { withFileTypes: true }).filter((entry) => entry.isDirectory());

@@ -1,96 +1,22 @@
 // What people copy into their own systems must at least be what it says.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { DEFAULT_EXPECT } from "../../../src/cli/run-member.ts";
 import { post, TOKEN } from "../../features/cli/serve-kit.ts";
+import {
+  at,
+  CONTAINER,
+  parseYaml,
+  read,
+  readObjects,
+  readUnit,
+  type Variables,
+  variablesOf,
+  type Yaml,
+} from "./manifest-files.ts";
 import { ask, Cluster, check, type Member, POD_NAME, untilReady, untilVoters } from "./members.ts";
 import { runStock } from "./stock-scenario.ts";
 
-const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-
-type Yaml = string | Yaml[] | { [key: string]: Yaml };
-
-/** The part of YAML that manifests are written in: maps and lists by indentation, plain and quoted scalars, one-line lists. */
-function parseYaml(text: string): Yaml {
-  const lines = text
-    .split("\n")
-    .filter((line) => line.trim() !== "" && !line.trim().startsWith("#"))
-    .map((line) => ({ indent: line.length - line.trimStart().length, text: line.trim() }));
-  const value = block(lines, 0);
-  equal(lines.length, 0, `all of it was read, but for ${lines[0]?.text}`);
-  return value;
-}
-
-type Line = { indent: number; text: string };
-
-function block(lines: Line[], indentMin: number): Yaml {
-  const [first] = lines;
-  ok(first !== undefined && first.indent >= indentMin, "a value");
-  const { indent } = first;
-  if (first.text.startsWith("- ")) {
-    const list: Yaml[] = [];
-    while (lines[0]?.indent === indent && lines[0].text.startsWith("- ")) {
-      // What follows the dash is a nested block, indented by two more columns.
-      lines[0] = { indent: indent + 2, text: lines[0].text.slice(2) };
-      list.push(block(lines, indent + 2));
-    }
-    return list;
-  }
-  const map: { [key: string]: Yaml } = {};
-  while (lines[0]?.indent === indent) {
-    const [, key = "", rest = ""] = /^([\w-]+):(?: (.*))?$/.exec(lines[0].text) ?? [];
-    ok(key !== "" && !(key in map), `a key, once: ${lines[0].text}`);
-    lines.shift();
-    map[key] = rest === "" ? block(lines, indent + 1) : scalar(rest);
-  }
-  return map;
-}
-
-function scalar(text: string): Yaml {
-  const list = /^\[(.*)\]$/.exec(text)?.[1];
-  if (list !== undefined) return (list.match(/"[^"]*"|[^,\s][^,]*/g) ?? []).map(scalar);
-  return text.replace(/^"(.*)"$/, "$1");
-}
-
-/** By path, such as `spec.containers.0.name`. */
-function at(value: Yaml | undefined, path: string): Yaml | undefined {
-  return path.split(".").reduce<Yaml | undefined>((inner, key) => (inner as { [key: string]: Yaml })?.[key], value);
-}
-
-type Variables = Readonly<Record<string, string>>;
-
-const read = (path: string): string => readFileSync(`${ROOT}/${path}`, "utf8");
-
-/** Objects of a Kubernetes manifest, by their kind and name. */
-function readObjects(path: string): ReadonlyMap<string, Yaml> {
-  const objects = read(path).split("\n---\n").map(parseYaml);
-  return new Map(objects.map((object) => [`${at(object, "kind")} ${at(object, "metadata.name")}`, object]));
-}
-
-function variablesOf(pods: Yaml | undefined): Variables {
-  const variables = at(pods, `${CONTAINER}.env`) as Yaml[];
-  // What has neither a value nor a field comes from a Secret.
-  const valueIn = (variable: Yaml) =>
-    at(variable, "value") ??
-    at(variable, "valueFrom.fieldRef.fieldPath") ??
-    "a secret of thirty-two characters or more";
-  return Object.fromEntries(variables.map((variable) => [at(variable, "name"), valueIn(variable)]));
-}
-
-function readUnit(path: string): ReadonlyMap<string, readonly string[]> {
-  const settings = new Map<string, string[]>();
-  for (const line of read(path).split("\n")) {
-    if (/^(#.*|\[(Unit|Service|Install)\]|)$/.test(line)) continue;
-    const [, key = "", value = ""] = /^(\w+)=(.+)$/.exec(line) ?? [];
-    ok(key !== "", `a setting: ${line}`);
-    settings.set(key, [...(settings.get(key) ?? []), value]);
-  }
-  return settings;
-}
-
-const CONTAINER = "spec.template.spec.containers.0";
 const orders = readObjects("examples/kubernetes/orders.yaml");
 const checkout = readObjects("examples/kubernetes/checkout.yaml");
 const stock = readObjects("examples/kubernetes/stock.yaml");
@@ -294,10 +220,24 @@ describe("the pods run without privileges", () => {
   const scaled = at(checkout.get("StatefulSet checkout"), "spec.template");
   const server = at(shop.get("StatefulSet shop"), "spec.template");
   const database = at(stock.get("StatefulSet stock"), "spec.template");
-  const pods = [member, server, scaled, database, restore, at(visits.get("Deployment visits"), "spec.template")];
+  const single = at(readObjects("examples/kubernetes/one-process.yaml").get("StatefulSet orders"), "spec.template");
+  const backup = at(
+    readObjects("examples/kubernetes/continuous-backup.yaml").get("Deployment orders-backup"),
+    "spec.template",
+  );
+  const pods = [
+    member,
+    single,
+    backup,
+    server,
+    scaled,
+    database,
+    restore,
+    at(visits.get("Deployment visits"), "spec.template"),
+  ];
 
   it("they meet the `restricted` Pod Security Standard, which a careless pod does not", () => {
-    deepEqual(pods.map(violationsOf), [[], [], [], [], [], []]);
+    deepEqual(pods.flatMap(violationsOf), []);
     const careless = {
       spec: { hostPID: "true", containers: [{ name: "a" }], volumes: [{ name: "a", hostPath: { path: "/" } }] },
     };

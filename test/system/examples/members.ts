@@ -31,6 +31,22 @@ const SQLITE: Plugin = {
     }),
 };
 
+/** Writes each entry point to `NAME.mjs`, with the options of docs/operating/deploy.md. */
+export async function bundle(entryPoints: Record<string, string>, outdir: string): Promise<void> {
+  await build({
+    absWorkingDir: ROOT,
+    entryPoints,
+    outdir,
+    outExtension: { ".js": ".mjs" },
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    target: "node20",
+    banner: { js: 'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);' },
+    plugins: [SQLITE],
+  });
+}
+
 export interface Member {
   readonly process: Child;
   readonly url: string;
@@ -62,18 +78,7 @@ export class Cluster implements AsyncDisposable {
     assets: readonly string[] = [],
   ): Promise<Cluster> {
     const cluster = new Cluster(env, await freePort());
-    await build({
-      absWorkingDir: ROOT,
-      entryPoints: { main, names: "test/system/examples/host-names.ts" },
-      outdir: cluster.#folder,
-      outExtension: { ".js": ".mjs" },
-      bundle: true,
-      platform: "node",
-      format: "esm",
-      target: "node20",
-      banner: { js: 'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);' },
-      plugins: [SQLITE],
-    });
+    await bundle({ main, names: "test/system/examples/host-names.ts" }, cluster.#folder);
     for (const name of assets) cpSync(join(ROOT, dirname(main), name), cluster.#path(name), { recursive: true });
     return cluster;
   }

@@ -1,0 +1,42 @@
+# Backs up all groups of orders.yaml over the network every minute, to the BACKUP_URL in the Secret `backup`. See docs/operating/backup.md.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: orders-backup
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      app: orders-backup
+  template:
+    metadata:
+      labels:
+        app: orders-backup
+    spec:
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: backup
+          image: registry.example/orders:1
+          command: [mosaik, backup, --all, $(BACKUP_URL), --every, 1m]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+          envFrom:
+            - secretRef:
+                name: backup
+          env:
+            - name: MOSAIK_NETWORK
+              value: shop
+            - name: MOSAIK_BOOTSTRAP
+              value: orders:7000
+            - name: MOSAIK_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: mosaik
+                  key: secret
