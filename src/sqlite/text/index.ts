@@ -63,6 +63,7 @@ export function splitScript(script: string): { readonly statements: string[]; re
 
 /** Whether the text ends inside a block comment, which a prompt must keep for its next line. */
 export function endsInComment(sql: string): boolean {
+  if (!sql.includes("/*")) return false;
   let last = "";
   for (const [text] of sql.matchAll(TOKEN)) last = text;
   return last.startsWith("/*") && !last.slice(2).endsWith("*/");
