@@ -44,6 +44,24 @@ export function debianProgram(
   return program;
 }
 
+/**
+ * Finds a program on the path, or installs its package from conda-forge for this checkout.
+ *
+ * @param version - does not match a version that is too old
+ * @throws MissingPeer
+ */
+export function condaProgram(name: string, version: RegExp): Program {
+  const folder = join(CACHE, name);
+  const at = (path: string): Program | undefined => programAt(path, version, "--version", process.env);
+  const found = at(name) ?? at(join(folder, "bin", name));
+  if (found !== undefined) return found;
+  mkdirSync(CACHE, { recursive: true });
+  isDone("micromamba", ["create", "-qy", "-p", folder, "--override-channels", "-c", "conda-forge", name], CACHE);
+  const program = at(join(folder, "bin", name));
+  if (program === undefined) throw new MissingPeer(`no recent ${name} was found, and micromamba cannot install it`);
+  return program;
+}
+
 function programAt(path: string, pattern: RegExp, ask: string, env: NodeJS.ProcessEnv): Program | undefined {
   const { stdout, stderr, status } = spawnSync(path, [ask], { encoding: "utf8", env });
   const version = status === 0 ? pattern.exec(stdout + stderr)?.[1] : undefined;

@@ -4,6 +4,7 @@ import { debianProgram, type Program } from "../../../bench/installed.ts";
 import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findDeno, findHaproxy, findNginx } from "./proxy-programs.ts";
 import { withCheckers } from "./python-checkers.ts";
+import { findRclone } from "./s3-server.ts";
 import { findMigrationTools, findSqlTools } from "./sql-packages.ts";
 
 /** A program that is no part of Node or npm, and the tests that need it. */
@@ -53,6 +54,8 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/system/tools/sql-migrations.tools.ts",
     find: () => findMigrationTools(tool("python")).python,
   },
+  { name: "rclone", tests: "test/system/tools/backup-bucket.tools.ts", find: findRclone },
+  { name: "rclone", tests: "test/system/tools/backup-drill.tools.ts", find: findRclone },
   { name: "zeroconf", tests: "test/system/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/system/namespaces/namespaces.tools.ts", find: findNamespaces },
   { name: "libtorrent", tests: "test/system/namespaces/dht.tools.ts", find: findLibtorrent },
