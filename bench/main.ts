@@ -12,6 +12,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { access, JOSE } from "./access.ts";
+import { backups } from "./backups.ts";
 import { cache, LRU } from "./cache.ts";
 import { catchUp } from "./catch-up.ts";
 import { collections } from "./collections.ts";
@@ -71,6 +72,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["lone", { run: lone, peers: [REDIS_REPLICATED, REDLOCK, BULLMQ], takesBuild: true }],
   ["cache", { run: cache, peers: [LRU, REDIS] }],
   ["sqlite", { run: sqlite, peers: [POSTGRES], takesBuild: true }],
+  ["backups", { run: backups, peers: [] }],
   ["steady", { run: steady, peers: [ETCD, REDIS_REPLICATED], takesBuild: true }],
   ["gateway", { run: gateway, peers: [MEMBER, REDIS_REPLICATED, ETCD, OBSERVER], takesBuild: true }],
   ["web-app", { run: webApp, peers: [], takesBuild: true }],
