@@ -4,24 +4,24 @@ import { isRejection, type Rejection } from "../env/index.ts";
 import { copyOf } from "../groups/index.ts";
 import { decodeMessagePack, encodeMessagePack } from "../wire/index.ts";
 import { stepOf } from "./describe-difference.ts";
-import type { Answer } from "./history-format.ts";
+import type { RecordedAnswer } from "./history-format.ts";
 import type { LoggedCommand, MachineCopy } from "./machine-copy.ts";
 
-export interface Difference {
+export interface ValueDifference {
   readonly path: string;
   readonly one: unknown;
   readonly other: unknown;
 }
 
 /** @throws what the command throws, other than a `Rejection` */
-export function answerCommand(copy: MachineCopy, command: LoggedCommand): Answer {
+export function answerCommand(copy: MachineCopy, command: LoggedCommand): RecordedAnswer {
   const outcome = copy.apply(command);
   if (outcome.type === "failed") throw outcome.cause;
   return outcome.type === "applied" ? asStored({ result: outcome.result }) : answerOf(outcome.rejection);
 }
 
 /** @throws what the query throws, other than a `Rejection` */
-export function answerQuery(copy: MachineCopy, query: unknown): Answer {
+export function answerQuery(copy: MachineCopy, query: unknown): RecordedAnswer {
   try {
     return asStored({ result: copy.peek(copyOf(query)) });
   } catch (error) {
@@ -30,12 +30,12 @@ export function answerQuery(copy: MachineCopy, query: unknown): Answer {
   }
 }
 
-function answerOf({ reason, data }: Rejection): Answer {
+function answerOf({ reason, data }: Rejection): RecordedAnswer {
   return asStored({ rejected: reason, data });
 }
 
-function asStored(answer: Answer): Answer {
-  return decodeMessagePack(encodeSorted(answer), 2) as Answer;
+function asStored(answer: RecordedAnswer): RecordedAnswer {
+  return decodeMessagePack(encodeSorted(answer), 2) as RecordedAnswer;
 }
 
 /** Encodes a value, whatever the order of its objects' keys. A result need not be plain data, so an instance counts as its own fields. */
@@ -57,7 +57,7 @@ function sortKeys(value: unknown, parents: readonly object[]): unknown {
 }
 
 /** The first difference between two decoded values. The order of an object's keys is ignored, but not that of a `Map` or `Set`. */
-export function findDifference(path: string, one: unknown, other: unknown): Difference | undefined {
+export function findDifference(path: string, one: unknown, other: unknown): ValueDifference | undefined {
   if (!isContainer(one) || !isContainer(other) || tagOf(one) !== tagOf(other)) {
     const areDates = types.isDate(one) && types.isDate(other);
     const isSame = areDates ? Object.is(one.getTime(), other.getTime()) : isDeepStrictEqual(one, other);
@@ -78,7 +78,7 @@ function findInMaps(
   path: string,
   one: ReadonlyMap<unknown, unknown>,
   other: ReadonlyMap<unknown, unknown>,
-): Difference | undefined {
+): ValueDifference | undefined {
   const inKeys = findDifference(`[...${path}.keys()]`, [...one.keys()], [...other.keys()]);
   if (inKeys !== undefined) return inKeys;
   const others = other.values();
