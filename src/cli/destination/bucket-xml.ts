@@ -25,6 +25,10 @@ export function parseListing(xml: string, prefix: string): ListingPage | undefin
     const name = key.slice(prefix.length);
     if (isSafeName(name)) entries.push({ name, bytes: Number(size), modifiedMs });
   }
+  for (const folder of elementsOf(root, "CommonPrefixes")) {
+    const name = (textOf(folder, "Prefix") ?? "").slice(prefix.length).replace(/\/$/, "");
+    if (isSafeName(name)) entries.push({ name: `${name}/`, bytes: 0, modifiedMs: 0 });
+  }
   return { entries, nextToken };
 }
 

@@ -13,7 +13,11 @@ export type DestinationContent = Uint8Array | { readonly file: string };
 export interface Destination {
   /** Names the destination in messages, and contains no secret. */
   readonly label: string;
-  /** The files directly in it that have safe names, sorted by name. Fails if the folder or the bucket does not exist. */
+  /**
+   * The files directly in it that have safe names, sorted by name. Fails if the folder or the bucket does not exist.
+   *
+   * A bucket also lists each subfolder as `NAME/`, so that it does not look empty if the backups are one level down.
+   */
   list(): Promise<readonly DestinationEntry[]>;
   /** Stores a file atomically and durably. Creates a missing folder, but not a missing bucket. */
   put(name: string, content: DestinationContent): Promise<void>;

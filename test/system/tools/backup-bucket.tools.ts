@@ -21,6 +21,7 @@ describe("a bucket of rclone", () => {
   before(async () => {
     mkdirSync(join(server.bucketFolder, "many"));
     for (const name of manyNames) writeFileSync(join(server.bucketFolder, "many", name), "");
+    mkdirSync(join(server.bucketFolder, "..", "other"));
     await server.start();
   });
   after(async () => {
@@ -28,7 +29,7 @@ describe("a bucket of rclone", () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  for (const url of ["s3://bucket", "s3://bucket/shop/", "s3://bucket/my shop/ü+(1)"])
+  for (const url of ["s3://other", "s3://bucket/shop/", "s3://bucket/my shop/ü+(1)"])
     it(`stores, lists and deletes in ${url}`, async () => {
       const bucket = open(url);
       deepEqual(await bucket.list(), []);
@@ -53,6 +54,10 @@ describe("a bucket of rclone", () => {
   it("lists more than one page, and only its own prefix", async () => {
     deepEqual(await namesIn("s3://bucket/many"), manyNames);
     deepEqual(await namesIn("s3://bucket/man"), []);
+  });
+
+  it("does not look empty if the prefix was left out", async () => {
+    ok((await namesIn("s3://bucket")).includes("many/"));
   });
 
   it("does not mistake a missing bucket or a wrong key for an empty bucket", async () => {
