@@ -103,7 +103,7 @@ async function whyNoNode(dataDir: string, code: string | undefined): Promise<str
     const lock = await connectIn(dataDir, name).catch(() => undefined);
     lock?.destroy();
     if (lock !== undefined) {
-      return `the node in ${dataDir} is running but has no operator socket: upgrade it, or see its log for the reason`;
+      return `the node in ${dataDir} is running but has no operator socket: unless it is still starting, upgrade it, or see its log for the reason`;
     }
   }
   return `no node is running in ${dataDir}: start the service first`;

@@ -21,6 +21,10 @@ runs:
       with:
         go-version: "1.26"
         cache: false
+    # The backup drill uses rclone as its S3 server, which Debian's version lacks.
+    - name: Install rclone
+      shell: bash
+      run: GOBIN=/usr/local/bin go install github.com/rclone/rclone@v1.73.0
     - name: Install dependencies
       shell: bash
       run: node scripts/ensure-dependencies.mjs
