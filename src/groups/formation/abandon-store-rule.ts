@@ -36,7 +36,17 @@ interface ReviewOptions {
   readonly others: () => readonly Seen[];
 }
 
-/** Decides when a store has to be abandoned, because its incarnation can never serve again. */
+/**
+ * Decides when a member abandons its store. A store belongs to one incarnation (one history of the group) forever, so a
+ * member whose incarnation can never serve again must quarantine the store before it can join another one.
+ *
+ * A timeout is never enough for a voter to give up commands, because its log may be their last copy. It leaves an open
+ * incarnation only if its log has no command, or if a recovered incarnation supersedes that log (`successorsOf`). The
+ * rules for non-voters and for incarnations that never opened are looser.
+ *
+ * For example, both other voters of an in-memory group exit. If the survivor has no command, it abandons its store
+ * after `removeDeadAfterMs`, so that a new group can form. Otherwise it keeps the store for `recover`.
+ */
 export class AbandonStoreRule {
   readonly #options: ReviewOptions;
   #boundUs = 0;
@@ -48,7 +58,7 @@ export class AbandonStoreRule {
     this.#options = options;
   }
 
-  /** A store got an incarnation, or was opened with one. */
+  /** Restarts the timeouts. Called when a store is bound to an incarnation, or is opened with one. */
   begin(): void {
     this.#boundUs = this.#nowUs();
     this.#leaderlessSinceUs = this.#boundUs;
@@ -223,7 +233,7 @@ export class AbandonStoreRule {
     return this.#servingRivalOf(raftNode) !== undefined;
   }
 
-  /** A log that the gate holds has no command, so giving it up loses no acknowledged write. */
+  /** A restored group accepts no command while its `RestoreGate` waits for voters, so leaving it loses no acknowledged write. */
   #servingRivalOf({ duties, incarnation }: RaftNode): IncarnationId | undefined {
     return duties.restoreGate.votersNeeded === undefined
       ? undefined

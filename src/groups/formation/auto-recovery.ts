@@ -35,8 +35,15 @@ interface Outage {
 }
 
 /**
- * Implements `autoRecover`: runs `recover` once an in-memory group has had no leader for `removeDeadAfterMs` and provably cannot elect one. Silence
- * proves nothing, so it waits without a time limit for every voter, bootstrap address and advertised member, and reports which.
+ * Implements `autoRecover`. An in-memory group that has lost its majority can never elect a leader again, because the
+ * votes and logs died with the processes. After `removeDeadAfterMs` without a leader, this class runs `recover`.
+ *
+ * A recovery during a partition would cause a split brain, so a timeout never counts as proof of an exit. Every voter,
+ * bootstrap address and advertised member must answer or be known to be gone. Until then, the node waits without a time
+ * limit, and reports what it is waiting for. Of several survivors, `recoversBefore` picks one.
+ *
+ * For example, A survives B and C. If their addresses refuse connections, A recovers the group. If C's address only
+ * times out, A keeps waiting, because C may still be running.
  */
 export class AutoRecovery {
   readonly #options: AutoRecoveryOptions;
@@ -76,7 +83,7 @@ export class AutoRecovery {
 
   #findObstacle({ raftNode, dropped }: Outage): string | undefined {
     const objection = this.#objectionOfMembers(raftNode);
-    // Only answers from after the loss count.
+    // The inquiry starts over later, because answers from before the loss of the majority are outdated.
     if (objection !== undefined) this.#endInquiry();
     if (objection !== undefined) return objection;
     const { context, directory } = this.#options;
@@ -152,7 +159,10 @@ export function isCandidate(status: MemberStatus): boolean {
   return status.autoRecovers === true && status.isOpen && !status.isUnfit && isStaying(status);
 }
 
-/** The newest log recovers, and then the lowest id. Voters come before learners, because all candidates are connected to the voters. */
+/**
+ * The member with the newest log goes first. On a tie, voters go before learners, because all candidates are connected
+ * to the voters, and then the lowest id wins.
+ */
 function recoversBefore(a: Seen, b: Seen): boolean {
   if (isNewer(a.status.last, b.status.last)) return true;
   if (isNewer(b.status.last, a.status.last)) return false;

@@ -9,8 +9,14 @@ const PROBE_EVERY_MS = 5_000;
 type Context = Pick<MemberContext, "connections" | "groupId" | "env">;
 
 /**
- * Remembers the members that discovery drops for being unresponsive while the group has no leader. Such a member may have the newest log, or recover the
- * group too. Only `probe` causes traffic, so an ordinary election costs nothing.
+ * Remembers the members that discovery drops while the group has no leader. Discovery forgets an unresponsive peer, but
+ * `AutoRecovery` must not, because that peer may have the newest log, or be recovering the group too.
+ *
+ * A dropped member stays in `names` until it is back or has provably exited. Only `probe` causes traffic, so an
+ * ordinary election costs nothing.
+ *
+ * For example, a partition hides a learner until its discovery entry expires. The recovery still waits for it, and
+ * continues once the learner reconnects or its last address refuses a connection.
  */
 export class DroppedMembers {
   readonly #context: Context;
@@ -26,7 +32,7 @@ export class DroppedMembers {
     this.#lost = lost;
   }
 
-  /** As messages name them. */
+  /** The dropped members, formatted for problem messages. */
   get names(): readonly string[] {
     return this.#dropped.map((entry) => describePeer(entry.id, entry));
   }

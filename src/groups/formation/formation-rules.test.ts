@@ -191,7 +191,7 @@ const rows: readonly (readonly [title: string, view: FormationView, step: unknow
   ],
 ];
 
-/** A member of an incarnation that was begun from a log that ended there. */
+/** A member of an incarnation that was recovered from `former`, whose log ended at `last`. */
 function begunFrom(former: IncarnationId, last: LogPosition): Partial<MemberStatus> {
   return { ...open(high), origins: [{ incarnation: former, last, position: 3 }] };
 }
@@ -378,12 +378,12 @@ const setAsideRows: readonly (readonly [title: string, view: Partial<Provisional
   ],
 ];
 
-describe("a provisional store is set aside", () => {
+describe("quarantining a provisional store", () => {
   for (const [title, change, expected] of setAsideRows) {
     it(title, () => equal(shouldSetAside(provisionalView(change)), expected));
   }
 
-  it("of two leaders that see the same, one gives way", () => {
+  it("of two leaders with the same view, one yields", () => {
     const arbitraryHolders = fc.array(fc.constantFrom(lower, higher), { maxLength: 3 });
     fc.assert(
       fc.property(arbitraryHolders, (held) => {
@@ -407,7 +407,7 @@ describe("a provisional store is set aside", () => {
   });
 });
 
-describe("an incarnation that was begun from a log", () => {
+describe("a recovered incarnation", () => {
   const own = (index: number, term: number, leader?: PeerId): MemberStatus =>
     statusOf({ ...open(low), last: { index, term }, leader });
   const later = statusOf(begunFrom(low, { index: 8, term: 4 }));
@@ -428,7 +428,7 @@ describe("an observer's incarnation", () => {
     statusOf({ ...open(low), role: "non-voter", canVote: false, distance: 16, ...change });
   const led: Partial<MemberStatus> = { ...open(high), leader: peers[1] };
 
-  it("is gone if nothing of it can be followed, and another one is led", () => {
+  it("is gone if none of its voters is reachable, and another incarnation has a leader", () => {
     equal(isGone(own({}), [seen(1, led)]), true);
     equal(
       isGone(own({}), [seen(1, led), seen(2, own({}))]),
@@ -437,7 +437,7 @@ describe("an observer's incarnation", () => {
     );
   });
 
-  it("is not gone while there is a way to a voter, or nowhere to go", () => {
+  it("is not gone while a voter is reachable, or there is no other incarnation to join", () => {
     equal(isGone(own({ distance: 1 }), [seen(1, led)]), false);
     equal(isGone(own({}), [seen(1, open(high))]), false);
     equal(isGone(own({}), [seen(1, { ...led, isOpen: false })]), false);
@@ -445,7 +445,7 @@ describe("an observer's incarnation", () => {
     equal(isGone(own({}), []), false);
   });
 
-  it("is not gone if the member would then follow it again, or nothing", () => {
+  it("is not gone if the observer would then rejoin it, or join none", () => {
     const remembered = { ...led, role: "non-voter", distance: 16 } as const;
     equal(isGone(own({}), [seen(1, remembered)]), true);
     equal(isGone(own({ left: [high] }), [seen(1, remembered)]), false, "it left that one, too");

@@ -9,8 +9,16 @@ const CLOCK_SLACK_MS = 1_000;
 type Own = Pick<RaftNode, "incarnation" | "timeMs">;
 
 /**
- * Tracks how old incarnations are, on this member's monotonic clock. Every source is a lower bound, because reports arrive late and group time stops
- * while all voters are down, so the highest one counts. An age is *exact* if members have passed it on since the group formed.
+ * Tracks the ages of incarnations, so that `Seniority` can find the older of two. Comparing their creation times would
+ * not work, because those come from the wall clocks of different hosts. Members report ages instead, and this class
+ * advances them on the local monotonic clock.
+ *
+ * Every source is a lower bound, because reports arrive late and group time stops while all voters are down. The
+ * highest one therefore counts, and a late report never makes an incarnation younger. An age is *exact* if members have
+ * passed it on ever since the group formed.
+ *
+ * For example, a group runs for a minute, and then all members are down for a day. Afterwards no member has the exact
+ * age: `minMs` is the minute of group time, and `maxMs` is about a day, according to the wall clock.
  */
 export class GroupAges {
   readonly #clock: Pick<Clock, "monotonicUs" | "wallMs">;
@@ -44,6 +52,8 @@ export class GroupAges {
   /** The least age that this member's incarnation can have. Group time is in the log, so this survives a restart of all members. */
   minMs({ incarnation, timeMs }: Own): number {
     const { position, tokenBase } = startOf(incarnation);
+    // The id holds the creation time in microseconds. `startOf` returns it as `position` after a restore or a recovery,
+    // and as `tokenBase` otherwise. The other field is 0, so the sum is that time. Both are 0 before version 0.3.0.
     const startUs = position + tokenBase;
     return Math.floor(Math.max(this.reportedMs(incarnation), startUs > 0 ? timeMs - startUs / 1_000 : 0));
   }

@@ -3,8 +3,14 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 
 /**
- * Asks everyone who might serve the group: each bootstrap address, and each peer that advertises the group. Until `end`, those that have not answered
- * are dialed again without the usual back-off.
+ * Asks each bootstrap address, and each peer that advertises the group, whether the group already exists. A member
+ * needs those answers before it forms or automatically recovers the group, or it might create a second one.
+ *
+ * A timeout is not an answer, so the caller decides how long to wait. Until `end`, nodes that have not answered are
+ * dialed again without the usual back-off.
+ *
+ * For example, a peer advertises the group, but its host freezes before this member connects. The peer stays in
+ * `unanswered` even after discovery has dropped it.
  */
 export class Inquiry {
   readonly #context: Pick<MemberContext, "connections" | "groupId">;
@@ -22,12 +28,12 @@ export class Inquiry {
     this.#endHurry = context.connections.hurry();
   }
 
-  /** The addresses and members that have not answered, as messages name them. */
+  /** The addresses and members that have not answered, formatted for problem messages. */
   get unanswered(): readonly string[] {
     return [...this.#addresses.unanswered(), ...this.#silentMembers];
   }
 
-  /** The same without dead hosts, for which this node has already waited. */
+  /** Like `unanswered`, but without the addresses of dead hosts, for which this node has already waited. */
   get silent(): readonly string[] {
     return [...this.#addresses.silent(), ...this.#silentMembers];
   }

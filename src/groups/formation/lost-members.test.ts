@@ -19,13 +19,13 @@ const silent = new DialError("unreachable", "no answer in time");
 const taken = new DialError("wrong-peer", "somebody else");
 const goodbye = { by: "peer", code: CLOSE.gracefulShutdown, reason: "left" } as const;
 
-describe("members that kept their store in memory are lost with their process", () => {
+describe("an in-memory member", () => {
   function memory() {
     const told: (readonly MemberId[])[] = [];
     return { told, lost: new LostMembers((members) => told.push(members)) };
   }
 
-  it("after a goodbye, a refused connection, another peer at the address, or another store", () => {
+  it("is lost after a graceful close, a refused connection, a different peer at its address, or a new store", () => {
     const ends: readonly ((lost: LostMembers) => void)[] = [
       (lost) => lost.recordClosed(connectionOf("ada"), goodbye),
       (lost) => lost.recordAttempt(peer("ada"), refused),
@@ -42,7 +42,7 @@ describe("members that kept their store in memory are lost with their process", 
     }
   });
 
-  it("not after silence, a broken link, or if the store is on disk", () => {
+  it("is not lost after a timeout or a broken link, and a member with a disk is never lost", () => {
     const { lost } = memory();
     lost.recordStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), silent);
@@ -53,18 +53,18 @@ describe("members that kept their store in memory are lost with their process", 
     deepEqual(lost.all, []);
   });
 
-  it("several addresses prove it together", () => {
+  it("with several addresses is lost only if each of them proves its exit", () => {
     const all = (...errors: readonly Error[]) => new DialError("wrong-peer", "", new AggregateError(errors));
     equal(isProofOfEnd(all(refused, taken)), true);
     equal(isProofOfEnd(all(taken, silent)), false);
-    // The loopback address of a peer that has our port is our own.
+    // If a peer uses the same port as this node, its loopback address leads back to this node.
     const own = new DialError("self", "this is ourselves");
     equal(isProofOfEnd(all(own, refused)), true);
     equal(isProofOfEnd(all(own, own)), false);
     equal(isProofOfEnd(new Error("refused by its code")), false);
   });
 
-  it("until it is seen again", () => {
+  it("is no longer lost once it reconnects", () => {
     const { lost } = memory();
     lost.recordStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), refused);
@@ -72,7 +72,7 @@ describe("members that kept their store in memory are lost with their process", 
     deepEqual(lost.all, []);
   });
 
-  it("remembers the latest", () => {
+  it("is forgotten, oldest first, when too many are lost", () => {
     const { lost } = memory();
     const many = Array.from({ length: LOST_REPORTED_MAX + 1 }, (_, i) => connectionOf(`${i}`).member);
     lost.record(many);

@@ -8,16 +8,21 @@ import { LOST_REPORTED_MAX } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 
 /**
- * Tracks in-memory members whose processes have exited. Their votes and logs are permanently lost.
+ * Tracks in-memory members whose processes have exited. Their votes and logs are permanently lost, so the group need
+ * not wait for them as it does for a member that is only unreachable.
  *
- * A process has provably exited if it closed its connection gracefully, its address refuses connections, a different peer answers there, or
- * its peer has a different store. A timeout proves nothing. Members share this knowledge, because a new member never saw the lost ones.
+ * A member counts as lost only with proof: it closed its connection gracefully, its address refuses connections, a
+ * different peer answers there, or its peer has a different store. A timeout proves nothing, and a member that
+ * reconnects is no longer lost. Members share this knowledge, because a new member never saw the lost ones.
+ *
+ * For example, B is killed, and the next dial fails with `ECONNREFUSED`, so B is lost. If B's host loses power instead,
+ * dials time out, and B is only unreachable.
  */
 export class LostMembers {
   readonly #onLost: (members: readonly MemberId[]) => void;
   /** The newest last. */
   readonly #lost = new Set<MemberId>();
-  /** The last store in memory of each peer. */
+  /** For each peer with an in-memory store, the member id that it last reported. */
   readonly #seen = new Map<PeerId, MemberId>();
   /** The members that were ever connected, the newest last. */
   readonly #met = new Set<MemberId>();

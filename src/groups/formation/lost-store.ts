@@ -2,7 +2,16 @@ import type { PeerId } from "../../identity/index.ts";
 import type { LossMark, Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 
-/** Remembers that this member's store was damaged, until it has joined the group again. The group existed, so an empty one must not take its place. */
+/**
+ * Remembers that this member's store was damaged. The replacement store is empty, so the member looks new, and could
+ * form an empty group that hides the loss of the data.
+ *
+ * `isLost` stays true until the member has the group's state again, and a marker file keeps it across restarts.
+ * Meanwhile, neither this member nor those that have it in `peers` form an empty group.
+ *
+ * For example, the only member of a group finds its store corrupt at startup. It does not serve an empty state, but
+ * waits for the operator to restore a backup.
+ */
 export class LostStore {
   /** The other members that have reported such a loss. One stays here while it is away, because it must restart to restore a backup. */
   readonly peers = new Set<PeerId>();
@@ -37,7 +46,7 @@ export class LostStore {
     }
   }
 
-  /** The member has the group's state again. A mark that stays is harmless next to that state, and is removed after the next start. */
+  /** Called when the member has the group's state again. If the marker file cannot be deleted, it does no harm, and the next start retries. */
   onJoined(): void {
     const { scope, logger, name } = this.#context;
     const mark = this.#mark;

@@ -6,7 +6,7 @@ import type { MemberContext } from "../driver/member-context.ts";
 import { Pause } from "../replica/time-slicing.ts";
 import { writeNewIncarnation } from "./new-incarnation.ts";
 
-it("a beginning whose state cannot be given leaves the store free, and its snapshot is given up", async () => {
+it("if encoding the state fails, the store stays free and the partial snapshot is discarded", async () => {
   const world = new VirtualWorld({ seed: 1 });
   const env = world.env("ada");
   const scope = new Scope(env, (cause) => world.fail(cause));

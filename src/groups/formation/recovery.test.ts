@@ -40,7 +40,7 @@ const runtime = runtimeOf(
     restore: ([sum]) => ({ sum: sum as number }),
   }),
 );
-/** Commands come after so many other entries. */
+/** The index of the session entry, which the commands follow. */
 const SESSION_INDEX = 4;
 const END = 24;
 
@@ -54,7 +54,7 @@ class Bench {
   readonly others: Seen[] = [];
   readonly begun: NewIncarnation[] = [];
   last: LogPosition = { index: END, term: 1 };
-  /** Its store was doubted. */
+  /** The store has been quarantined. */
   isAside = false;
   readonly context = {
     env: this.env,
@@ -82,7 +82,7 @@ class Bench {
     await this.storage.append(this.entries);
   }
 
-  /** As a member does at times: what the snapshot covers is let go of. */
+  /** Takes a snapshot at `index`, and deletes the entries that it covers. */
   async compact(index: number): Promise<void> {
     const replica = emptyReplica(this.context);
     for (const entry of this.entries.slice(0, index)) replica.apply(entry);
@@ -118,7 +118,7 @@ class Bench {
     return { isOpen: true, incarnation: BOUND, seesQuorum: false, ...parts } as never;
   }
 
-  /** What it exports, and how much its commands came to. */
+  /** Exports the state, and returns its position and its only chunk, the sum of the commands. */
   async exported(): Promise<{ position: number; chunks: unknown[] }> {
     const reader = new ExportReader(new ChunkList());
     for await (const bytes of exportState(this.context, this.raftNode, "confirmed", undefined)) reader.push(bytes);
@@ -143,7 +143,7 @@ class Bench {
     return recovery.run(force, 5_000, signal);
   }
 
-  /** Does this once, right before what was called for. */
+  /** Runs `work` once, right before the next call of the store's `method`. */
   before(method: "getRange" | "createSuccessor" | "openSnapshot", work: () => Promise<void> | void): void {
     const { storage } = this;
     const original = storage[method] as (...given: unknown[]) => Promise<never>;
@@ -177,13 +177,13 @@ const refused = (reason: string, ...peers: string[]): object => ({
 });
 
 describe("a store that is read while it is in use", () => {
-  play("is read again if it lets go of entries meanwhile: no command is left out", async (bench) => {
+  play("is read again if it is compacted meanwhile, so that no command is missed", async (bench) => {
     await bench.compact(10);
     bench.before("getRange", () => bench.compact(15));
     deepEqual(await bench.exported(), WHOLE);
   });
 
-  play("is read again if it has another snapshot once the first one was read", async (bench) => {
+  play("is read again if its snapshot is replaced after it was opened", async (bench) => {
     await bench.compact(10);
     const { openSnapshot } = bench.storage;
     bench.storage.openSnapshot = async () => {
@@ -195,7 +195,7 @@ describe("a store that is read while it is in use", () => {
     deepEqual(await bench.exported(), WHOLE);
   });
 
-  play("is not exported, and nothing begins from it, if that never ends", async (bench) => {
+  play("is neither exported nor recovered if every read misses an entry", async (bench) => {
     const { getRange } = bench.storage;
     const lacking = [6, END];
     for (const index of lacking) {
@@ -209,7 +209,7 @@ describe("a store that is read while it is in use", () => {
 });
 
 describe("an import", () => {
-  play("makes no machine but that of its replica, which makes another one to take the state", async (bench) => {
+  play("creates only two state machines: the replica's initial one, and the restored one", async (bench) => {
     const bytes: Uint8Array[] = [];
     for await (const piece of exportState(bench.context, bench.raftNode, "confirmed", undefined)) bytes.push(piece);
     let machines = 0;
@@ -224,19 +224,19 @@ describe("an import", () => {
 });
 
 describe("recovery", () => {
-  play("begins where the log that was read ends", async (bench) => {
+  play("starts the new incarnation at the end of the log that it has read", async (bench) => {
     await bench.compact(END);
     await bench.recover("all");
     deepEqual(bench.begun[0]?.origin, { incarnation: BOUND, last: { index: END, term: 1 }, position: 20 });
   });
 
-  play("is refused if the last entry is not the one that was read, whatever its index", async (bench) => {
+  play("is rejected if the last entry has the same index but a different term", async (bench) => {
     bench.last = { index: END, term: 2 };
     await rejects(bench.recover("all"), refused("changed"));
     equal(bench.begun.length, 0);
   });
 
-  play("is refused if the log is a shorter one when the new store is whole", async (bench) => {
+  play("is rejected if the log is truncated while the new store is written", async (bench) => {
     bench.before("createSuccessor", () => void (bench.last = { index: END - 1, term: 1 }));
     await rejects(bench.recover("all"), refused("changed"));
     equal(bench.begun.length, 0);
@@ -244,7 +244,7 @@ describe("recovery", () => {
 
   for (const method of ["openSnapshot", "createSuccessor"] as const)
     play(
-      `is refused if the store is set aside right before ${method}: it is not the member that is closed`,
+      `reports a changed store, and not a closed member, if the store is quarantined right before ${method}`,
       async (bench) => {
         bench.before(method, () => {
           bench.isAside = true;
@@ -255,7 +255,7 @@ describe("recovery", () => {
       },
     );
 
-  play("tells why it was given up by its caller, also if the store is set aside", async (bench) => {
+  play("rejects with the caller's abort reason, even if the store is quarantined", async (bench) => {
     const given = new AbortController();
     bench.before("createSuccessor", () => {
       bench.isAside = true;
@@ -265,7 +265,7 @@ describe("recovery", () => {
     await rejects(bench.recover("all", given.signal), { message: "enough" });
   });
 
-  play("is refused once another member has begun the group anew, unless forced", async (bench) => {
+  play("is rejected once another member has recovered the group, unless forced", async (bench) => {
     const origins = [{ incarnation: BOUND, last: bench.last, position: 20 }];
     const status = statusOf({ incarnation: incarnation("bob"), isOpen: true, origins });
     bench.before("createSuccessor", () => void bench.others.push({ peer: peer("bob"), status }));
@@ -276,7 +276,7 @@ describe("recovery", () => {
     equal(bench.begun.length, 1);
   });
 
-  play("goes on without an answer if told so, and still not beside another recovery", async (bench) => {
+  play("can be forced past unresponsive members, but then still yields to another recovery", async (bench) => {
     bench.isBootstrapped = false;
     await rejects(bench.recover("none"), refused("no-answer"));
     const origins = [{ incarnation: BOUND, last: bench.last, position: 20 }];

@@ -22,10 +22,14 @@ export interface WaitingReason {
 }
 
 /**
- * Forms the group from this node's pending backup, exactly once. The backup is removed after the restored store is durable and before it
- * serves. After a crash, therefore, either the store is free and the backup exists, or the store has the state and no commands yet.
+ * Manages the backup that `mosaik restore` has left on this node. The group must start from it exactly once: deleting
+ * it too early loses the data, and keeping it too long could bring back an old state.
  *
- * A member that follows the restore of another one keeps its own backup until that group serves, because the other one may die with the only copy.
+ * The backup is removed after the restored store is durable and before it serves. After a crash in a restore, either
+ * the store is free and the backup exists, or the store has the state and no commands yet.
+ *
+ * For example, A and B both have the backup, and A restores it. B follows A, but keeps its own backup until the group
+ * serves, because A may die with the only restored copy.
  */
 export class Restore {
   readonly #context: MemberContext;
@@ -203,7 +207,7 @@ export class Restore {
     this.#round++;
     const { problems, logger, name } = this.#context;
     const backup = await this.#backups?.find(name);
-    // A process that died before this line does not know the version any more.
+    // After a restart, `#formedWith` is unknown, so the file is assumed to be the backup that was restored.
     const isAnother = this.#formedWith !== undefined && backup?.version !== this.#formedWith;
     // The state may still be in the backup, so a failure must stop the member. Its next start tries again.
     if (outcome === "restored" && backup !== undefined && !isAnother) this.#context.runtime.file?.adopt(backup.path);
@@ -220,7 +224,7 @@ export class Restore {
         problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with this file`);
       }
     } catch (cause) {
-      // The state matters more than the file.
+      // A leftover backup file is no reason to stop a member that has the state.
       const reason = isError(cause) ? cause.message : String(cause);
       problems.begin(
         "restore-failed",

@@ -6,8 +6,13 @@ export const READ_EVERY_MS = 1_000;
 const GAP_US_MAX = 1_500_000;
 
 /**
- * The time of one wait, without the pauses of this process. A process that was suspended or starved of CPU has not read its sockets, and its timers all
- * expire together, so its pause is no evidence that other members are silent.
+ * Measures one wait for other nodes, without the pauses of this process. A process that was suspended or starved of CPU
+ * has not read its sockets, so its pause is no evidence that other members are unresponsive.
+ *
+ * One reading advances the clock by at most `GAP_US_MAX`, so the caller must read it every `READ_EVERY_MS`.
+ *
+ * For example, a VM is suspended for a minute, 2 seconds into a 30-second wait. When it resumes, this clock still shows
+ * 2 seconds, so the member reads the pending answers instead of forming a second group.
  */
 export class RunningClock {
   readonly #clock: Clock;
@@ -20,7 +25,7 @@ export class RunningClock {
     this.#readUs = clock.monotonicUs();
   }
 
-  /** The first pause counts as nothing. Later ones count as a short gap, so that the wait also ends in a process that blocks all the time. */
+  /** The first pause is not counted. Each later one counts as `GAP_US_MAX`, so that the wait ends even if the process keeps blocking. */
   readElapsedUs(): number {
     const gapUs = this.#clock.monotonicUs() - this.#readUs;
     this.#readUs += gapUs;

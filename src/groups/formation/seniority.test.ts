@@ -46,17 +46,17 @@ function meet(afterMs: number, precedence: Partial<PrecedenceStatus> | undefined
   };
 }
 
-it("a group that meets an older one within its first hour is outranked, also after that hour", () => {
+it("a group that meets an older one within its first hour stays outranked after that hour", () => {
   const isOutranked = meet(59 * MINUTE_MS, { ageMs: 90 * MINUTE_MS });
   equal(isOutranked(), true);
   equal(isOutranked(120 * MINUTE_MS), true);
 });
 
-it("a group that is more than an hour old when they meet is not", () => {
+it("a group that is over an hour old when it meets an older one is not outranked", () => {
   equal(meet(61 * MINUTE_MS, { ageMs: 90 * MINUTE_MS })(), false);
 });
 
-it("similar ages, a member of 0.4.0 and a rival that defers too all leave the order in doubt", () => {
+it("a group is not outranked by one that has a similar age, runs 0.4.0, or defers to it", () => {
   equal(meet(MINUTE_MS, { ageMs: MINUTE_MS + 1_000 })(), false);
   equal(meet(MINUTE_MS, undefined)(), false);
   equal(meet(MINUTE_MS, { ageMs: 90 * MINUTE_MS, senior: OURS })(), false);

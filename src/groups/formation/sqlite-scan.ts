@@ -27,7 +27,12 @@ function pageBytesOf(header: Buffer): number {
   return stored === 1 ? PAGE_BYTES_MAX : stored;
 }
 
-/** Reads a backup in pieces of any size. */
+/**
+ * Checks and fingerprints a backup that may be a SQLite file. A backup can be larger than memory, so this keeps only
+ * the header, the length and a running hash. The result does not depend on how the input is split.
+ *
+ * For example, if the header declares 100 pages and the stream stops after 60, `end` rejects the file as truncated.
+ */
 export class SqliteScan {
   readonly #hash = createHash("sha256");
   readonly #header = Buffer.alloc(HEADER.bytes);

@@ -30,14 +30,14 @@ for (const [what, size] of [
   ["at once", Number.MAX_SAFE_INTEGER],
   ["in small pieces", 100],
 ] as const) {
-  it(`while an export is read that its source has in memory, and gives ${what}, others have their turn`, async () => {
+  it(`reading an in-memory export ${what} yields to the event loop`, async () => {
     const bytes = exported();
     const pieces = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) => {
       return bytes.subarray(i * size, (i + 1) * size);
     });
     const world = new VirtualWorld({ seed: 1 });
     const env = world.env("ada");
-    // Each look at the clock takes ten microseconds.
+    // Each reading of the clock advances it by ten microseconds.
     let nowUs = 0;
     const clock = clockOf({ monotonicUs: () => (nowUs += 10), wallMs: () => 0 });
     const scope = new Scope(env, (cause) => world.fail(cause));

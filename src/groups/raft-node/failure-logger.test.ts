@@ -4,7 +4,7 @@ import { silentLogger } from "../../env/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { FailureLogger } from "./failure-logger.ts";
 
-it("says each name at once, then once a minute with the number of times", () => {
+it("logs a command's first failure immediately, and then its count once a minute", () => {
   const lines: unknown[] = [];
   const warn = (fields: object): void => {
     const { command, times, position } = fields as Record<string, unknown>;
@@ -26,7 +26,7 @@ it("says each name at once, then once a minute with the number of times", () => 
   ]);
   wait(60_000);
   deepEqual(lines.slice(2), [["order", 999, 1_000]]);
-  // Nothing for a minute: the next one is new.
+  // After a minute without failures, the next one is logged immediately again.
   wait(60_000);
   fail("order");
   deepEqual(lines.slice(3), [["order", 1, 1_002]]);
