@@ -12,7 +12,12 @@ export function undecodableJobs(clock: Clock): PostponedJobs {
   return new PostponedJobs(clock, UNDECODABLE_DELAY_MS_MAX, true);
 }
 
-/** What a worker remembers about attempts that went wrong. */
+/**
+ * Tracks the two obstacles for which a worker postpones a job instead of failing it. Each has its own delays and grace
+ * period, and time spent waiting for one never counts toward the other.
+ *
+ * For example, a job that was undecodable for nine minutes still gets ten minutes if its writes then do not fit.
+ */
 export class AttemptFailures {
   /** Jobs whose writes did not fit. */
   readonly noRoom: PostponedJobs;

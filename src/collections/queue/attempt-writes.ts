@@ -5,7 +5,22 @@ interface QueuedReport {
   readonly sent: Promise<void>;
 }
 
-/** The calls of `save` and `finish` of one attempt. Each waits until it can no longer overtake the previous one. */
+/**
+ * Orders the `save` and `finish` calls of one attempt. A handler need not await them, and each is a transaction that is
+ * retried after a conflict or under backpressure, so a later call could otherwise overtake an earlier one.
+ *
+ * A call starts only when all earlier ones have settled (`#last`), with two shortcuts:
+ *
+ * - A `save` with writes starts as soon as the one right before it is *underway* (`#underway`): the node has accepted
+ *   that one for sending, and it has read nothing, so it cannot conflict.
+ * - A progress report, which is a `save` without writes, replaces a report that is still queued (`#report`).
+ *
+ * Both fields describe only the newest call, so `#enqueue` clears them, and at most one is set. `#decisive` does not
+ * affect the order. It holds the pending calls other than reports, for `confirm`.
+ *
+ * For example, a handler calls `save(1)`, `save(2)`, `save(3)` and `finish` without awaiting them. 1 is sent
+ * immediately, 3 replaces 2 and is sent once 1 has settled, and `finish` goes last.
+ */
 export class AttemptWrites {
   /** Resolves once all calls so far have ended. Undefined if they have. */
   #last: Promise<void> | undefined;
@@ -16,7 +31,11 @@ export class AttemptWrites {
   /** The open calls whose failure fails the attempt. */
   readonly #decisive = new Set<Promise<unknown>>();
 
-  /** Adds a `save` with writes. @param send - calls its argument once the call has found room and cannot conflict. The next such call then follows it */
+  /**
+   * Queues a `save` with writes.
+   *
+   * @param send - performs the save, and calls `onUnderway` once the next `save` can start without overtaking it
+   */
   save(send: (onUnderway: () => void) => Promise<void>): Promise<void> {
     if (this.#decisive.size >= LIMITS.jobOpenSavesMax) {
       const text = `this job already has ${LIMITS.jobOpenSavesMax} open calls of \`save\` with writes: await them`;

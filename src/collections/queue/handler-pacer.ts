@@ -7,7 +7,7 @@ export const SLICE_US = 100_000;
 export interface Starter {
   /** The handlers that it has started since one of them last took a whole slice. Only the pacer changes it. */
   quickStarts: number;
-  /** Makes it ask again. */
+  /** Makes the starter call `admit` again. */
   wake(): void;
 }
 
@@ -18,10 +18,16 @@ export interface PacerOptions {
 }
 
 /**
- * Rations the starts of all handlers of one member by time, so that handlers which block the event loop do not add up to more than a lease.
+ * Paces the starts of all handlers of one member. Handlers that block the event loop also block lease renewals, so many
+ * of them in a row could outlast a lease, even though each one is short.
  *
- * A handler may also block after an `await`, which shows only in the next pass, once the microtasks have run. So a worker starts one handler in its
- * first pass, and nearly three times as many in each pass after that, as long as they are quick.
+ * Once handlers have held the event loop for `SLICE_US`, no further one starts until `catchUp` has resolved. A handler
+ * may also block after an `await`, which shows only in the next *pass* (one run of the woken tasks), once the
+ * microtasks have run. So a worker starts one handler in its first pass, and nearly three times as many in each pass
+ * after that, as long as they are quick.
+ *
+ * For example, a worker takes 50 jobs that each block for a second. It starts one, lets reports and renewals through,
+ * and starts the next, instead of blocking for 50 seconds.
  */
 export class HandlerPacer {
   readonly #options: PacerOptions;
@@ -29,7 +35,7 @@ export class HandlerPacer {
   #sinceUs: number | undefined;
   /** The workers that have started a handler since then. */
   readonly #starters = new Set<Starter>();
-  /** How much of this pass is used up, from 0 to 1. */
+  /** How much of this pass is used up. A worker's nth quick start adds 1/n, and the pass is full at 1. */
   #share = 0;
   readonly #waiting = new Set<Starter>();
   #isCatchingUp = false;
@@ -66,7 +72,7 @@ export class HandlerPacer {
     else if (hasStarted) this.#wakeWaiting();
   }
 
-  /** Called after each pass. One without a start may be the last of its tick. */
+  /** Called after each pass. If no handler has started in it, no further pass may follow in this tick. */
   endPass(): void {
     if (this.#share > 0 || this.#sinceUs === undefined) return;
     // The slice ran out during this pass, and no further pass would wake those that were not admitted.
@@ -83,7 +89,7 @@ export class HandlerPacer {
     for (const starter of this.#waiting) starter.wake();
     await this.#options.catchUp();
     this.#isCatchingUp = false;
-    // The others go first.
+    // Moves the workers that used up the slice to the back, so that they cannot starve the others.
     for (const starter of slow) if (this.#waiting.delete(starter)) this.#waiting.add(starter);
     this.#wakeWaiting();
   }

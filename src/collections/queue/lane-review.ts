@@ -7,7 +7,17 @@ const PAUSE = { minMs: 100, lanesPerMs: 100 } as const;
 const KEYS_MAX = LIMITS.commandBytesMax / LIMITS.collectionKeyBytesMax / 2;
 const NONE: readonly string[] = [];
 
-/** Finds the lanes that a worker with a stricter `limitPerKey` has set aside, before or during a deploy. No worker would otherwise look at them again. */
+/**
+ * Finds the lanes (jobs that share a `key`) that are held back by an outdated `limitPerKey`. The group parks a lane
+ * that reaches the limit of the worker that takes from it, and workers skip parked lanes, even if their limit is
+ * higher.
+ *
+ * A review returns only the lanes that this worker's limit would let start sooner. It scans all lanes, so reviews are
+ * throttled, and stop once one finds nothing, until the queue changes.
+ *
+ * For example, a deploy raises the limit from one running job per key to five. A new worker finds a lane that is marked
+ * as full with one job, and wakes it instead of waiting for that job to end.
+ */
 export class LaneReview {
   readonly #limit: StoredLimit;
   readonly #wakeIn: (delayMs: number) => void;

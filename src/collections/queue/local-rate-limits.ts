@@ -5,8 +5,13 @@ import type { QueueParts } from "./options.ts";
 const LATE_MS_MIN = 500;
 
 /**
- * The rates of a queue, applied to the times at which one worker really starts its handlers. The group counts a start when the job is taken, so a worker
- * that gets its jobs late would otherwise start them together with the next ones.
+ * Applies a queue's rate limits to the times at which one worker really starts its handlers. The group counts a start
+ * when the job is taken, so a worker that gets its jobs late would otherwise start them together with the next ones.
+ *
+ * These limits only delay or hand back jobs that the group has granted, and never allow an extra start.
+ *
+ * For example, at one job per second, a job that was taken at 0 s starts at 0.9 s. The group grants the next one at 1
+ * s, but this worker holds it until about 1.9 s.
  */
 export class LocalRateLimits {
   readonly #rate: Rate | undefined;

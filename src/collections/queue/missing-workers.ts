@@ -8,8 +8,13 @@ const GRACE_US = 60_000_000;
 const REPORTED_MAX = 16;
 
 /**
- * Reports `no-worker` for the queues of one group. It measures how long this node has seen jobs wait without a worker. The age of the jobs would not do,
- * because a busy queue has old jobs whenever its workers restart.
+ * Reports the `no-worker` problem for the queues of one group. Without it, a missing worker would go unnoticed, because
+ * `add` still succeeds.
+ *
+ * A queue is reported only after this node has seen jobs wait without a worker for a whole minute. The age of the jobs
+ * does not count, because a busy queue has old jobs whenever its workers restart.
+ *
+ * For example, a deploy that leaves an hour-old backlog without workers for 20 seconds reports nothing.
  */
 export class MissingWorkers {
   readonly #clock: Clock;

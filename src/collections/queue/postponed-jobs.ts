@@ -14,7 +14,16 @@ interface Postponed {
   sinceMs: number | undefined;
 }
 
-/** The jobs that a worker postpones because of one kind of obstacle. They use no attempt for ten minutes. */
+/**
+ * Tracks the jobs that a worker postpones because of one kind of obstacle, such as a full group. Failing them would use
+ * up their attempts on a temporary condition, but postponing them forever would hide a permanent one.
+ *
+ * A job uses no attempt until it has waited for ten minutes in total. The times are kept only in this process, for a
+ * bounded number of jobs.
+ *
+ * For example, an old worker cannot decode a job that a newer process has added. It postpones the job for a few seconds
+ * at a time, so that a new worker can take it. If none does in ten minutes, each further try is a failure.
+ */
 export class PostponedJobs {
   readonly #clock: Clock;
   readonly #delayMsMax: number;
@@ -50,7 +59,7 @@ export class PostponedJobs {
     postponed.sinceMs = undefined;
   }
 
-  /** How long to postpone a job that has met the obstacle. Undefined once its attempts are to count. */
+  /** How long to postpone a job that has hit the obstacle. Undefined if the grace period is over, so the attempt fails. */
   nextDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEndedJobs(queue);
     const waitedMs = this.#recordPostponedJob(job);
@@ -84,7 +93,7 @@ export class PostponedJobs {
   }
 }
 
-/** Tells a job from an earlier one with the same id. */
+/** Distinguishes a job from an earlier one with the same id. */
 function nameOf({ id, addedAtMs }: JobRecord): string {
   return `${addedAtMs} ${id}`;
 }

@@ -10,7 +10,7 @@ export type QueueProblem = (typeof QUEUE_PROBLEMS)[number];
 const FULL = { from: 0.8, until: 0.7 } as const;
 /** The share that failed jobs have taken of the memory that `add` would have without them. */
 const FAILED = { from: 1 / 3, until: 1 / 4 } as const;
-/** Below this share of the limit, failed jobs are not why it is near. */
+/** Failed jobs that use less than this share of the limit are not reported, because deleting them would hardly help. */
 const FAILED_SHARE_MIN = 1 / 32;
 /** The most problems of one code in one group, so that they leave room for the node's others. */
 const REPORTED_MAX = 16;
@@ -23,7 +23,15 @@ export interface QueueProblemsOptions {
   readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
 }
 
-/** Reports the advisory problems of one group's queues. */
+/**
+ * Reports the advisory problems of one group's queues, so that an operator can act before `add` fails or a stopped
+ * schedule is missed.
+ *
+ * Each `check` derives the problems from the current state, and ends those that no longer apply. A problem about memory
+ * ends at a lower threshold than it starts at, so that alerts do not flap.
+ *
+ * For example, `queue-full` starts when a queue reaches 80% of its `maxBytes`, lasts at 75%, and ends below 70%.
+ */
 export class QueueProblems {
   readonly #options: QueueProblemsOptions;
   /** The queues that have each problem. */

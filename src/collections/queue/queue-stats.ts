@@ -43,8 +43,11 @@ export interface QueueStats extends QueueNumbers {
 const OTHER_QUEUES = "(others)";
 
 /**
- * Reads a group's queues for metrics. A scraper keeps every series that it has seen, so the first queues keep their labels while the group is open, even
- * when they are empty, and later ones share a label.
+ * Reads a group's queues for metrics. A scraper keeps every series that it has seen, so the number of labels must stay
+ * bounded even if the application keeps creating queues.
+ *
+ * The first `LIMITS.queuesInMetricsMax` queues keep their labels while the group is open, even when they are empty, and
+ * later ones share a label. For example, with a queue per tenant, the later tenants add up under `(others)`.
  */
 export class QueueMeter {
   readonly #labeled = new Set<string>();

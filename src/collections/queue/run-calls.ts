@@ -26,7 +26,16 @@ interface WaitingCall {
   readonly reject: (error: unknown) => void;
 }
 
-/** This process's calls of `run` on one queue. The group keeps the outcome of each until this confirms it. */
+/**
+ * Delivers the outcomes of jobs to this process's `run` calls on one queue. The job may run on any node, and may be
+ * deleted before this member sees it end, so watching the job is not enough.
+ *
+ * The command that adds the job also adds a waiter record. The group keeps the outcome there until this task confirms
+ * it with `endWait`, or for ten minutes. If the record is gone, the call rejects instead of waiting forever.
+ *
+ * For example, a job completes while this member is disconnected, and the member catches up from a snapshot. It never
+ * sees the change, but `onReplaced` finds the result in the waiter record.
+ */
 export class QueueRunCalls extends QueueTask {
   readonly interest = "queue";
   protected readonly role = "caller";
@@ -78,7 +87,7 @@ export class QueueRunCalls extends QueueTask {
       stopListening?.();
       for (const watch of watches) watch.cancel();
       this.#calls.delete(caller);
-      // The group drops an unconfirmed outcome by itself, so the list may stay short while it is unreachable.
+      // The group expires unconfirmed outcomes, so it is safe to skip a confirmation when too many are queued.
       if (adding !== undefined && this.#ends.length < LIMITS.heldWritesMax)
         this.#ends.push(endWait(this.queue, id, caller));
       this.host.wake(this);
@@ -100,7 +109,7 @@ export class QueueRunCalls extends QueueTask {
     for (const call of this.#calls.values()) call.position &&= 0;
   }
 
-  /** Jobs that are still draining may be waiting for other jobs. */
+  /** Keeps running during a graceful shutdown, because a handler that is finishing may be awaiting `run`. */
   override async drain(): Promise<void> {}
 
   override end(failure?: MosaikError): void {
@@ -146,7 +155,7 @@ export class QueueRunCalls extends QueueTask {
     });
   }
 
-  /** The job may have been added without an answer. Once a later command has one, the state shows whether it was. */
+  /** Finds out whether an `add` with an unknown outcome was applied. Once a later no-op command has returned, the state shows it. */
   async #resolveUnknownAdd(call: WaitingCall, unknown: MosaikError): Promise<void> {
     try {
       await this.send([endWait(this.queue, call.id, "")], Number.POSITIVE_INFINITY);

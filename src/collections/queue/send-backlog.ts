@@ -2,15 +2,21 @@ import { type Env, LIMITS, LinkedList, type Timer, whenAborted } from "../../env
 
 /** Half of what a node may have in flight, so that a busy worker leaves room for the application's other writes. */
 const IN_FLIGHT_MAX = LIMITS.windowEntriesMax / 2;
-/** Other writes free room too, but report that to no worker. */
+/** How often a waiting call retries, because the worker is not notified when the application's other writes complete. */
 const RETRY_MS = 20;
 
-/** What a try returns if the node had no room to send it. */
+/** What `trySend` returns if the node was too overloaded to send the write. */
 export const NOT_SENT: unique symbol = Symbol.for("mosaik.not-sent");
 
 /**
- * The calls of `save` and `finish` of one worker that wait for room to send. Each try runs the application's transaction, so they do not all
- * try at once: a write that has ended admits two more, and one that found no room admits none.
+ * Applies backpressure to the `save` and `finish` calls of one worker, so that an overloaded node delays jobs instead
+ * of failing them. Each try runs the application's transaction again, so waiting calls must not all retry together.
+ *
+ * At most `IN_FLIGHT_MAX` calls are in flight, and a new call queues behind those that wait. A write that has ended
+ * admits two more, one that was not sent admits none, and a timer admits one every `RETRY_MS`.
+ *
+ * For example, 1,000 calls wait while the node is overloaded, and only one retries every 20 ms. Once one succeeds, two
+ * follow, then four, and so on.
  */
 export class SendBacklog {
   readonly #env: Env;

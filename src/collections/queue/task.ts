@@ -24,12 +24,21 @@ import { Warnings } from "./warnings.ts";
 
 const RETRY_MS = { firstMs: 50, maxMs: 1_000 };
 const COMMAND_TIMEOUT_MS = 10_000;
-/** How long a task leaves a step to the node whose turn it is. */
+/** How long a task waits for the preferred node to act before it acts itself. */
 export const GRACE_MS = 50;
 /** A longer wait is checked again after this time, because the wall clock may jump. */
 const WAIT_MS_MAX = 60_000;
 
-/** A loop that reads the state, and sends one command at a time. Its commands are safe to repeat, so it retries after any temporary error. */
+/**
+ * The loop behind workers, schedules, list followers and `run` calls. Any command can time out with an unknown outcome,
+ * so `step` derives the next one from the replicated state, and every command must be safe to repeat.
+ *
+ * `step` never runs while the command that it last returned is pending. A temporary error is retried with back-off, and
+ * any other error ends the task and resolves `closed`.
+ *
+ * For example, a schedule's command times out during a failover. The next `step` either sees that it was applied, or
+ * sends it again.
+ */
 export abstract class QueueTask implements HostedTask {
   readonly queue: string;
   abstract readonly interest: HostedTask["interest"];
@@ -39,7 +48,7 @@ export abstract class QueueTask implements HostedTask {
   /** The task's name in logs. */
   protected abstract readonly role: string;
   #onClosed: (failure: MosaikError | undefined) => void = () => {};
-  /** Withdraws the commands of a history that has ended. */
+  /** Aborts the pending commands when the group's history ends, so that they do not reach the next incarnation. */
   #history = new AbortController();
   #isBusy = false;
   #isEnded = false;
@@ -176,7 +185,7 @@ export abstract class QueueTask implements HostedTask {
     const text = `a ${this.role} of \`${this.queue}\` has stopped`;
     const failure =
       this.host.options.failure() ?? (MosaikError.is(cause) ? cause : mosaikError("closed", text, { cause }));
-    // Few applications read `closed`.
+    // Also logs the error, because few applications read `closed`.
     if (this.host.options.failure() === undefined) this.host.options.logger.error({ queue: this.queue, cause }, text);
     this.host.onFailed(this);
     this.end(failure);

@@ -2,7 +2,12 @@ import { type Clock, type Logger, Throttle } from "../../env/index.ts";
 
 const WARN_EVERY_MS = 10_000;
 
-/** The warnings of one worker, schedule, follower or set of locks, which may have a reason to warn for every job or call. */
+/**
+ * Throttles the warnings of one worker, schedule, follower or set of locks, which could otherwise flood the log with a
+ * line per job or call. Each message is a warning at most once per `WARN_EVERY_MS`.
+ *
+ * For example, 500 jobs fail within a second. The first logs a warning, and the next warning has `notLogged: 499`.
+ */
 export class Warnings {
   readonly #logger: Logger;
   readonly #throttle: Throttle;
@@ -12,7 +17,7 @@ export class Warnings {
     this.#throttle = new Throttle(clock, WARN_EVERY_MS);
   }
 
-  /** Logs each message as a warning at most once in a while, and otherwise for debugging. */
+  /** Logs a warning, or a debug line if this message is being throttled. */
   warn(fields: object, message: string): void {
     const passed = this.#throttle.pass(message);
     if (passed === undefined) return this.#logger.debug(fields, message);

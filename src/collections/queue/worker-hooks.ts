@@ -25,8 +25,13 @@ interface Watched {
 }
 
 /**
- * Calls `onCompleted` and `onFailed`. Only this node has the original error or result, and only the group knows whether the attempt counted, so
- * a hook waits for both.
+ * Calls `onCompleted` and `onFailed`. Only this node has the original error or result, and only the group knows whether
+ * the attempt counted, so a hook waits for both, in either order. Only `flush` does not wait for the group.
+ *
+ * Each attempt calls at most one hook, once. If the two sides disagree, the group's record decides.
+ *
+ * For example, a handler returns a result, but the group has already failed the attempt because its lease expired. The
+ * worker calls `onFailed`, and not `onCompleted`.
  */
 export class WorkerHooks {
   readonly #queue: string;
