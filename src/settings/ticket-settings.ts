@@ -1,4 +1,9 @@
-// Configures the tickets that a node or a command presents and requires. `mosaik/tickets` is loaded only if a variable needs it.
+// Turns `MOSAIK_*` variables into the tickets (credentials) that a node or a command presents and requires.
+// `mosaik/tickets` is loaded only if a variable needs it.
+//
+// Errors from here end up in logs, so they name the setting, and must never quote a key or a token. For example, if an
+// operator puts the key itself into MOSAIK_ISSUER_KEY_FILE, the error says that the variable must be the path of a
+// readable file, and omits its value.
 import { type ExecFileException, execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
@@ -46,7 +51,7 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
   if (kubernetes !== undefined && isPod) sources.push([kubernetes, kubernetesTicket()]);
   if (issuerKey !== undefined) {
     const claims = claimsOf(settings, "MOSAIK_TICKET");
-    // A wrong file is wrong usage. Each renewal reads it again.
+    // Reads the key now, so that a bad file fails at startup with `bad-option`. Each renewal reads it again.
     readKey(issuerKey);
     sources.push([
       issuerKey,
@@ -57,7 +62,7 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
     const words = wordsOf(program);
     sources.push([program, async (self) => jwtTicket(await printedBy(words, self))]);
   }
-  // The library quotes no error of a function but this one. None of these messages has a key.
+  // A ticket function's error is shown only if it is a `TicketObjection`, because others may contain secrets. These messages contain none.
   return sources.map(([{ name }, source]) => async (self) => {
     try {
       return await source(self);
@@ -164,7 +169,7 @@ export function readGiven({ name, text: path }: Given): Buffer {
   }
 }
 
-/** Names the settings in a `bad-option` of the library. @throws `bad-option` */
+/** Calls `make`. If that throws `bad-option`, adds the names of the settings that caused it to the message. @throws `bad-option` */
 export function blaming<T>(settings: readonly Pick<Given, "name">[], make: () => T): T {
   try {
     return make();
@@ -201,7 +206,7 @@ function wordsOf(given: Given): readonly string[] {
   throw wrongSetting(`${given.name} must be the path of a program, or a JSON array such as '["get-token", "--peer"]'`);
 }
 
-/** Runs a program with the peer's id as its last argument. What it prints may be a key, so no error quotes it. */
+/** Runs a program with the peer's id as its last argument, and returns its output. That may be a secret, so no error quotes it. */
 async function printedBy([file = "", ...args]: readonly string[], self: PeerId): Promise<string> {
   try {
     // Node throws most errors of a failed start, and passes only a few to the callback.

@@ -19,7 +19,16 @@ const LOCAL_OPTIONS = {
   leaseMs: "use `ttlMs`, and renew it with `touch`",
 };
 
-/** A collection that a gateway exposes. It has an ordinary view, whose writes are captured instead of sent, so validation stays in one place. */
+/**
+ * A collection that a gateway exposes. A client's calls need the same validation as a member's, so they run on an
+ * ordinary view, whose writes are captured instead of sent.
+ *
+ * All clients share that view. This is safe because each call is synchronous, and clears the private fields that it has
+ * set before it returns.
+ *
+ * For example, `capture` of `["stock", "set", "a", 1]` calls `view.set("a", 1)`, which checks the schema and encodes
+ * the value. The gateway gets the resulting request, and nothing has been written yet.
+ */
 export class Exposed {
   readonly name: string;
   readonly methods: RemoteMethods<AnyView>;

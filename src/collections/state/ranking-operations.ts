@@ -1,3 +1,10 @@
+// The write operations of a priority queue (a *ranking* in the code): their encoding, memory cost and effect.
+//
+// Every member must reach the same state from the same log, whatever its version and settings. An operation therefore
+// depends only on its fields and the store, and its `code` and encoding never change once they are released.
+//
+// For example, a `Rank` with a `sizeMax` of 2 adds priority 5 to a ranking that has 3 and 7. Every member evicts the
+// item with 3, even one that defines the collection with a higher limit.
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
@@ -250,7 +257,10 @@ const add = operationType<AddToPriority>({
 
 export const RANKING_OPERATIONS = [rank, rerank, unrank, unrankRange, take, add];
 
-/** The write that an increment amounts to. A trial may apply an increment that `check` rejects afterwards, so its value can be missing. */
+/**
+ * The `Rank` that an increment amounts to. `value` needs a default, because the memory check applies operations to a
+ * scratch copy of the store before `check` has rejected an increment of an absent key without a value.
+ */
 function rankAfter(store: Store, { collection, key, by, value = "", sizeMax }: AddToPriority): Rank {
   const known = rankingIn(store, collection)?.get(key);
   return rankKey(collection, key, known?.value ?? value, (known?.priority ?? 0) + by, sizeMax);

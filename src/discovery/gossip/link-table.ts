@@ -35,7 +35,7 @@ export class Neighbour {
   isBlocked = false;
   /** When news was last sent to it. */
   sentMs = 0;
-  /** When we asked it to leave. */
+  /** When we asked it to leave. A bootstrap node accepts every newcomer, and asks surplus neighbours to leave once they have other links. */
   askedToLeaveMs: number | undefined;
   /** Whether it has asked us to leave. */
   hasAskedUsToLeave = false;
@@ -63,12 +63,15 @@ export interface LinkTableOwner {
 }
 
 /**
- * The open discovery links: one per neighbour, whichever side dialled. Sends news in batches, as fast as each neighbour reads.
+ * Holds the open discovery links, and sends gossip over them in batches. Two peers may dial each other concurrently,
+ * and if each closed a different duplicate, they would have no link left. A neighbour may also read more slowly than
+ * records change.
  *
- * A bootstrap node accepts every newcomer, and asks surplus neighbors to leave once they have other links. If two peers dial each other, both ends
- * keep the same link, whatever order the two come up in.
+ * Each neighbour has one current link, and both ends choose the same one, whatever order the links come up in. Its
+ * queue holds only peer ids, so a slow neighbour costs little memory and always gets the newest record.
  *
- * The queue for a neighbor holds only ids, so a slow one costs little memory and always gets the newest version.
+ * For example, A and B dial each other, and A has the lower id. Both keep the link that A dialled, and read the other
+ * one for `RETIRED_MS`. If C's record then changes ten times while B's link is blocked, B gets only the last version.
  */
 export class LinkTable {
   readonly #selfId: PeerId;
@@ -180,6 +183,7 @@ export class LinkTable {
    */
   #prefersNewLink(link: Link, existing: Neighbour): boolean {
     if ((link.relay === undefined) !== (existing.link.relay === undefined)) return link.relay === undefined;
+    // Each side has dialled one link. The new one wins if the peer with the lower id dialled it.
     if (link.isInitiator !== existing.link.isInitiator) return link.isInitiator === this.#selfId < link.remoteId;
     if (this.#nowMs() - existing.upMs > SETTLED_MS) return true;
     return Buffer.compare(tieBreak(link), tieBreak(existing.link)) > 0;

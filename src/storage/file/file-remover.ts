@@ -1,8 +1,14 @@
 import { type FileSystem, isNoRoom, isSystemError, type OpenFile } from "./file-system.ts";
 
 /**
- * Closes and deletes files that a store no longer needs, one at a time and in call order. On a full btrfs or XFS even a
- * deletion needs space, so failed deletions are retried later.
+ * Closes and deletes files that a store no longer needs. On a full btrfs or XFS even a deletion needs space, so it can
+ * fail just when it is needed most.
+ *
+ * Calls run one at a time and in order. A file that could not be deleted stays in `#paths`, and each later *sweep* (a
+ * `remove` or a `clear`) retries it, until it is gone or `forget` is called.
+ *
+ * For example, deleting a half-written snapshot fails with `ENOSPC`. Before the next snapshot, `clear` retries, and
+ * throws if there is still no space, so that partial files do not pile up.
  */
 export class FileRemover {
   readonly #files: FileSystem;
@@ -48,6 +54,7 @@ export class FileRemover {
 
   /** Stops retrying before the folder is read again, because the store may turn out to need one of these files. */
   async forget(): Promise<void> {
+    // Waits until the queue is empty, including the sweeps that are added during the wait.
     for (let last: unknown; last !== this.#sweeping; await last) last = this.#sweeping;
     this.#paths.clear();
   }
@@ -58,6 +65,11 @@ export class FileRemover {
     return sweep;
   }
 
+  /**
+   * Deletes `added`, and retries the earlier failures.
+   *
+   * @returns `isCleaner`: at least one file was deleted. `refusal`: the last out-of-space error, if there was one
+   */
   async #removeAll(added: string | undefined): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
     let isCleaner = false;
     let refusal: unknown;

@@ -1,3 +1,5 @@
+// After a rollback, an older release may have to restore a newer one's backup. A backup of collections therefore uses a
+// newer format only while its state needs it, for example while an entry has `expiresAt`.
 import { deepEqual, equal } from "node:assert/strict";
 import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
 import { ExportReader } from "../../../src/groups/formation/state-export.ts";
@@ -7,6 +9,10 @@ const Tokens = defineMap<string, number>("tokens");
 /** Version 0.2.0 reads only the parts of a snapshot up to this type. */
 const RELEASED_PART_MAX = 3;
 
+/**
+ * Exports the group. `format` is the state machine version that the export declares, and whether it has parts that
+ * 0.2.0 cannot read. So `[1, false]` is the format of 0.2.0, and `[2, true]` needs a later release.
+ */
 async function backUp(group: CollectionGroup) {
   const parts: Uint8Array[] = [];
   const reader = new ExportReader({
