@@ -25,10 +25,10 @@ export class ViewFile implements SyncFile {
     this.#openToRead = openToRead;
   }
 
-  /** Switches to a later view. @returns whether any page may have changed. @throws Corruption */
-  moveTo(view: ReadView): boolean {
+  /** Switches to a later view. @returns the numbers of the changed pages, or undefined if any may have changed. @throws Corruption */
+  moveTo(view: ReadView): ReadonlySet<number> | undefined {
     const isSameEpoch = view.epoch === this.#view?.epoch;
-    const hasChanged = !isSameEpoch || view.frames !== this.#indexedFrames;
+    const changed = isSameEpoch ? new Set<number>() : undefined;
     this.#view = view;
     if (!isSameEpoch) {
       this.#offsets.clear();
@@ -43,8 +43,9 @@ export class ViewFile implements SyncFile {
       if (count < FRAME.bytes || !isIntact(frame.subarray(FRAME.headerBytes), number))
         throw new Corruption("has a wrong checksum in its journal");
       this.#offsets.set(number, at + FRAME.headerBytes);
+      changed?.add(number);
     }
-    return hasChanged;
+    return changed;
   }
 
   /** Reads within one page. @throws once the view has ended */

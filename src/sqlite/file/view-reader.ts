@@ -48,8 +48,9 @@ export class ViewReader {
     const spaceBytes =
       read.spaceBytes && Math.min(read.spaceBytes, bytes + SHARE_OF_SPARE_SPACE * (read.spaceBytes - bytes));
     try {
-      // A connection caches more than pages, such as the schema, its statistics and the structure of full-text indexes.
-      if (this.#file.moveTo(view)) this.#disconnect();
+      const changed = this.#file.moveTo(view);
+      if (changed === undefined) this.#disconnect();
+      else if (changed.size > 0) this.#db?.invalidatePages(changed);
       this.#db ??= this.#connect(view.slot);
       return runStoppableRead(this.#db, { ...read, spaceBytes }, { nowMs, shouldStop });
     } catch {

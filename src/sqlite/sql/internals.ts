@@ -7,8 +7,12 @@ const CONNECTION = { databases: 16, isInterrupted: 320, virtualTablesInUse: 408,
 const PATH_TO_TREE = [4, 4];
 /** `BtShared`: `pPager` and `pHasContent`. */
 const TREE = { pager: 0, freedPages: 64 };
-/** `dbSize`, `aSavepoint` and `nSavepoint`. */
-const PAGER = { pages: 28, savepoints: 100, savepointCount: 104 };
+/** `dbSize`, `aSavepoint`, `nSavepoint` and `pPCache`. */
+const PAGER = { pages: 28, savepoints: 100, savepointCount: 104, cache: 228 };
+/** `PCache`: `nRefSum` and `pCache`. */
+const CACHE = { references: 16, pages: 52 };
+/** `sqlite3Config.pcache2`: `xFetch` and `xUnpin`. */
+const CACHE_METHODS = { fetchAt: 104_472, unpinAt: 104_476 };
 /** `PagerSavepoint.pInSavepoint`. */
 const SAVEPOINT_PAGES = 16;
 /** A set of page numbers: a bitmap if it is small, or else a hash table or a tree of smaller sets. */
@@ -71,6 +75,21 @@ export class Internals {
   /** `SELECT words FROM words` returns the number of cursors so far. @param fts5 - the address of its state */
   resetFts5Cursors(fts5: number): void {
     this.#box.bytes.writeBigInt64LE(0n, fts5 + FTS5_CURSORS);
+  }
+
+  /** Removes these pages from the cache, so that SQLite reads them again. @throws if any page is in use */
+  evictPages(numbers: Iterable<number>): void {
+    const box = this.#box;
+    const cache = box.word(this.#pager + PAGER.cache);
+    if (box.word(cache + CACHE.references) !== 0) throw new Error("cannot evict pages while SQLite uses some");
+    const pages = box.word(cache + CACHE.pages);
+    const lookUp: Native = box.c.__indirect_function_table.get(box.word(CACHE_METHODS.fetchAt));
+    const unpin: Native = box.c.__indirect_function_table.get(box.word(CACHE_METHODS.unpinAt));
+    const [doNotCreate, discard] = [0, 1];
+    for (const number of numbers) {
+      const page = lookUp(pages, number, doNotCreate);
+      if (page !== 0) unpin(pages, page, discard);
+    }
   }
 
   get #pager(): number {

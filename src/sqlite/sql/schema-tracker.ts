@@ -71,6 +71,12 @@ export class SchemaTracker {
     this.#isStale = this.#isUncommitted = true;
   }
 
+  /** Another connection has changed the file. */
+  markStale(): void {
+    this.#isStale = true;
+    this.#isReset = false;
+  }
+
   /** Records that temporary objects may exist from now on. */
   expectTemporary(): void {
     this.#mayHaveTemporary = true;

@@ -10,6 +10,7 @@ import { sqliteModule } from "../../../src/sqlite/member/load-sqlite.ts";
 import { type SlowRead, SlowReads } from "../../../src/sqlite/member/slow-reads.ts";
 import { runRead } from "../../../src/sqlite/sql/commands.ts";
 import { type SqlOutcome, SqlRefusal } from "../../../src/sqlite/sql/outcome.ts";
+import { PAGE_BYTES } from "../../../src/sqlite/sql/pages.ts";
 import { commandAt, DATA, FILLED, FragileFiles, JOURNAL, nextRound, ROUNDS, readOf, TestEngine } from "./engine-kit.ts";
 import { Replica, rowsOf } from "./replica.ts";
 
@@ -37,13 +38,21 @@ function setUp(freeBytes?: number) {
     .expect()
     .push(...FILLED);
   const random = (length: number) => new Uint8Array(length);
+  const loaded = { pages: 0 };
   const reader = new ViewReader({
     module: sqliteModule(),
     files,
     views,
     nowMs,
     random,
-    openToRead: (name) => files.open(name),
+    openToRead: (name) => {
+      const file = files.open(name);
+      const read: typeof file.read = (into, at) => {
+        if (into.length === PAGE_BYTES) loaded.pages++;
+        return file.read(into, at);
+      };
+      return { ...file, read };
+    },
   });
   let lastId = 0;
   const open = (slot = 0, isRetry = false): ReadView => {
@@ -52,7 +61,7 @@ function setUp(freeBytes?: number) {
     return engine.call("openView", request) as ReadView;
   };
   const read = (view: ReadView, sql = ROUNDS) => resultOf(reader.run({ view, read: readOf(sql) }));
-  return { files, views, engine, startEngine, reader, open, read, arriving, clock };
+  return { files, views, engine, startEngine, reader, open, read, arriving, clock, loaded };
 }
 
 function setUpScheduler(confirmedPosition = 2) {
@@ -251,4 +260,62 @@ it("an abandoned read stops, and lets a checkpoint run", async () => {
   await posted.pop()?.();
   equal(clock.ms, 5);
   equal(flushed()?.type, "answer");
+});
+
+it("a reader loads only the pages that have changed since its last read", () => {
+  const { engine, views, open, read, loaded } = setUp();
+  engine.push(commandAt(3, `CREATE TABLE large AS ${numbers(200)} SELECT i, zeroblob(3000) FROM n`));
+  engine.call("flush");
+  const total = "SELECT sum(i) FROM large";
+  deepEqual(read(open(), total), [[20_100]]);
+  ok(loaded.pages > 200);
+  for (let round = 1; round <= 3; round++) {
+    loaded.pages = 0;
+    engine.push(commandAt(3 + round, `UPDATE large SET i = i + 1 WHERE rowid = ${round}`));
+    deepEqual(read(open(), total), [[20_100 + round]]);
+    equal(loaded.pages, 1);
+  }
+  // The reader never sees this write in the journal.
+  views.release(0);
+  engine.push(commandAt(7, "UPDATE large SET i = 1")).call("flush");
+  deepEqual(read(open(), total), [[200]]);
+});
+
+it("a reader that keeps its connection returns what the engine does, after any kind of write", () => {
+  const { engine, views, open, read } = setUp();
+  const writes = [
+    "CREATE VIRTUAL TABLE words USING fts5(text)",
+    "CREATE VIRTUAL TABLE boxes USING rtree(id, low, high)",
+    "INSERT INTO words VALUES ('tea')",
+    `${numbers(300)} INSERT INTO words SELECT 'tea ' || i FROM n`,
+    "INSERT INTO words(words, rank) VALUES ('rank', 'bm25(5.0)')",
+    "INSERT INTO words(words) VALUES ('optimize')",
+    `${numbers(300)} INSERT INTO boxes SELECT i, i, i + 1 FROM n`,
+    "DELETE FROM boxes WHERE id > 10",
+    "CREATE INDEX rounds ON t (round)",
+    "ANALYZE",
+    "UPDATE t SET round = id",
+    "ANALYZE",
+    "UPDATE t SET text = randomblob(20000) WHERE id = 1",
+    "DELETE FROM t WHERE id < 15",
+    "ALTER TABLE t ADD COLUMN added DEFAULT 7",
+    "DROP TABLE words",
+    "DROP TABLE t",
+    "CREATE TABLE t AS SELECT 1 AS round, randomblob(90000)",
+  ];
+  const reads = [
+    "SELECT * FROM t",
+    "EXPLAIN QUERY PLAN SELECT * FROM t WHERE round = 0",
+    "SELECT count(*), sum(rank) FROM words('tea')",
+    "SELECT count(*) FROM boxes WHERE low > 5",
+  ];
+  for (const [at, write] of writes.entries()) {
+    engine.push(commandAt(3 + at, write));
+    for (const sql of reads)
+      deepEqual(read(open(), sql), resultOf(engine.call("read", readOf(sql))), `${sql} after ${write}`);
+    // A preempted read must not keep any page in use.
+    views.setContended(0, true);
+    if (at >= 6) equal(read(open(), `SELECT (${REPORT}) FROM boxes`), "stopped");
+    views.setContended(0, false);
+  }
 });
