@@ -42,6 +42,7 @@ Exit codes: 0 done, 1 rejected, 2 \`--all\` with a data directory but no termina
       throw wrongUsage("`--before`, `--into` and `--if-empty` require `--all`");
     if (into !== undefined && (ifEmpty || yes !== undefined))
       throw wrongUsage("`--into` changes no data directory, so it cannot be used with `--if-empty` or `--yes`");
+    if (into === "") throw wrongUsage("`--into` is empty: pass a new folder");
     if (ifEmpty && yes === undefined) throw wrongUsage("`--if-empty` requires `--yes NETWORK`");
     const expected = all ? ["FOLDER"] : ["GROUP", "FILE"];
     const missing = expected[call.arguments.length];

@@ -1,6 +1,6 @@
 /** What `mosaik restore` and `mosaik discard` need to change a data directory safely. */
 import { existsSync, promises as files, readdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import { isPendingBackup, RESTORE_FOLDER, UNFINISHED } from "../../operate/index.ts";
 import { lockDirectory, realFileSystem } from "../../storage/file/index.ts";
@@ -57,9 +57,9 @@ export async function checkNotShared(dataDir: string): Promise<void> {
     throw wrongUsage(`${dataDir} has one folder per worker: pass one of them, such as ${join(dataDir, worker)}`);
 }
 
-/** Creates the directories that are missing, and removes those again if `work` fails. */
+/** Creates the directories that are missing, with their parents, and removes those again if `work` fails. */
 export async function inFolders<T>(paths: readonly string[], work: () => Promise<T>): Promise<T> {
-  const missing = paths.filter((path) => !existsSync(path));
+  const missing = [...new Set(paths.flatMap((path) => listMissingFolders(resolve(path))))];
   try {
     for (const path of missing) await makeFolder(path);
     return await work();
@@ -67,6 +67,11 @@ export async function inFolders<T>(paths: readonly string[], work: () => Promise
     for (const path of missing.reverse()) await files.rmdir(path).catch(() => undefined);
     throw error;
   }
+}
+
+/** Lists a missing folder after its missing parents. */
+function listMissingFolders(path: string): readonly string[] {
+  return existsSync(path) || path === dirname(path) ? [] : [...listMissingFolders(dirname(path)), path];
 }
 
 /** The service's user could not open a data directory created by root. @throws `CliFailure` */

@@ -44,7 +44,8 @@ export async function restoreAll(
 
   const dataDir = resolve(settings.requireDataDir());
   await checkNotShared(dataDir);
-  await checkOwner(dataDir);
+  // An entry point runs as the service's user, which in many containers is root.
+  if (!ifEmpty) await checkOwner(dataDir);
   const folder = join(dataDir, RESTORE_FOLDER);
   const staging = join(folder, "all.groups.part");
   const replace = async (): Promise<void> => {
