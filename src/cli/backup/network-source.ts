@@ -1,9 +1,10 @@
-import { LIMITS } from "../../env/index.ts";
+import { LIMITS, realEnv } from "../../env/index.ts";
 import type { BackupNode, ReadError } from "../../inspection/index.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 import { readFailureOf } from "../commands/get.ts";
 import { inspectNetwork } from "../inspect-network.ts";
+import type { ExceptedGroups } from "./excepted-groups.ts";
 import type { BackupSource } from "./source.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
@@ -20,7 +21,7 @@ export async function withNetworkSource<T>(
   call: Pick<CliCall, "settings" | "signals" | "output">,
   group: string | undefined,
   work: (source: BackupSource) => Promise<T>,
-  except: readonly string[] = [],
+  except?: ExceptedGroups,
 ): Promise<T> {
   const { settings, signals, output } = call;
   const { BackupError, VisitError } = await import("../../inspection/index.ts");
@@ -28,7 +29,18 @@ export async function withNetworkSource<T>(
   let node: BackupNode | undefined;
   try {
     const timeoutMs = settings.hasTimeout ? settings.timeoutMs : LIMITS.operatorIdleMs;
-    node = await survey.backup(group, settings.readGroupSecrets(), { timeoutMs, signal: signals.asked }, except);
+    const listJoined = async (): Promise<readonly string[]> =>
+      (await survey.surveyor.poll()).reports.flatMap(({ groups }) => groups.map(({ id }) => id));
+    const choose = async (): Promise<BackupNode> => {
+      await except?.checkOnce(listJoined, survey.groupId);
+      return survey.backup(
+        group,
+        settings.readGroupSecrets(),
+        { timeoutMs, signal: signals.asked },
+        except?.names ?? [],
+      );
+    };
+    node = await (settings.hasTimeout ? choose() : waitForAnyNode(choose, timeoutMs));
     const { backup, otherGroups } = node;
     if (otherGroups.length > 0)
       output.note(`mosaik: other nodes have groups that need a separate backup: ${otherGroups.join(", ")}`);
@@ -48,6 +60,20 @@ export async function withNetworkSource<T>(
     node?.backup.close();
     await survey.close();
   }
+}
+
+/** Repeats `choose` while all nodes time out. One long survey would instead wait for every dead host, in each round of `--every`. */
+async function waitForAnyNode(choose: () => Promise<BackupNode>, timeoutMs: number): Promise<BackupNode> {
+  const { repeatWhileBusy } = await import("../../inspection/index.ts");
+  const env = realEnv();
+  const retries = new AbortController();
+  const timer = env.after(timeoutMs, () => retries.abort());
+  const attempt = (): Promise<BackupNode> =>
+    choose().catch((error: ReadError) => {
+      if (error.failure !== "unreachable") retries.abort();
+      throw error;
+    });
+  return repeatWhileBusy(env.clock, retries.signal, attempt).finally(() => timer.cancel());
 }
 
 function choiceFailureOf(error: unknown, group: string | undefined, adviceIfRefused: string): unknown {

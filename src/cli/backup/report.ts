@@ -1,26 +1,34 @@
 /** Reports a stored backup to the node, or warns that it may lack writes. */
+import type { CliCall } from "../cli-command.ts";
 import { failureOf } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
 import type { BackupSource } from "./source.ts";
 
+type Call = Pick<CliCall, "output" | "signals">;
+
 export async function reportStored(
-  output: Output,
+  call: Call,
   source: BackupSource,
   groups: readonly { readonly name: string; readonly entriesLeftOut?: number | undefined }[],
 ): Promise<void> {
   const current: string[] = [];
   for (const { name, entriesLeftOut } of groups) {
     if (entriesLeftOut === undefined) current.push(name);
-    else warnOfMissingWrites(output, `the backup of \`${name}\``, entriesLeftOut);
+    else warnOfMissingWrites(call.output, `the backup of \`${name}\``, entriesLeftOut);
   }
-  await reportComplete(output, source, current);
+  await reportComplete(call, source, current);
 }
 
 /** Only warns if it fails, because the backup is already stored. */
-export async function reportComplete(output: Output, source: BackupSource, groups: readonly string[]): Promise<void> {
+export async function reportComplete(
+  { output, signals }: Call,
+  source: BackupSource,
+  groups: readonly string[],
+): Promise<void> {
   try {
     await source.complete(groups);
   } catch (error) {
+    if (signals.asked.aborted) return;
     output.note(`mosaik: the backup is complete, but the node did not record its time: ${failureOf(error).message}`);
   }
 }

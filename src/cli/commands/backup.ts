@@ -1,5 +1,6 @@
 import { orAborted } from "../../env/index.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
+import { ExceptedGroups } from "../backup/excepted-groups.ts";
 import { localSource } from "../backup/local-source.ts";
 import { withNetworkSource } from "../backup/network-source.ts";
 import { reportComplete, reportStored, warnOfMissingWrites } from "../backup/report.ts";
@@ -54,10 +55,15 @@ a full backup each day, and only the changes in between.`,
       if (call.values[option] !== undefined && !all) throw wrongUsage(`\`--${option}\` requires \`--all\``);
     if (except.length > 0 && !all) throw wrongUsage("`--except` requires `--all`");
     if (except.includes("")) throw wrongUsage("`--except` is empty: pass the name of a group");
-    const withSource = <T>(work: (source: BackupSource) => Promise<T>): Promise<T> => {
-      if (call.settings.prefersDataDir) return work(localSource(call));
+    const excepted = new ExceptedGroups(except, call.output);
+    const withSource = async <T>(work: (source: BackupSource) => Promise<T>): Promise<T> => {
+      if (call.settings.prefersDataDir) {
+        const source = localSource(call);
+        await excepted.checkOnce(async () => (await source.list()).groups.map(({ name }) => name));
+        return work(source);
+      }
       if (call.settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
-      return withNetworkSource(call, all ? undefined : call.arguments[0], work, except);
+      return withNetworkSource(call, all ? undefined : call.arguments[0], work, excepted);
     };
     if (!all) return withSource(planOne(call));
     const path = destinationOf(call);
@@ -65,7 +71,7 @@ a full backup each day, and only the changes in between.`,
     if (keep !== undefined)
       throw wrongUsage("`--keep` cannot be used with a bucket, `--every` or `--keep-days`: use only `--keep-days N`");
     const { backUpSeries } = await import("../series/back-up-series.ts");
-    return backUpSeries(call, { path, every, keepDays, except: [...new Set(except)] }, withSource);
+    return backUpSeries(call, { path, every, keepDays, except: excepted.names }, withSource);
   },
 });
 
@@ -94,7 +100,7 @@ function planOne(call: Call): PlannedBackup {
     const text = `${group} at position ${position}, ${bytes} bytes`;
     if (isToOutput) output.note(text);
     else output.print({ group, position, bytes, file: path, entriesLeftOut }, text);
-    if (entriesLeftOut === undefined) await reportComplete(output, source, [group]);
+    if (entriesLeftOut === undefined) await reportComplete(call, source, [group]);
     else warnOfMissingWrites(output, "the backup", entriesLeftOut);
     return EXIT.done;
   };
@@ -128,7 +134,7 @@ function planAll(call: Call, keep: string | undefined, except: readonly string[]
     });
     const lines = written.groups.map(({ name, position, bytes }) => `${name} at position ${position}, ${bytes} bytes`);
     output.print(written, [...lines, `saved in ${written.folder}`].join("\n"));
-    await reportStored(output, source, written.groups);
+    await reportStored(call, source, written.groups);
     return EXIT.done;
   };
 }

@@ -36,15 +36,21 @@ export async function backUpSeries(
   const intervalMs = every === undefined ? undefined : intervalMsOf(every);
   const keepDays = days === undefined ? DEFAULT_KEEP_DAYS : countOf("keep-days", days);
   const destination = openDestination(path, settings.variables, signal);
-  const created = isBucket(path) ? undefined : await files.mkdir(path, { recursive: true, mode: 0o700 });
-  if (created !== undefined) await realFileSystem().syncDirectory(dirname(resolve(created)));
+  let mayCreateFolder = !isBucket(path);
   const writer = new SeriesWriter({ destination, except, keepDays, intervalMs, output, nowMs: Date.now });
   const round = async (): Promise<void> => {
     await withSource(async (source) => {
+      if (mayCreateFolder) {
+        // Wait for the service, because its `restore --if-empty` would take a new folder to mean that there is no backup.
+        await source.list();
+        const created = await files.mkdir(path, { recursive: true, mode: 0o700 });
+        if (created !== undefined) await realFileSystem().syncDirectory(dirname(resolve(created)));
+        mayCreateFolder = false;
+      }
       const { point, groups } = await writer.addPoint(source);
       if (point !== undefined) printPoint(call, point);
       const stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
-      if (!signal.aborted) await reportStored(output, source, stored);
+      await reportStored(call, source, stored);
     });
     await writer.expire().catch((error: unknown) => {
       if (signal.aborted) return;

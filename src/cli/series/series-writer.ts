@@ -83,6 +83,7 @@ export class SeriesWriter {
       await this.#uploadPages(id, captured, folder.path);
       return { point: await this.#commit(id, backup, captured), groups: captured };
     });
+    if (round.point?.base === null) this.#reportStillMissing(series, round.point);
     this.#baselines = round.groups;
     this.#series = series;
     return round;
@@ -167,6 +168,16 @@ export class SeriesWriter {
     const reason = `the position of ${group} fell after it, so the service may have restarted empty`;
     const fix = `restore it with \`--before\`, or delete ${markName(id)} in ${destination.label} to let it expire`;
     output.note(`mosaik: keeping the backup from ${startTimeOf(id)}, because ${reason}: ${fix}`);
+  }
+
+  /** A service may join a group only on demand, so a missing group may still have data. */
+  #reportStillMissing({ ids }: SeriesReader, { lastSeen, missing }: SeriesPoint): void {
+    const { except, output } = this.#options;
+    for (const { group, id } of lastSeen) {
+      if (missing.includes(group) || except.includes(group) || !ids.includes(id)) continue;
+      const text = `this backup still lacks \`${group}\`, whose last backup, from ${startTimeOf(id)}, will expire`;
+      output.note(`mosaik: ${text}: if you need that group, join it when the service starts`);
+    }
   }
 
   async #uploadPages(id: string, groups: readonly CapturedGroup[], folder: string): Promise<void> {

@@ -135,3 +135,45 @@ it("`--if-empty` lets a service start empty only if it grows, or surely has no b
     notEqual((await restoreIfEmpty(source, dataDir)).exitCode, 0, source);
   equal(existsSync(join(dataDir, "restore")), false);
 });
+
+it("a backup command that waits for the service does not make a missing destination look empty", async () => {
+  const [dataDir, series] = [newFolder(), join(newFolder(), "unmounted")];
+  const { text } = await run(["backup", "--all", series, "--every", "1m", "--data-dir", dataDir], {}, () => true);
+  match(text, /will be tried again/);
+  equal((await restoreIfEmpty(series, dataDir)).exitCode, 1);
+});
+
+it("`--if-empty` creates a missing data directory as the service would, even as root", async () => {
+  const [shop, series] = [await start(), newFolder()];
+  await shop.order("tea");
+  await run(["backup", "--all", series, "--keep-days", "1", "--data-dir", shop.dataDir]);
+  const dataDir = join(newFolder(), "shop", "data");
+  match((await restoreIfEmpty(series, dataDir)).text, /restores these groups/);
+  equal((await (await start(dataDir)).db.query("SELECT item FROM orders")).rows.length, 1);
+});
+
+it("SIGTERM right after a backup causes no warning", async () => {
+  const { dataDir } = await start();
+  for (const what of ["--all", "orders"]) {
+    const { text, exitCode } = await run(
+      ["backup", what, join(newFolder(), "new"), "--data-dir", dataDir],
+      {},
+      () => true,
+    );
+    deepEqual([exitCode, text.includes("mosaik:")], [0, false], text);
+  }
+});
+
+it("warns once of a name in `--except` that is no group", async () => {
+  const shop = await start();
+  for (const node of [`--data-dir=${shop.dataDir}`, `--at=${shop.at}`]) {
+    const args = ["backup", "--all", newFolder(), node, "--every=1s", "--except=jobs", "--except=jbos"];
+    let written: Promise<void> | undefined;
+    const { text } = await run(args, { MOSAIK_NETWORK: "shop" }, (output) => {
+      if (output.includes("a full backup")) written ??= shop.order("tea");
+      return output.includes("an increment");
+    });
+    await written;
+    deepEqual(text.match(/`--except` names `\w+`/g), ["`--except` names `jbos`"], node);
+  }
+});

@@ -3,7 +3,7 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, it } from "node:test";
 import type { BackupSource } from "../../../src/cli/backup/source.ts";
 import { wrongUsage } from "../../../src/cli/cli-failure.ts";
@@ -88,9 +88,9 @@ class Shop {
   }
 
   async restore(before?: string) {
-    const into = join(mkdtempSync(join(home, "into-")), "backup");
+    const into = join(mkdtempSync(join(home, "into-")), "saved", "backup");
     const ended = await run(["restore", "--all", this.folder, "--into", into, ...(before ? ["--before", before] : [])]);
-    equal(existsSync(into), ended.exitCode === 0);
+    equal(existsSync(dirname(into)), ended.exitCode === 0);
     const path = join(into, "orders.sqlite");
     return { ...ended, into, orders: existsSync(path) ? readFileSync(path, "latin1") : undefined };
   }
@@ -253,6 +253,23 @@ it("restores the point before one that lacks a group, unless `--except` named it
   const { orders, text } = await shop.restore();
   equal(orders, "third");
   match(text, /jobs was left out/);
+});
+
+it("warns of a group that stays missing with each full backup, until its last backup has expired", async () => {
+  const shop = new Shop();
+  await shop.add();
+  shop.groups.delete("jobs");
+  const warned = [];
+  for (const days of [0, 0, 1, 0, 8, 1]) {
+    shop.nowMs += days * DAY_MS;
+    await shop.add(String(shop.nowMs));
+    warned.push(shop.notes.splice(0).filter((note) => note.includes("lacks `jobs`")).length);
+  }
+  deepEqual(warned, [1, 0, 1, 0, 1, 0]);
+});
+
+it("rejects an empty `--into`, as from an unset variable", async () => {
+  match((await run(["restore", "--all", home, "--into", ""])).text, /`--into` is empty/);
 });
 
 it("`--before` skips a backup that had only started, and needs a zone", async () => {
