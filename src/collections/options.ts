@@ -15,9 +15,9 @@ export type Written<R = boolean> = Promise<Positioned<R>>;
  */
 export type WriteOptions = Deadline &
   Options<{
-    /** Requires that the last write was at this position, or with 0, that the key is absent. */
+    /** Compare-and-swap: writes only if the key was last written at this `position`, which `entry` returns. With 0, the key must not exist. */
     ifPosition: number;
-    /** Requires that the group still considers this lease held. */
+    /** The lease of a lock that you hold. The write applies only if you still hold that lock when the write reaches the group. */
     lease: Lease;
   }>;
 /** With `lease`, the write applies only if the group still considers the lease held. Otherwise it rejects with `lease-lost` and changes nothing. */
@@ -54,12 +54,16 @@ export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
  * - Whether a write treats an entry as expired depends on when the write was sent, not on when it is applied.
  */
 export type Lifetime = Options<{
-  /** The entry's time to live, in group time. It never expires early. */
+  /** The entry's time to live. It counts on the group's clock, which pauses while the group is down, so the entry never expires early. */
   ttlMs: number;
-  /** The entry lives as long as this process, and expires this long after the group last heard from it. Time counts as for `ttlMs`. */
+  /**
+   * Keeps the entry while this process runs, like a key with a lease in etcd. The process renews it automatically, and it expires this long after the
+   * group last had contact with the process. Like `ttlMs`, it does not count down while the group is down.
+   */
   leaseMs: number;
   /**
-   * A wall-clock time, as a `Date` or in milliseconds since 1970, so the entry does not outlive an outage or come back with a backup.
+   * When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. Unlike with `ttlMs`, neither an outage nor the restore of a
+   * backup extends the entry's life.
    */
   expiresAt: number | Date;
 }>;
@@ -73,8 +77,9 @@ export type ValueOptions<V, In> = Options<{
   /**
    * Determines the type of the values and validates writes. It does not validate values that are already stored.
    *
-   * For a map's `increment`, it validates the sum that this node predicts from its replica, and never transforms it. If that fails and the replica
-   * turns out to be stale, it validates again, unless this process has written to the key meanwhile. `increment` skips validation in these cases:
+   * A map's `increment` adds the amount to this node's copy of the value, and validates that sum without transforming it. If the sum is invalid but
+   * the copy was stale, it validates again with the current value, unless this process has written to the key meanwhile. `increment` skips validation
+   * in these cases:
    *
    * - This process has a pending write to the same key, and the call is not part of a transaction.
    * - The schema rejects or transforms the current value. A missing key counts as 0.

@@ -15,24 +15,33 @@ import type { Synced, SyncedOption } from "../views/synced.ts";
  */
 export type Limit = Options<{ running: number; rate: Readonly<{ count: number; perMs: number }> }>;
 
-/** Each process sends these settings with its commands, so a deploy changes them. A job that has already ended keeps its retention. */
+/**
+ * The settings of a queue. To change them, deploy new values, because each process sends its own with its commands. A new `keepDoneMs` or
+ * `keepFailedMs` does not affect jobs that have already ended.
+ */
 export type QueueOptions = Options<{
-  /** Applies to all workers together. Default: none. */
+  /** Limits how many jobs run concurrently, or how often they start, across all workers. Default: none. */
   limit: Limit;
-  /** Applies to the jobs of each `key`. `running` defaults to 1. */
+  /** Like `limit`, but counted separately for the jobs of each `key`. `running` defaults to 1. */
   limitPerKey: Limit;
   /**
-   * The memory beyond which the queue takes no new jobs. With failures, progress and results, it stays within twice this. In any case, `add` leaves a
-   * quarter of the group's `maxBytes` free.
+   * The queue's memory limit, beyond which `add` fails with `group-full`. With or without this option, `add` also fails once the group has used three
+   * quarters of its own `maxBytes`.
    *
-   * At twice this, a failure keeps only its `reason`, `save` and `finish` throw `group-full`, and an attempt fails if a `run` or a flow awaits a
-   * result that does not fit. The one exception is an item of a followed list that is itself larger than `maxBytes`, which becomes a job when the
-   * queue is idle. Near these limits, the last room for progress goes to one job at a time, so that the queue still drains.
+   * Existing jobs still have to store their progress, results and failures, so the queue can grow to twice this limit:
+   *
+   * - Beyond 1.5 times the limit, a failure is stored with only its `reason`.
+   * - The last free memory (up to 64 KiB) is reserved for one job, because half-finished jobs could otherwise fill the queue and wait for each other.
+   *   While one job's progress uses that reserve, `job.save` throws `group-full` for any other job whose progress would grow.
+   * - At twice the limit, `job.save` and `job.finish` throw `group-full`. An attempt also fails if its result does not fit, and a `run` call or a job
+   *   with `after` is waiting for that result.
+   *
+   * Only `follow` can exceed these limits: if a single item of the list is larger than `maxBytes`, it becomes a job once the queue is idle.
    */
   maxBytes: number;
   /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
   keepDoneMs: number;
-  /** How long a failed job is kept. It is never dropped for room, but a new job with its id replaces it. Default: 14 days. */
+  /** How long a failed job is kept. The queue never drops it early to free memory, but a new job with the same id replaces it. Default: 14 days. */
   keepFailedMs: number;
   /** How many done and cancelled jobs are kept at most. The oldest are dropped first, and those that another job needs for its `after` do not count. Default: no maximum. */
   keepDoneCount: number;
@@ -41,7 +50,10 @@ export type QueueOptions = Options<{
 }>;
 
 export type JobOptions = Options<{
-  /** While a job with this id has not ended, no other is added. One that has ended is replaced. Default: a new unique id. */
+  /**
+   * Deduplicates jobs: `add` does nothing if an unfinished job has this id. If that job is done, failed or cancelled, the new one replaces it.
+   * Default: a new unique id.
+   */
   id: string;
   /**
    * If the job with this `id` has not ended, it gets this value, key, priority and time, and restarts at its first attempt. Requires `id`. With
@@ -49,10 +61,11 @@ export type JobOptions = Options<{
    */
   replace: boolean;
   /**
-   * Jobs with the same key start in the order in which they became due, and keys take turns. A job that will be retried keeps its place.
+   * Orders related jobs, such as those of one tenant. Jobs with the same key start in the order in which they became due, and a job that waits for a
+   * retry stays ahead of the later ones. Different keys take turns, so a key with many jobs cannot starve the others.
    *
-   * Between a key's next job and jobs without a key, the one that became due first starts, unless their priorities differ. A retry becomes due when
-   * its wait ends.
+   * If a key's next job and a job without a key have the same priority, the one that became due first starts first. A retry counts as due from the
+   * end of its backoff.
    */
   key: string;
   /** The lowest starts first, and ties go to the job that became due first. It does not reorder the jobs of one key. Default: 0. */
@@ -128,8 +141,8 @@ export type WorkOptions<V = unknown, Result = unknown> = Options<{
   /**
    * How many jobs this worker runs at once. Default: 1.
    *
-   * A handler must not await `run` on a queue whose slots or key it occupies. After a minute without progress, that is logged as a
-   * `possible deadlock`, and so is a handler that awaits its own worker's `close`.
+   * A handler deadlocks if it awaits `queue.run` for a job that cannot start until the handler returns, because the job has the same `key` or no slot
+   * is free. It also deadlocks if it awaits its own worker's `close`. Both are logged as a `possible deadlock` after a minute without progress.
    */
   concurrency: number;
   /** How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
@@ -141,8 +154,9 @@ export type WorkOptions<V = unknown, Result = unknown> = Options<{
   /**
    * How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000.
    *
-   * Results and lease renewals reach the group before the next handler starts, so handlers that block the event loop do not add up. The exception is
-   * handlers that first wait for I/O and then block: keep their blocking time multiplied by `concurrency` under half of `leaseMs`.
+   * A worker cannot renew its lease while a handler blocks the event loop, so it sends its renewals and results before it starts the next handler.
+   * That does not help if handlers first await I/O and then block, because several of them can then block in a row. In that case, keep a handler's
+   * blocking time multiplied by `concurrency` under half of `leaseMs`.
    */
   leaseMs: number;
   /**

@@ -107,8 +107,8 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    * or an in-memory group restarted. The items inserted after its position follow, then further changes. An empty list
    * keeps no history, so you get no `reset` if it was emptied and is still empty.
    *
-   * @param options.since - first yields the remaining items that were inserted after this position, even across a restart of this process. It waits
-   *   if the position is ahead of the member, and yields a `reset` if it is from before a restore or a recovery
+   * @param options.since - resumes a watch, even after a restart: first yields the items that were inserted after this position and are still in the
+   * list. If this member has not reached the position yet, the watch waits. If the group has been restored or recovered since, it yields a `reset`
    */
   watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<V> | Reset>;
 }

@@ -3,11 +3,11 @@ import { badOption, kindOf } from "../../env/index.ts";
 /** Marks the end of a watch's initial entries. Together, the events before it show the collection as of `position`. */
 export type Synced = Readonly<{ type: "synced"; position: number }>;
 
-/** Only a watch with this option has `Synced` among its events. */
+/** Reports when a watch has delivered the existing entries. The type of the events includes `Synced` only if you pass this option. */
 export type SyncedOption = Readonly<{
   /**
-   * Yields a `synced` event after the initial entries, even if there are none, and again after the entries that follow each `reset`. A map's watcher that
-   * falls 32 MiB behind before that gets it once it has caught up.
+   * Yields a `synced` event after the initial entries, even if there are none, and again after the entries that follow each `reset`. If a map's
+   * watcher falls 32 MiB behind while it reads the initial entries, the event is delayed until the watcher has caught up.
    */
   synced: boolean;
 }>;
