@@ -2,7 +2,7 @@
 import { type Env, MosaikError, queueMicrotask, type Timer } from "../../env/index.ts";
 import type { Group } from "../../groups/index.ts";
 import { encodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
-import { FREE, LEASE_MS, LOCKED, type LockState, type LockTicket } from "./writer-lock.ts";
+import { FREE, LEASE_MS, LOCKED, type LockState, type LockSlot } from "./writer-lock.ts";
 
 const CHECK_EVERY_MS = 250;
 
@@ -34,7 +34,7 @@ export class LockLine {
     return this.#env.clock.monotonicMs();
   }
 
-  get ownTickets(): readonly LockTicket[] {
+  get ownSlots(): readonly LockSlot[] {
     return this.state.tickets.filter(({ owner }) => owner === this.#owner);
   }
 
@@ -81,7 +81,7 @@ export class LockLine {
     });
   }
 
-  /** A ticket expires only at a log entry, and the waiting calls send none. */
+  /** A slot expires only at a log entry, and the waiting calls send none. */
   #probeIfSilent(): void {
     if (this.#isProbing || this.state.tickets.length === 0 || this.nowMs - this.#heardAtMs < LEASE_MS) return;
     this.#isProbing = true;

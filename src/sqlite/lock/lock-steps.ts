@@ -1,11 +1,11 @@
 /**
- * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and the id of a ticket in eight bytes.
+ * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and the id of a slot in eight bytes.
  * A `commit` and a `resend` continue with a whole SQL command. Since 0.6.0, and only sent at version 2.
  */
 import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";
 
-/** The first four concern a transaction's ticket, and the others that of a process's plain writes. New kinds need a new version. */
+/** The first four concern a transaction's slot, and the others that of a process's plain writes. New kinds need a new version. */
 const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
 const MARK = 0x80;
 /** An id can be a position, which is above 2 ** 48 after a restore. */

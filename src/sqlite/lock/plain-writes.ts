@@ -25,7 +25,7 @@ export class PlainWrites {
   readonly #latest = { applied: 0, unknown: 0 };
   /** A write was rejected, so nothing may be sent until those in flight have ended, and the lock is free. */
   #isStopped = false;
-  /** The ticket that the writes up to `lastNumber` name. */
+  /** The slot that the writes up to `lastNumber` name. */
   #turn: { readonly id: number; readonly lastNumber: number } | undefined;
   #isLeaving = false;
 
@@ -77,11 +77,11 @@ export class PlainWrites {
 
   #check(): boolean {
     const line = this.#line;
-    const ticket = line.ownTickets.find(({ isTransaction }) => !isTransaction);
+    const slot = line.ownSlots.find(({ isTransaction }) => !isTransaction);
     if (this.#isStopped) {
-      // Without a ticket, transactions could pass the lock on forever. The next rejection brings a new one.
-      if (this.#inFlight.writes > 0 || (ticket !== undefined && holderOf(line.state) !== undefined)) return true;
-      this.#resume(ticket?.id);
+      // Without a slot, transactions could pass the lock on forever. The next rejection brings a new one.
+      if (this.#inFlight.writes > 0 || (slot !== undefined && holderOf(line.state) !== undefined)) return true;
+      this.#resume(slot?.id);
     }
     for (const write of this.#waiting) {
       if (this.#inFlight.writes >= PORTION_MAX.writes || this.#inFlight.bytes >= PORTION_MAX.bytes) return true;
@@ -92,11 +92,11 @@ export class PlainWrites {
     }
     if (this.#turn !== undefined) this.#leave(this.#turn.id);
     // The caller of the rejected write has given up, or the last `leave` was lost.
-    else if (ticket !== undefined && !this.#isLeaving && this.#inFlight.writes === 0) this.#leave(ticket.id);
-    return ticket !== undefined;
+    else if (slot !== undefined && !this.#isLeaving && this.#inFlight.writes === 0) this.#leave(slot.id);
+    return slot !== undefined;
   }
 
-  /** @param id - undefined if this process has lost its ticket, which let later writes pass */
+  /** @param id - undefined if this process has lost its slot, which let later writes pass */
   #resume(id: number | undefined): void {
     const { applied, unknown } = this.#latest;
     const overtakenBy = id === undefined ? Math.max(applied, unknown) : applied;

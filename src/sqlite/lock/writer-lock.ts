@@ -1,16 +1,16 @@
 /**
- * The writer lock, as part of the state machine: a line of tickets. While a transaction's ticket is first, it holds the lock, and all other writes are
+ * The writer lock, as part of the state machine: a line of slots. While a transaction's slot is first, it holds the lock, and all other writes are
  * rejected before they reach the file. The lock only prevents conflicts. Commits are still validated, so safety does not depend on it.
  */
 import { Rejection } from "../../env/index.ts";
 import { decodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
 
-/** The first ticket is dropped if its process has not renewed it for this long, by the group's time. */
+/** The first slot is dropped if its process has not renewed it for this long, by the group's time. */
 export const LEASE_MS = 5_000;
 export const LOCKED = "locked";
-const TICKETS_MAX = 4_096;
+const SLOTS_MAX = 4_096;
 
-export interface LockTicket {
+export interface LockSlot {
   readonly owner: string;
   /** A transaction's process chooses it. For plain writes, it is the position of the last one that was rejected. */
   readonly id: number;
@@ -19,14 +19,15 @@ export interface LockTicket {
 }
 
 export interface LockState {
-  readonly tickets: readonly LockTicket[];
-  /** When the first ticket became first, or was last renewed. */
+  /** The slots. Snapshots store them under this name. */
+  readonly tickets: readonly LockSlot[];
+  /** When the first slot became first, or was last renewed. */
   readonly heardMs: number;
 }
 
 export const FREE: LockState = { tickets: [], heardMs: 0 };
 
-export function holderOf({ tickets: [first] }: LockState): LockTicket | undefined {
+export function holderOf({ tickets: [first] }: LockState): LockSlot | undefined {
   return first?.isTransaction === true ? first : undefined;
 }
 
@@ -65,7 +66,7 @@ export class WriterLock {
     return command;
   }
 
-  /** After one write of a process was rejected, so are those that it had sent behind it, until it names its ticket. That keeps them in order. */
+  /** After one write of a process was rejected, so are those that it had sent behind it, until it names its slot. That keeps them in order. */
   #admitWrite(owner: string, id: number, command: Uint8Array, position: number): Uint8Array {
     const { tickets, heardMs } = this.state;
     const own = tickets.find((one) => one.owner === owner && !one.isTransaction);
@@ -76,13 +77,13 @@ export class WriterLock {
     throw new Rejection(LOCKED);
   }
 
-  #add(ticket: LockTicket): void {
+  #add(ticket: LockSlot): void {
     const { tickets, heardMs } = this.state;
-    if (tickets.length >= TICKETS_MAX) return;
+    if (tickets.length >= SLOTS_MAX) return;
     this.state = { tickets: [...tickets, ticket], heardMs: tickets.length === 0 ? this.#timeMs : heardMs };
   }
 
-  #keep(isKept: (ticket: LockTicket) => boolean): void {
+  #keep(isKept: (ticket: LockSlot) => boolean): void {
     const { tickets: before, heardMs } = this.state;
     const tickets = before.filter(isKept);
     this.state = tickets.length === 0 ? FREE : { tickets, heardMs: tickets[0] === before[0] ? heardMs : this.#timeMs };
