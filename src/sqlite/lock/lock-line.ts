@@ -2,7 +2,7 @@
 import { type Env, MosaikError, queueMicrotask, type Timer } from "../../env/index.ts";
 import type { Group } from "../../groups/index.ts";
 import { encodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
-import { FREE, LEASE_MS, LOCKED, type LockState, type LockSlot } from "./writer-lock.ts";
+import { FREE, LEASE_MS, LOCKED, type LockSlot, type LockState } from "./writer-lock.ts";
 
 const CHECK_EVERY_MS = 250;
 
@@ -36,6 +36,13 @@ export class LockLine {
 
   get ownSlots(): readonly LockSlot[] {
     return this.state.tickets.filter(({ owner }) => owner === this.#owner);
+  }
+
+  /** The slots of this process's transactions that no other slot precedes. */
+  get frontSlots(): readonly LockSlot[] {
+    const slots = this.state.tickets;
+    const end = slots.findIndex(({ owner, isTransaction }) => owner !== this.#owner || !isTransaction);
+    return end < 0 ? slots : slots.slice(0, end);
   }
 
   onChange(state: LockState): void {
