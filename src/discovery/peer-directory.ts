@@ -78,6 +78,8 @@ export interface PeerDirectory {
   readonly isBootstrapped: boolean;
   /** Whether the first attempt to reach a bootstrap address is still in progress, or the entries that its peer knows may still be on their way. */
   readonly isJoining: boolean;
+  /** Whether this node has no peer, no bootstrap address to find one, and a random port, which no other node knows. */
+  readonly isStandalone: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
   /** The number of bootstrap addresses, including those that host names resolve to. */
@@ -124,6 +126,10 @@ export class Directory implements PeerDirectory {
   get isJoining(): boolean {
     const { bootstrap, admission } = this.#driver();
     return bootstrap.isJoining || admission.hasUndecided;
+  }
+
+  get isStandalone(): boolean {
+    return this.#driver().bootstrap.isStandalone;
   }
 
   get #awaitsRelay(): boolean {

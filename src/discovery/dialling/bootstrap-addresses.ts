@@ -106,6 +106,11 @@ export class BootstrapAddresses {
     return this.#sources().some(({ isDialling, failures }) => isDialling && failures === 0);
   }
 
+  /** See `PeerDirectory.isStandalone`. */
+  get isStandalone(): boolean {
+    return this.#init.hasRandomPort === true && this.#all.length === 0 && this.#init.peerCount() === 0;
+  }
+
   /** The peers that answered last at each source. */
   get peers(): readonly PeerId[] {
     return [...new Set(this.#sources().flatMap(({ peer }) => (peer === undefined ? [] : [peer])))];

@@ -186,6 +186,7 @@ export class Crowd {
       isBootstrapped: true,
       bootstrapPeers: [],
       bootstrapAddressCount: 0,
+      isStandalone: false,
       askBootstrap: () => ({ unanswered: () => [], silent: () => [], end: () => {} }),
       hasDeparted: () => false,
     };
