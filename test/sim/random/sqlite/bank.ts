@@ -1,5 +1,6 @@
 /** The SQL of the bank. */
 import type { Database, QueryOptions } from "../../../../src/sqlite/index.ts";
+import { READ_STOCK, SHOP_MIGRATION } from "./orders.ts";
 
 export const ACCOUNTS = 8;
 export const FIRST_BALANCE = 1_000;
@@ -49,7 +50,8 @@ export function migrationsOf(hasBallast: boolean): readonly [string, string] {
        UPDATE accounts SET balance = balance + new.amount WHERE id = new.target;
        UPDATE accounts SET balance = balance - new.amount WHERE id = new.source;
      END;
-     CREATE TABLE deploys (luck INT)`,
+     CREATE TABLE deploys (luck INT);
+     ${SHOP_MIGRATION}`,
     `INSERT INTO deploys VALUES (random() % 1000000000);
      CREATE INDEX IF NOT EXISTS transfers_by_id ON transfers (id);
      ALTER TABLE transfers ADD COLUMN note TEXT DEFAULT 'none'`,
@@ -97,6 +99,8 @@ export async function readEverything(db: Database, options?: QueryOptions) {
     accounts: await rowsOf<{ id: number; branch: string }>("SELECT * FROM accounts"),
     deploys: await rowsOf("SELECT * FROM deploys"),
     postings: await rowsOf<Posting>("SELECT * FROM transfers ORDER BY number"),
+    orders: await rowsOf<{ request: number }>("SELECT * FROM orders ORDER BY number"),
+    stock: await rowsOf<{ units: number }>(READ_STOCK),
     statement: await readStatement(db, options),
   };
 }

@@ -5,7 +5,8 @@
  * - `episodes.ts` has the faults of the database's file.
  * - `rollout.ts` mixes today's code with that of a release.
  * - `bank.ts` has the SQL, and `teller.ts` is a program on one node that uses it. `extras.ts` adds large writes and altered columns.
- * - `shipments.ts` turns each transfer into a job through the outbox.
+ * - `shop.ts` sends rushes of the conflicting requests in `orders.ts`, and `replay.ts` checks them on plain SQLite.
+ * - `shipments.ts` turns each transfer and order into a job through the outbox.
  * - `ledger.ts` records what the tellers saw, and checks it against the final state.
  * - `liveness.ts` ends the run with a dead holder of the writer lock, and with bare majorities.
  */

@@ -24,6 +24,10 @@ export class Rollout {
     };
   }
 
+  versionOf(node: SimulatedNode): string | undefined {
+    return this.#builds.get(node)?.version;
+  }
+
   /** The nodes that run other code than `target`. */
   get pending(): readonly SimulatedNode[] {
     return [...this.#builds].filter(([, build]) => build !== this.target).map(([node]) => node);

@@ -1,5 +1,5 @@
 import { defineQueue } from "../../../../src/index.ts";
-import { OUTBOX_MIGRATION, openOutbox } from "../../../../src/sqlite/index.ts";
+import { type JobOutbox, OUTBOX_MIGRATION, openOutbox } from "../../../../src/sqlite/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import type { Home } from "./members.ts";
 
@@ -12,28 +12,48 @@ export const SHIPMENTS_MIGRATION = `${OUTBOX_MIGRATION};
     INSERT INTO mosaik_outbox (queue, value) VALUES ('jobs/receipts', new.id);
   END`;
 
-/** An outbox, and a worker on each member. Each transfer must become exactly one job. */
-export class Shipments {
-  /** By transfer, the jobs that workers have started. All attempts at one job have the same key and time. A second delivery has a later time. */
-  readonly #jobs = new Map<number, Set<string>>();
+/** Negative, unlike the id of a transfer. */
+const messageOf = (request: number): number => -1 - request;
 
-  start({ node, db }: Home, expect: number): void {
+/** An outbox, and a worker on each member. Each transfer, and each order of a callback, must become exactly one job. */
+export class Shipments {
+  /** By message, the jobs that workers have started. All attempts at one job have the same key and time. A second delivery has a later time. */
+  readonly #jobs = new Map<number, Set<string>>();
+  readonly #outboxes = new WeakMap<Home, JobOutbox<number>>();
+  /** The requests of the shop that have written a message in any run. */
+  readonly #requests = new Set<number>();
+  /** The messages of those that have committed. */
+  #orders: readonly number[] = [];
+
+  start(home: Home, expect: number): void {
+    const { node, db } = home;
     const group = node.network.collections.join("jobs", { expect });
-    openOutbox(db, group, Receipts);
+    this.#outboxes.set(home, openOutbox(db, group, Receipts));
     group.collection(Receipts).work(({ value, idempotencyKey, dueAtMs }) => {
       this.#jobs.set(value, (this.#jobs.get(value) ?? new Set()).add(`${idempotencyKey} ${dueAtMs}`));
     });
   }
 
+  async addOrder(home: Home, tx: object, request: number): Promise<void> {
+    this.#requests.add(request);
+    await this.#outboxes.get(home)?.add(tx, messageOf(request));
+  }
+
+  /** @param requests - those of the final state */
+  expectOrders(requests: readonly number[]): void {
+    this.#orders = requests.filter((id) => this.#requests.has(id)).map(messageOf);
+  }
+
   hasAll(transfers: readonly number[]): boolean {
-    return transfers.every((id) => this.#jobs.has(id));
+    return [...transfers, ...this.#orders].every((id) => this.#jobs.has(id));
   }
 
   /** @param transfers - those of the final state @throws RunViolation */
   check(transfers: readonly number[]): void {
     for (const [id, { size }] of this.#jobs) {
-      if (size > 1) throw new RunViolation("exactly-once", `transfer ${id} became ${size} jobs`);
-      if (!transfers.includes(id)) throw new RunViolation("outcomes", `transfer ${id} has a job, but was not applied`);
+      if (size > 1) throw new RunViolation("exactly-once", `message ${id} became ${size} jobs`);
+      if (!transfers.includes(id) && !this.#orders.includes(id))
+        throw new RunViolation("outcomes", `message ${id} has a job, but was not applied`);
     }
   }
 }

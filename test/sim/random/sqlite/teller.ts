@@ -14,18 +14,18 @@ import {
 } from "./bank.ts";
 import { alteredColumn, type Extra, FIRST_VERSION_WITH_EXTRAS, largeWrite } from "./extras.ts";
 import type { Attempt, Ledger } from "./ledger.ts";
-import { agreedVersionOf, type Home, isAlive, type Members } from "./members.ts";
+import { agreedVersionOf, type Home, isAlive, type Members, pause } from "./members.ts";
 
 export const TRANSFERS = "transfers";
 const TIMEOUT_MS = 3_000;
-const THINK_MS_MAX = 400;
+const THINK_MS_MAX = 550;
 const AMOUNT_MAX = 400;
 const STEPS_MAX = 20_000;
 const BACKUPS_MAX = 3;
 /** A connection that stalls for this long loses the writer lock. */
 const STALL_MS = 6_000;
 /** Codes of errors that a call may give while there are faults. */
-const EXPLAINED = [
+export const EXPLAINED = [
   "group-offline",
   "outcome-unknown",
   "result-unavailable",
@@ -96,7 +96,7 @@ export class Teller {
     while (this.#context.phase !== "over" && isAlive(this.#home)) {
       const { workload } = this.#context;
       if (workload !== "none") await (workload === "all" ? this.#random.pick(acts) : inTransaction)();
-      await this.#pause(workload === "transactions" ? 1 : this.#random.between(1, THINK_MS_MAX));
+      await pause(this.#home, workload === "transactions" ? 1 : this.#random.between(1, THINK_MS_MAX));
     }
     this.#hasEnded = true;
   }
@@ -115,7 +115,7 @@ export class Teller {
   /** Computes the balance outside of SQL, so a transaction that commits on a stale read makes money or loses it. */
   async #add(on: Pick<Queryable, "query">, amount: number, id: number): Promise<void> {
     const { rows } = await on.query<{ balance: number }>("SELECT balance FROM accounts WHERE id = ?", [id]);
-    if (this.#random.chance(1, 3)) await this.#pause(this.#random.between(1, 60));
+    if (this.#random.chance(1, 3)) await pause(this.#home, this.#random.between(1, 60));
     await on.query("UPDATE accounts SET balance = ? WHERE id = ?", [(rows[0]?.balance ?? Number.NaN) + amount, id]);
   }
 
@@ -128,7 +128,7 @@ export class Teller {
     try {
       await this.#add(connection, transfer.amount, transfer.target);
       if (this.#context.phase === "faults" && this.#random.chance(1, 15)) {
-        await this.#pause(STALL_MS);
+        await pause(this.#home, STALL_MS);
         await connection.query(FIND_OVERDRAFTS).catch(() => undefined);
       }
       await this.#add(connection, -transfer.amount, transfer.source);
@@ -141,22 +141,24 @@ export class Teller {
   }
 
   #transact(transfer: Transfer, options: CallOptions): Promise<Result> {
-    const { db } = this.#home;
-    const add = (amount: number, id: number): Promise<void> => this.#add(db, amount, id);
-    const addAndUndo = async (): Promise<void> => {
-      await add(1, transfer.target);
+    const { db, joinsTransactions } = this.#home;
+    // A callback that declares `tx` and then writes on `db` would log a warning.
+    const withTarget = <T>(work: (on: Queryable) => Promise<T>) => (joinsTransactions ? () => work(db) : work);
+    const addAndUndo = withTarget(async (on) => {
+      await this.#add(on, 1, transfer.target);
       throw UNDONE;
-    };
-    return db.transaction(async () => {
-      await add(transfer.amount, transfer.target);
+    });
+    const move = withTarget(async (on) => {
+      await this.#add(on, transfer.amount, transfer.target);
       if (this.#random.chance(1, 4))
-        await db.transaction(addAndUndo).catch((error: unknown) => error === UNDONE || Promise.reject(error));
-      await add(-transfer.amount, transfer.source);
-      const inserted = await db.query(...insertOf(transfer, false));
-      if (this.#random.chance(1, 2)) await db.query(FIND_OVERDRAFTS);
-      if (this.#random.chance(1, 4)) await db.query(CLOSE_USED_ACCOUNT, [transfer.source]).catch(ignoreRestriction);
+        await on.transaction(addAndUndo).catch((error: unknown) => error === UNDONE || Promise.reject(error));
+      await this.#add(on, -transfer.amount, transfer.source);
+      const inserted = await on.query(...insertOf(transfer, false));
+      if (this.#random.chance(1, 2)) await on.query(FIND_OVERDRAFTS);
+      if (this.#random.chance(1, 4)) await on.query(CLOSE_USED_ACCOUNT, [transfer.source]).catch(ignoreRestriction);
       return inserted;
-    }, options);
+    });
+    return db.transaction(move, options);
   }
 
   #transferWrongly(): Promise<void> {
@@ -200,7 +202,7 @@ export class Teller {
     ledger.attempts.set(id, attempt);
     const controller = new AbortController();
     const { signal } = controller;
-    if (random.chance(1, 10)) void this.#pause(random.between(0, 4)).then(() => controller.abort(ABANDONED));
+    if (random.chance(1, 10)) void pause(this.#home, random.between(0, 4)).then(() => controller.abort(ABANDONED));
     const isRejection = (error: unknown): boolean =>
       isExpected?.(error) === true ||
       (MosaikError.is(error, "command-rejected") && ORDINARY_REASONS.includes(String(error.details.reason)));
@@ -234,7 +236,7 @@ export class Teller {
   async #lookUp(attempt: Attempt, error: MosaikError, isRejection: (error: unknown) => boolean): Promise<void> {
     const { receipt } = error.details as { readonly receipt?: Receipt };
     if (receipt === undefined) throw new RunViolation("outcomes", `${error} has no receipt`, error);
-    await this.#pause(this.#random.between(1, 50));
+    await pause(this.#home, this.#random.between(1, 50));
     const asked = this.#anyMember();
     const answer = await this.#call(
       "outcomeOf",
@@ -282,7 +284,7 @@ export class Teller {
     const read = await this.#call("a backup", async () => {
       for await (const chunk of this.#home.db.backup()) {
         chunks.push(chunk);
-        await this.#pause(this.#random.between(1, 1_500));
+        await pause(this.#home, this.#random.between(1, 1_500));
       }
     });
     if ("error" in read) return end.fail();
@@ -328,20 +330,12 @@ export class Teller {
   #anyMember(): Home {
     return this.#random.pick([this.#home, ...this.#context.members.homes]);
   }
-
-  /** Waits on the node's own clock. The wait never ends if the node dies. */
-  #pause(ms: number): Promise<void> {
-    const { node, life } = this.#home;
-    return new Promise((resolve) => {
-      if (node.machine.life === life) node.machine.env.after(ms, resolve);
-    });
-  }
 }
 
 function ignoreRestriction(error: unknown): void {
   if (!MosaikError.is(error, "command-rejected") || !error.message.includes("FOREIGN KEY")) throw error;
 }
 
-function isUnknown(error: unknown): error is MosaikError {
+export function isUnknown(error: unknown): error is MosaikError {
   return MosaikError.is(error) && (error.outcome === "unknown" || error.outcome === "applied");
 }
