@@ -18,6 +18,9 @@ import { type KeyedSide, keyedGroup, serverSide } from "./keyed-sides.ts";
 import { BULLMQ, ifAvailable, REDIS_REPLICATED, REDLOCK, rawPair, rawPingPong } from "./peers.ts";
 import { startRedlock, startReplicatedRedis } from "./redis.ts";
 
+/** On a slow host, a whole warm-up would outlast the timeout of one call. */
+const WARM_UP_STEP = 2_000;
+
 /** One system, ready for the operations that it is compared on. */
 interface Side {
   readonly name: string;
@@ -132,7 +135,8 @@ async function measureOne(
   links?: DelayedLinks,
 ): Promise<Row> {
   const counts = loneCounts(plan, warmth);
-  for (const side of [ours, peer]) await side.time(operation, counts.warmUp);
+  for (let left = counts.warmUp; left > 0; left -= WARM_UP_STEP)
+    for (const side of [ours, peer]) await side.time(operation, Math.min(left, WARM_UP_STEP));
   await links?.setDelay(DELAY_US);
   const count = links === undefined ? counts.sample : Math.ceil(counts.sample / 4);
   const hasGoal = plan.otherBuild === undefined && warmth === "warm";

@@ -32,6 +32,8 @@ export interface Postgres {
   /** Where clients and replicas reach the primary. */
   readonly port: number;
   readonly meter: Meter;
+  /** Like `meter`, with further clients. */
+  meterWith(clients: readonly Part[]): Meter;
   stop(): Promise<void>;
 }
 
@@ -73,12 +75,14 @@ export async function startPostgres(hosts: Hosts, route: Route = DIRECT_ROUTE): 
       start(name, replicaPort);
     }
     await client.call("untilReplicas", REPLICAS);
-    const meter: Meter = () => meterOf([client], servers.flatMap(withChildren))();
+    const meterWith: Postgres["meterWith"] = (clients) => () =>
+      meterOf([client, ...clients], servers.flatMap(withChildren))();
     return {
       name: `${POSTGRES} ${version} + ${POSTGRES_CLIENT.name} ${POSTGRES_CLIENT.version}`,
       client,
       port,
-      meter,
+      meter: meterWith([]),
+      meterWith,
       stop,
     };
   } catch (error) {

@@ -25,11 +25,12 @@ export function meterOf(
   return async () => {
     const usages = await Promise.all(hosts.map((host) => host.usage()));
     const times = [...usages.map(({ processorUs }) => processorUs), ...servers.map(processorUsOf)];
+    const p99s = usages.flatMap(({ p99Us }) => p99Us ?? []);
     return {
       processorUs: times.every((us) => us !== undefined) ? sumOf(times) : undefined,
       operations: sumOf(usages.map(({ operations }) => operations)),
-      // Only one process of a side times its operations in a sample.
-      p99Us: usages.find(({ p99Us }) => p99Us !== undefined)?.p99Us,
+      // If several processes have callers, the slowest one counts.
+      p99Us: p99s.length === 0 ? undefined : Math.max(...p99s),
     };
   };
 }
