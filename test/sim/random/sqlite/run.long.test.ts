@@ -15,6 +15,7 @@ test("a database keeps its promises under faults, and one seed gives one history
   equal(first.verdict, "ok", first.reason);
   ok(first.operations.ok > 100);
   for (const extra of ["a large write", "an altered column"]) ok(trace.includes(`has committed ${extra}`), extra);
+  ok(/[1-9]\d* orders joined a group commit/.test(trace), "no orders have committed together");
   equal((await runSqlite(1)).traceHash, first.traceHash);
 });
 
