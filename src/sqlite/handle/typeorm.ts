@@ -1,0 +1,169 @@
+/**
+ * The driver for TypeORM. Its usual driver, better-sqlite3, is synchronous, so this imitates the asynchronous `expo-sqlite` package, and returns
+ * the results and errors of better-sqlite3.
+ */
+import { badOption, kindOf, mosaikError, wrongCall } from "../../env/index.ts";
+import { convertBlobs, objectsOf } from "../calls/results.ts";
+import type { Database, DatabaseConnection, Parameter, Value } from "../types.ts";
+import { checkDriverArguments, requireMethods, sqliteFailureOf } from "./driver-support.ts";
+import { queryableOf, registerOrmTransaction } from "./orm-transactions.ts";
+
+/** The parts of TypeORM that the driver uses. */
+interface Source {
+  readonly driver: {
+    /** Exists from `initialize` until `destroy`. */
+    readonly databaseConnection?: object;
+    createQueryRunner(): Runner;
+    normalizeType(column: { type?: unknown }): string;
+  };
+  createQueryRunner(mode?: string): Runner;
+}
+interface Runner {
+  isReleased: boolean;
+  readonly isTransactionActive: boolean;
+  readonly manager: object;
+  query(sql: string, params?: unknown, isStructured?: boolean): Promise<unknown>;
+  beforeMigration(): Promise<void>;
+  afterMigration(): Promise<void>;
+}
+type RunnerClass = new (driver: object) => Runner;
+
+const LIBRARY = { option: "DataSource", tested: "TypeORM 0.3.31 and 1.1" };
+/** The `lastInsertRowid` of each statement without columns, by its empty rows, which are all that TypeORM passes on. */
+const ROWIDS = /* @__PURE__ */ new WeakMap<object, number | bigint>();
+
+/**
+ * Returns a TypeORM data source for `database`, which you still have to `initialize()`. Each query runner has its own
+ * connection. **Its transactions hold the writer lock**, like those of `db.connect()`, and never run twice.
+ *
+ * @param DataSource - from `typeorm`
+ * @param options - those of `new DataSource`. `type`, `database` and `driver` are ignored
+ * @throws `bad-option`
+ */
+export function typeormOf<Class extends new (options: never) => object>(
+  DataSource: Class,
+  database: Database,
+  options?: Partial<ConstructorParameters<Class>[0]>,
+): Class extends new (options: never) => infer Instance ? Instance : never {
+  if (typeof DataSource !== "function")
+    throw badOption("DataSource", `must be the class \`DataSource\` of "typeorm", got ${kindOf(DataSource)}`);
+  checkDriverArguments(database, options);
+  requireMethods(LIBRARY, DataSource.prototype, ["createQueryRunner"]);
+  const inTransaction = new Set<DatabaseConnection>();
+  const closeAsync = async (): Promise<void> => {
+    await Promise.all([...inTransaction].map((connection) => connection.close()));
+    inTransaction.clear();
+  };
+  // TypeORM uses this shared connection only to turn foreign keys on, which they are already.
+  const expo = { openDatabaseAsync: async () => ({ runAsync: async () => {}, closeAsync }) };
+  const source = new DataSource({ ...options, type: "expo", database: "mosaik", driver: expo } as never) as Source;
+  const { driver, createQueryRunner } = source;
+  requireMethods(LIBRARY, driver, ["createQueryRunner", "normalizeType"]);
+  const shared = driver.createQueryRunner();
+  requireMethods(LIBRARY, shared, ["connect", "query", "release", "beforeMigration", "afterMigration"]);
+  const OwnRunner = runnerClassOf(shared.constructor as RunnerClass, driver, database, inTransaction);
+  // TypeORM shares one runner for SQLite, on which concurrent transactions would mix.
+  driver.createQueryRunner = () => new OwnRunner(driver);
+  source.createQueryRunner = (mode) => {
+    const runner = createQueryRunner.call(source, mode);
+    registerOrmTransaction(runner.manager, queryableOf(runner));
+    return runner;
+  };
+  const { normalizeType } = driver;
+  driver.normalizeType = (column) => (column.type === Buffer ? "blob" : normalizeType.call(driver, column));
+  return source as never;
+}
+
+/** @param inTransaction - the connections that `destroy` has to roll back */
+function runnerClassOf(
+  Base: RunnerClass,
+  driver: Source["driver"],
+  database: Database,
+  inTransaction: Set<DatabaseConnection>,
+): RunnerClass {
+  return class extends Base {
+    readonly #connection = database.connect();
+    /** TypeORM leaves foreign keys off if a migration fails, and an error from `release` would hide that failure. */
+    #isMigrating = false;
+
+    constructor(owner: object) {
+      super(owner);
+      registerOrmTransaction(this, this.#connection);
+    }
+
+    async connect(): Promise<object> {
+      if (driver.databaseConnection === undefined)
+        throw mosaikError("closed", "the data source is not open: call `initialize()`", { outcome: "not-applied" });
+      const connection = this.#connection;
+      const track = () =>
+        connection.isInTransaction ? inTransaction.add(connection) : inTransaction.delete(connection);
+      return {
+        prepareAsync: async (sql: string) => ({
+          executeAsync: (params?: Parameter[]) => execute(connection, sql, params).finally(track),
+          finalizeAsync: async () => {},
+        }),
+      };
+    }
+
+    override async query(sql: string, params?: unknown, isStructured = false): Promise<unknown> {
+      const result = (await super.query(sql, params, true)) as { raw: unknown; records: object };
+      // For Expo, TypeORM goes by a statement's first words, and so drops the rows of an `INSERT` with `RETURNING`.
+      result.raw = ROWIDS.get(result.records) ?? result.records;
+      return isStructured ? result : result.raw;
+    }
+
+    override beforeMigration(): Promise<void> {
+      this.#isMigrating = true;
+      return super.beforeMigration();
+    }
+
+    override async afterMigration(): Promise<void> {
+      await super.afterMigration();
+      this.#isMigrating = false;
+    }
+
+    async release(): Promise<void> {
+      if (this.isReleased) return;
+      // An entity's lazy relations use the runner that loaded it, unless that is marked as released.
+      this.isReleased = true;
+      try {
+        if (!this.isTransactionActive && !this.#isMigrating) await checkNothingIsLeft(this.#connection);
+      } finally {
+        await this.#connection.close();
+        inTransaction.delete(this.#connection);
+      }
+    }
+  };
+}
+
+/** Each `query` of a data source has its own runner, so the next statement would silently run without this one's transaction or pragma. */
+async function checkNothingIsLeft(connection: DatabaseConnection): Promise<void> {
+  if (connection.isInTransaction)
+    throw wrongCall("sql", "a transaction cannot outlast its query runner: use `transaction()` instead of BEGIN");
+  const { rows } = await connection.query("PRAGMA foreign_keys");
+  if (rows[0]?.["foreign_keys"] === 0)
+    throw wrongCall(
+      "sql",
+      "`PRAGMA foreign_keys = OFF` cannot outlast its query runner: run all statements on one `createQueryRunner()`, and turn the keys on before `release()`",
+    );
+}
+
+async function execute(connection: DatabaseConnection, sql: string, params?: Parameter[]): Promise<object> {
+  try {
+    const values = params?.map((value) => value ?? null);
+    const {
+      rows,
+      columns = [],
+      changes,
+      lastInsertRowid,
+    } = await connection.query<Value[]>(sql, values, { arrays: true });
+    for (const row of rows) convertBlobs(row);
+    const records = objectsOf(columns, rows);
+    if (columns.length === 0) ROWIDS.set(records, lastInsertRowid);
+    return { changes, lastInsertRowId: lastInsertRowid, getAllAsync: async () => records };
+  } catch (cause) {
+    const failure = sqliteFailureOf(cause);
+    if (failure === undefined) throw cause;
+    throw Object.assign(new Error(failure.message, { cause }), { name: "SqliteError", code: failure.code });
+  }
+}
