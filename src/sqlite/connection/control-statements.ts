@@ -1,5 +1,6 @@
-/** Recognizes the statements that a connection handles itself, because they concern it and not the data. */
+/** Recognizes the statements that a connection handles itself, because they concern it or the file, and not the data. */
 import { type Boundary, boundaryOf, firstWordsOf, splitScript } from "../text/index.ts";
+import { type Upkeep, upkeepOf } from "../text/upkeep.ts";
 import { type PragmaAnswer, tuningAnswerOf } from "./tuning-pragmas.ts";
 
 export type Control =
@@ -7,11 +8,12 @@ export type Control =
   | { readonly type: "savepoint" | "release" | "rollback-to"; readonly name: string }
   /** Without a value, it is a question. */
   | { readonly type: "foreign-keys"; readonly isOn: boolean | undefined }
-  | { readonly type: "tuning"; readonly answer: PragmaAnswer };
+  | { readonly type: "tuning"; readonly answer: PragmaAnswer }
+  | { readonly type: "upkeep"; readonly kind: Upkeep };
 
 const SAVEPOINT = /^(?:(savepoint)|(release)(?: savepoint)?|rollback(?: transaction)? to(?: savepoint)?) (.+)$/s;
 const PRAGMA = /^pragma (?:main \. )?(\w+)(?: = (.+)| \( (.+) \))?$/s;
-const FIRST_WORD = /^(begin|commit|end|rollback|savepoint|release|pragma)$/;
+const FIRST_WORD = /^(begin|commit|end|rollback|savepoint|release|pragma|analyze|vacuum)$/;
 /** Most statements start like this, and need no tokens. */
 const ORDINARY_START = /^(select|insert|update|delete)/i;
 const WORDS_MAX = 10;
@@ -24,6 +26,8 @@ export function controlOf(sql: string): Control | undefined {
   if (words.length === WORDS_MAX || statements.length + Number(rest !== "") > 1) return undefined;
   const boundary = boundaryOf(sql);
   if (boundary !== undefined) return boundary;
+  const kind = upkeepOf(sql);
+  if (kind !== undefined) return { type: "upkeep", kind };
   const text = words.join(" ");
   const [, savepoint, release, name] = SAVEPOINT.exec(text) ?? [];
   if (name !== undefined)

@@ -44,6 +44,15 @@ export function boundaryOf(sql: string): Boundary | undefined {
 /** @returns the statements that end with a semicolon, and the text after them, which is empty if it has only comments */
 export function splitScript(script: string): { readonly statements: string[]; readonly rest: string } {
   const statements: string[] = [];
+  for (const [from, to] of statementSpansOf(script)) {
+    if (to === script.length) return { statements, rest: script.slice(from) };
+    statements.push(script.slice(from, to));
+  }
+  return { statements, rest: "" };
+}
+
+/** Yields the offsets of each statement's first token and of its semicolon, or the script's length if the last statement has none. */
+export function* statementSpansOf(script: string): Generator<readonly [from: number, to: number], void, void> {
   let [from, start, ending] = [-1, "", ""];
   for (const { text, at } of tokensOf(script)) {
     if (text === ";" && from < 0) continue;
@@ -51,14 +60,14 @@ export function splitScript(script: string): { readonly statements: string[]; re
     const word = text.length > "temporary".length ? "" : text.toLowerCase();
     // The body of a trigger has semicolons too.
     if (text === ";" && (ending === "; end" || !TRIGGER.test(start))) {
-      statements.push(script.slice(from, at));
+      yield [from, at];
       [from, start, ending] = [-1, "", ""];
       continue;
     }
     if (start.length < "explain query plan create temporary trigger".length) start += `${word} `;
     ending = ending === ";" && word === "end" ? "; end" : word;
   }
-  return { statements, rest: from < 0 ? "" : script.slice(from) };
+  if (from >= 0) yield [from, script.length];
 }
 
 /** Whether the text ends inside a block comment, which a prompt must keep for its next line. */

@@ -85,6 +85,13 @@ for (const way of ["gateway", "socket"]) {
       equal((await sql(`SELECT * FROM ${way}`)).stdout, "id        name\n1         a;b\nx'00ff'   NULL\n");
     });
 
+    it("accepts ANALYZE and VACUUM only with `--write`", async () => {
+      for (const upkeep of ["ANALYZE", "VACUUM", "PRAGMA incremental_vacuum"]) {
+        equal((await sql(`${upkeep}; BEGIN; ${upkeep}; COMMIT`, "--write")).exitCode, 0, upkeep);
+        equal((await sql(upkeep)).exitCode, 1, upkeep);
+      }
+    });
+
     it("has the dot commands of `sqlite3`, but not inside a statement or a comment", async () => {
       const file = join(folder, "a view.sql");
       const view = `CREATE VIEW ${way}_view AS\n\tSELECT 'a\n.quit\n' || char(27) AS text, 1 AS n;\n`;

@@ -238,3 +238,22 @@ it("clients that leave while their `BEGIN` waits or runs hold up nobody", () =>
     equal((await post({ baton: last.baton, requests: [execute("COMMIT")] })).code, "BATON_INVALID");
     deepEqual(await numbers(db), [3]);
   }));
+
+it("ANALYZE and VACUUM succeed alone, in a batch and in a script, but not for a reader", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const send = serverOf(db);
+    for (const [at, sql] of ["ANALYZE", "VACUUM", "PRAGMA incremental_vacuum(5)"].entries()) {
+      const script = { type: "sequence", sql: `${sql}; SELECT 1` };
+      const requests = [execute(sql), script, batchOf([sql, add(at)]), { type: "describe", sql }, CLOSE];
+      const reader = await send({ requests }, { isReadOnly: true });
+      const code = sql === "VACUUM" ? "SQLITE_READONLY" : "SQLITE_AUTH";
+      deepEqual(
+        [...reader.codes.slice(0, 2), reader.results[2].response.result.step_errors[1].code],
+        [code, code, code],
+      );
+      const writer = await send({ requests });
+      deepEqual(writer.codes, ["ok", "ok", "ok", "ok", "ok"]);
+      equal(writer.results[3].response.result.is_readonly, false);
+    }
+    deepEqual(await numbers(db), [0, 1, 2]);
+  }));
