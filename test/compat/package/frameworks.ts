@@ -1,4 +1,4 @@
-// Each recipe of docs/guides/frameworks.md, as three processes with the packed library.
+// The Fastify, Hono and Next.js recipes of docs/guides/frameworks.md, as three processes with the packed library.
 import { deepEqual, equal } from "node:assert/strict";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,6 @@ import {
   NEXT,
   NEXT_START,
   printedBy,
-  type RecipeProcess,
   terminate,
   until,
   withThree,
@@ -24,7 +23,6 @@ export const FRAMEWORKS: Trial = {
     const project = await copyProject("frameworks", folder);
     await installWithNpm(project, pack);
     await checkRecipes(project);
-    await checkNestQueue(project);
   },
 };
 
@@ -34,8 +32,6 @@ export async function checkRecipes(project: string): Promise<void> {
     writeRecipe(project, recipeOf(heading));
     await checkThree(project, ["server.js"], ["server.js"]);
   }
-  writeRecipe(project, recipeIn("nestjs"));
-  await checkThree(project, ["main.js"], ["main.js"]);
   writeRecipe(project, recipeIn("nextjs"));
   await run(project, process.execPath, [NEXT, "build"], commonVariables(project));
   await checkThree(project, NEXT_START, NEXT_START);
@@ -66,23 +62,5 @@ function checkThree(
     equal(printedBy(three).match(/^network closed$/gm)?.length, 1);
     equal(await visit(third.url), before + 1);
     equal(printedBy(three).match(/^network started$/gm)?.length, 3);
-  });
-}
-
-/** A process that gets SIGTERM finishes its job before its other providers close, and no other process repeats the job. */
-export function checkNestQueue(project: string): Promise<void> {
-  writeRecipe(project, recipeIn("nestjs-queue"));
-  const invite = async ({ url }: RecipeProcess, to: string) =>
-    equal((await fetch(`${url}/invite/${to}`, { method: "POST" })).status, 201);
-  return withThree(project, ["mail.js"], ["mail.js"], async (three) => {
-    await invite(three[0], "ada");
-    await until(async () => printedBy(three).includes("sending to ada"));
-    const busy = three.find(({ printed }) => printed.includes("sending to ada")) as RecipeProcess;
-    await terminate(busy);
-    const steps = busy.printed.match(/^(sent to ada|mailer closed|network closed)$/gm);
-    deepEqual(steps, ["sent to ada", "mailer closed", "network closed"]);
-    await invite(three.find((one) => one !== busy) as RecipeProcess, "bob");
-    await until(async () => printedBy(three).includes("sent to bob"));
-    equal(printedBy(three).match(/^sending to ada$/gm)?.length, 1);
   });
 }

@@ -12,7 +12,6 @@ export async function checkStores(project: string): Promise<void> {
   await withThree(project, ["server.js"], ["server.js"], async (three) => {
     for (const check of [checkLogout, checkAuthLimit, checkOneTimeToken, checkLimiter]) await check(three);
   });
-  await withThree(project, ["nest.js"], ["nest.js"], checkThrottler);
 
   const auth = join(project, "auth.js");
   writeFileSync(auth, readFileSync(auth, "utf8").replace("await web.sync();", ""));
@@ -98,7 +97,7 @@ async function checkLimiter(three: Three): Promise<void> {
   await until(async () => (await consume(first)).ok);
 }
 
-async function checkThrottler(three: Three): Promise<void> {
+export async function checkThrottler(three: Three): Promise<void> {
   const get = (path: string, count: number) => burst(three, count, ({ url }) => fetch(`${url}/${path}`));
   const responses = await get("home", 30);
   deepEqual(countStatuses(responses), { 200: 10, 429: 80 });

@@ -3,6 +3,7 @@ import { BUNDLERS } from "./bundlers.ts";
 import { FRAMEWORKS } from "./frameworks.ts";
 import { KEYV } from "./keyv.ts";
 import { MANAGERS } from "./managers.ts";
+import { NESTJS } from "./nestjs.ts";
 import { NEWEST } from "./newest.ts";
 import { NODES } from "./nodes.ts";
 import { PM2 } from "./pm2.ts";
@@ -12,6 +13,7 @@ import { RELEASED } from "./released.ts";
 import { RUNTIMES } from "./runtimes.ts";
 import { STORE_RECIPES } from "./store-recipes.ts";
 import type { Trial } from "./trial.ts";
+import { VITE } from "./vite.ts";
 
 /** Long ones come first, so that both places have work until the end. */
 export const TRIALS: readonly Trial[] = [
@@ -20,9 +22,11 @@ export const TRIALS: readonly Trial[] = [
   NEWEST,
   APPLICATION,
   FRAMEWORKS,
+  NESTJS,
   BUNDLERS,
   ...STORE_RECIPES,
   KEYV,
+  VITE,
   ...MANAGERS,
   ...PROJECTS,
   ...RUNTIMES,
