@@ -1,5 +1,5 @@
 /** The driver for Knex: its dialect for the `sqlite3` package, on `db.connect()`. It takes the library as an argument. */
-import { badOption, kindOf } from "../../env/index.ts";
+import { badOption, kindOf, mosaikError } from "../../env/index.ts";
 import type { Database } from "../types.ts";
 import { checkDriverArguments, requireMethods } from "./driver-support.ts";
 import { registerOrmTransaction } from "./orm-transactions.ts";
@@ -11,11 +11,16 @@ interface Client {
 }
 interface Transactor {
   readonly client: { acquireConnection(): Promise<Sqlite3Connection> };
+  isCompleted(): boolean;
 }
 interface KnexTransaction extends PromiseLike<unknown> {
   commit(...args: unknown[]): Promise<unknown>;
 }
 type ClientClass = new (config: object) => Client;
+type KnexFactory = (config: never) => unknown;
+type KnexConfig<Factory extends KnexFactory> = Exclude<Parameters<Factory>[0], string>;
+/** Inferring from the generic `knex` loses the defaults of its type parameters, but this method returns the plain type `Knex`. */
+type KnexInstance<Inferred> = Inferred extends { withUserParams(params: never): infer Plain } ? Plain : Inferred;
 
 const LIBRARY = { option: "knex", tested: "Knex 3.3" };
 
@@ -27,14 +32,14 @@ const LIBRARY = { option: "knex", tested: "Knex 3.3" };
  * @param options - those of `knex()`. `client` and `connection` are ignored, and `useNullAsDefault` defaults to true
  * @throws `bad-option`
  */
-export function knexOf<Config, Instance>(
-  knex: (config: Config) => Instance,
+export function knexOf<Factory extends KnexFactory>(
+  knex: Factory,
   database: Database,
-  options?: Exclude<Config, string>,
-): Instance {
+  options?: KnexConfig<Factory>,
+): KnexInstance<ReturnType<Factory>> {
   checkDriverArguments(database, options);
   const client = knexClientOf(knex, database);
-  return knex({ ...options, client } as Config);
+  return knex({ ...(options as object), client } as never) as never;
 }
 
 /**
@@ -43,14 +48,14 @@ export function knexOf<Config, Instance>(
  * @param knex - from the same copy of `knex` that the framework uses
  * @throws `bad-option`
  */
-export function knexClientOf<Config>(
-  knex: (config: Config) => unknown,
+export function knexClientOf<Factory extends KnexFactory>(
+  knex: Factory,
   database: Database,
-): Config extends { client?: infer Class } ? Exclude<Class, string | undefined> : never {
+): KnexConfig<Factory> extends { client?: infer Class } ? Exclude<Class, string | undefined> : never {
   if (typeof knex !== "function") throw badOption("knex", `must be the default export of "knex", got ${kindOf(knex)}`);
   checkDriverArguments(database);
   // Without a `connection`, Knex loads no native package and starts no pool.
-  const { client } = Object(knex({ client: "sqlite3", useNullAsDefault: true } as Config)) as { client: Client };
+  const { client } = Object(knex({ client: "sqlite3", useNullAsDefault: true } as never)) as { client: Client };
   requireMethods(LIBRARY, client, ["_driver", "acquireRawConnection", "transaction"]);
 
   class MosaikClient extends (client.constructor as ClientClass) {
@@ -76,9 +81,12 @@ export function knexClientOf<Config>(
 
 function registerForOutbox(trx: Transactor): Transactor {
   return registerOrmTransaction(trx, {
-    // Knex hands out the connection only until the transaction has ended.
-    query: async (sql, params, options) =>
-      (await trx.client.acquireConnection()).connection.query(sql, params, options),
+    async query(sql, params, options) {
+      const { connection } = await trx.client.acquireConnection();
+      // The connection is back in the pool then, where the statement would commit by itself.
+      if (trx.isCompleted()) throw mosaikError("closed", "the transaction has ended", { outcome: "not-applied" });
+      return connection.query(sql, params, options);
+    },
   });
 }
 

@@ -159,7 +159,7 @@ async function execute(connection: DatabaseConnection, sql: string, params?: Par
     } = await connection.query<Value[]>(sql, values, { arrays: true });
     for (const row of rows) convertBlobs(row);
     const records = objectsOf(columns, rows);
-    if (columns.length === 0) ROWIDS.set(records, lastInsertRowid);
+    if (columns.length === 0) ROWIDS.set(records, lastInsertRowid ?? 0);
     return { changes, lastInsertRowId: lastInsertRowid, getAllAsync: async () => records };
   } catch (cause) {
     const failure = sqliteFailureOf(cause);
