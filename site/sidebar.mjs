@@ -58,6 +58,7 @@ const MANUAL = {
     "reference/collections",
     "reference/groups",
     "reference/databases",
+    "reference/drivers",
     "reference/clients",
     "reference/backups",
     "reference/stores",

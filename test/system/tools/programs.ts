@@ -5,7 +5,7 @@ import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findDeno, findHaproxy, findNginx } from "./proxy-programs.ts";
 import { withCheckers } from "./python-checkers.ts";
 import { findRclone } from "./s3-server.ts";
-import { findMigrationTools, findSqlTools } from "./sql-packages.ts";
+import { findDrivers, findMigrationTools, findSqlTools } from "./sql-packages.ts";
 
 /** A program that is no part of Node or npm, and the tests that need it. */
 export interface Tool {
@@ -47,6 +47,11 @@ export const TOOLS: readonly Tool[] = [
     name: "ruff and mypy",
     tests: "test/system/tools/python-client.tools.ts",
     find: () => withCheckers(tool("python")),
+  },
+  {
+    name: "sql-drivers",
+    tests: "test/system/tools/sql-drivers.tools.ts",
+    find: () => findDrivers(tool("python")).python,
   },
   { name: "libsql", tests: "test/system/tools/sql-tools.tools.ts", find: () => findSqlTools(tool("python")) },
   {

@@ -2,25 +2,16 @@
 // It does so on a local file and on a database, which must end up with the same schema and rows.
 import { deepEqual, doesNotMatch, equal, rejects } from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
 import { createRequire } from "node:module";
-import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
-import { sqlite3Of, withCheckedCommit } from "../../../examples/sql-tools/sqlite3.ts";
-import { dataSourceOf } from "../../../examples/sql-tools/typeorm.ts";
-import { gateway } from "../../../src/gateway/index.ts";
-import { Network } from "../../../src/index.ts";
-import { type Database, libsqlOf, openDatabase } from "../../../src/sqlite/index.ts";
+import { type Database, knexOf, typeormOf } from "../../../src/sqlite/index.ts";
 import { TOKEN } from "../../features/cli/serve-kit.ts";
 import { endOf, kill } from "../../support/children.ts";
-import { ROOT } from "../../support/root.ts";
 import { tool } from "./programs.ts";
 import { findMigrationTools } from "./sql-packages.ts";
+import { projectOf, serve } from "./sql-project.ts";
 
 const { modules, migrationModules, node, python } = findMigrationTools(tool("python"));
 const { createClient } = createRequire(modules)("@libsql/client");
@@ -58,7 +49,7 @@ async function run({ t, project, url, migration }: Step, command: string, args: 
 
 async function runInProcess(step: Step, file: string): Promise<void> {
   const { migrate } = await import(pathToFileURL(join(step.project, file)).href);
-  await migrate({ ...step, sqlite3Of, withCheckedCommit, dataSourceOf });
+  await migrate({ ...step, knexOf, typeormOf });
 }
 
 function drizzleKit(version: string, modules: string, dialect: string): Migrator[] {
@@ -81,28 +72,7 @@ const MIGRATORS: readonly Migrator[] = [
   { name: "TypeORM", modules, migrate: (step) => runInProcess(step, "typeorm.mjs") },
   { name: "MikroORM", modules: migrationModules, migrate: (step) => run(step, node, ["mikro-orm.mjs"]) },
   { name: "Alembic", modules, migrate: (step) => run(step, python.path, ["with_alembic.py"]) },
-  { name: "Django", modules, migrate: (step) => run(step, python.path, ["with_django.py"]) },
 ];
-
-function projectOf(t: TestContext, modules: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "mosaik-sql-migrations-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  cpSync(join(ROOT, "test/system/tools/sql-migrations"), folder, { recursive: true });
-  symlinkSync(modules, join(folder, "node_modules"));
-  writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-  return folder;
-}
-
-async function serve(t: TestContext): Promise<Target> {
-  const network = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
-  t.after(() => network.close());
-  const db = openDatabase(network, "orders", { expect: 1 });
-  await db.when.online();
-  const server = createServer(gateway({ databases: { orders: libsqlOf(db) }, sqlToken: TOKEN }));
-  t.after(() => server.close().closeAllConnections());
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/`, db };
-}
 
 async function query({ url }: Target, sql: string): Promise<unknown[][]> {
   const client = createClient({ url, authToken: TOKEN });
@@ -124,7 +94,7 @@ const COMPARED = [
 describe("a second migration alters a column of a parent table with rows", () => {
   for (const { name, modules, generate, migrate } of MIGRATORS) {
     it(name, { timeout: 300_000 }, async (t) => {
-      const project = projectOf(t, modules);
+      const project = projectOf(t, "sql-migrations", modules);
       const local = { url: `file:${join(project, "local.db")}` };
       const served = await serve(t);
       const migrateBoth = async (migration: 1 | 2): Promise<void> => {

@@ -1,6 +1,5 @@
 import knex from "knex";
 import BetterSqlite from "knex/lib/dialects/better-sqlite3/index.js";
-import Sqlite from "knex/lib/dialects/sqlite3/index.js";
 import Libsql from "libsql";
 
 const MIGRATIONS = {
@@ -24,17 +23,10 @@ class Local extends BetterSqlite {
   }
 }
 
-export async function migrate({ url, db, sqlite3Of, withCheckedCommit }) {
-  class Mosaik extends Sqlite {
-    _driver() {
-      return sqlite3Of(db);
-    }
-    transaction(...args) {
-      return withCheckedCommit(super.transaction(...args));
-    }
-  }
-  const client = db === undefined ? Local : Mosaik;
-  const orm = knex({ client, connection: { filename: url }, useNullAsDefault: true, pool: { min: 0, max: 10 } });
+export async function migrate({ url, db, knexOf }) {
+  const options = { useNullAsDefault: true, pool: { min: 0, max: 10 } };
+  const orm =
+    db === undefined ? knex({ ...options, client: Local, connection: { filename: url } }) : knexOf(knex, db, options);
   const migrationSource = {
     getMigrations: async () => Object.keys(MIGRATIONS),
     getMigrationName: String,

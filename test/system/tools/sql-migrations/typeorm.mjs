@@ -14,12 +14,12 @@ function entitiesOf(migration) {
 }
 
 /** Does what `migration:generate` and `migration:run` do. */
-export async function migrate({ url, db, migration, dataSourceOf }) {
+export async function migrate({ url, db, migration, typeormOf }) {
   const options = { entities: entitiesOf(migration) };
   const orm =
     db === undefined
       ? new DataSource({ ...options, type: "better-sqlite3", driver: Libsql, database: fileURLToPath(url) })
-      : dataSourceOf(DataSource, db, options);
+      : typeormOf(DataSource, db, options);
   await orm.initialize();
   const generate = async () => (await orm.driver.createSchemaBuilder().log()).upQueries;
   try {
