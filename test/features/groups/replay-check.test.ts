@@ -122,6 +122,26 @@ scenario("a digest that takes too long is skipped, with one warning", async (nod
   equal(nodes.log.filter(({ message }) => message.includes("reading the state takes too long")).length, 1);
 });
 
+scenario("a state with a large snapshot is not read for a digest", async (nodes) => {
+  let reads = 0;
+  const large = defineMachine("large", {
+    state: () => ({}),
+    commands: { book() {} },
+    *snapshot() {
+      reads++;
+      for (let at = 0; at < 90; at++) yield new Uint8Array(100_000);
+    },
+    restore: () => ({}),
+  });
+  const group = await serviceOf(nodes, 1, 40).deploy("ada", large);
+  await book(group, 45);
+  await nodes.sleep(5_000);
+  reads = 0;
+  await book(group, 1);
+  await nodes.network("ada").close();
+  equal(reads, 0);
+});
+
 for (const count of [3, 50]) {
   scenario(`a canary with a new field is neither reported nor repaired after ${count} commands`, async (nodes) => {
     const { startAll, deploy } = serviceOf(nodes, 3, 40);
