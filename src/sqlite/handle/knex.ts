@@ -20,7 +20,8 @@ type ClientClass = new (config: object) => Client;
 type KnexFactory = (config: never) => unknown;
 type KnexConfig<Factory extends KnexFactory> = Exclude<Parameters<Factory>[0], string>;
 /** Inferring from the generic `knex` loses the defaults of its type parameters, but this method returns the plain type `Knex`. */
-type KnexInstance<Inferred> = Inferred extends { withUserParams(params: never): infer Plain } ? Plain : Inferred;
+type KnexInstance<Inferred> =
+  Inferred extends Record<"withUserParams", (params: never) => infer Plain> ? Plain : Inferred;
 
 const LIBRARY = { option: "knex", tested: "Knex 3.3" };
 

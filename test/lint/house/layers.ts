@@ -45,6 +45,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   "test/sim/linearizability": 0.1,
   "test/compat/builds": 6.5,
   "test/support/gateway.ts": 6.5,
+  "test/system/sql-generator/reference/sqlite.ts": 6.5,
   "test/sim/disks": 6.5,
   "test/sim/invariants": 6.5,
   "test/sim/stories": 7,

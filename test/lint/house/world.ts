@@ -187,6 +187,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // The timeline is written after the run.
   { path: /^src\/sim\/trace-events\.ts$/, names: names("node:fs node:path") },
   // Stories are scenarios with assertions.
+  // The story places orders through the real query builder.
+  { path: /^test\/sim\/random\/sqlite\/shop\.ts$/, names: names("kysely") },
   { path: /^test\/sim\/stories\//, names: names("node:assert/strict") },
 ];
 
