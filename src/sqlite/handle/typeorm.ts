@@ -2,7 +2,7 @@
  * The driver for TypeORM. Its usual driver, better-sqlite3, is synchronous, so this imitates the asynchronous `expo-sqlite` package, and returns
  * the results and errors of better-sqlite3.
  */
-import { badOption, kindOf, mosaikError, wrongCall } from "../../env/index.ts";
+import { atEndOfTurn, badOption, kindOf, mosaikError, wrongCall } from "../../env/index.ts";
 import { convertBlobs, objectsOf } from "../calls/results.ts";
 import type { Database, DatabaseConnection, Parameter, Value } from "../types.ts";
 import { checkDriverArguments, requireMethods, sqliteFailureOf } from "./driver-support.ts";
@@ -85,6 +85,7 @@ function runnerClassOf(
     readonly #connection = database.connect();
     /** TypeORM leaves foreign keys off if a migration fails, and an error from `release` would hide that failure. */
     #isMigrating = false;
+    #isRollingBack = false;
 
     constructor(owner: object) {
       super(owner);
@@ -99,10 +100,23 @@ function runnerClassOf(
         connection.isInTransaction ? inTransaction.add(connection) : inTransaction.delete(connection);
       return {
         prepareAsync: async (sql: string) => ({
-          executeAsync: (params?: Parameter[]) => execute(connection, sql, params).finally(track),
+          executeAsync: (params?: Parameter[]) => this.#execute(sql, params).finally(track),
           finalizeAsync: async () => {},
         }),
       };
+    }
+
+    /** If one call of a `Promise.all` fails, the others continue, and their statements would commit on their own after the rollback. */
+    async #execute(sql: string, params?: Parameter[]): Promise<object> {
+      if (this.#isRollingBack) throw wrongCall("sql", "this statement's transaction has been rolled back");
+      if (sql !== "ROLLBACK") return execute(this.#connection, sql, params);
+      this.#isRollingBack = true;
+      try {
+        return await execute(this.#connection, sql, params);
+      } finally {
+        await new Promise<void>(atEndOfTurn);
+        this.#isRollingBack = false;
+      }
     }
 
     override async query(sql: string, params?: unknown, isStructured = false): Promise<unknown> {
