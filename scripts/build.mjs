@@ -118,7 +118,7 @@ async function writeCode() {
       dir: DIST,
       format,
       entryFileNames: `[name].${ending}`,
-      chunkFileNames: `shared-[name].${ending}`,
+      chunkFileNames: ({ name }) => `shared-${name.replace(/\.esm$/, "")}.${ending}`,
       manualChunks: (path) => shared.get(path),
       onlyExplicitManualChunks: true,
       generatedCode: "es2015",
