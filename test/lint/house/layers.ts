@@ -93,10 +93,11 @@ function evaluate(source: Source, own: string, layer: number, one: Import): read
   return bad(`\`${other}\` may be imported through an index.ts only, not \`${one.from}\``);
 }
 
-/** The folder or file right under src/, or a folder of test/ that has a layer. The test of a file is in the layer of that file. */
+/** The folder or file right under src/, or one of test/ that has a layer. The test of a file is in the layer of that file. */
 function topOf(path: string): string | undefined {
   const [first, second, third] = path.split("/");
   if (first === "src") return second?.replace(/\.test\.ts$/, ".ts");
+  if (path in LAYERS) return path;
   const folder = `${first}/${second}/${third}`;
   return folder in LAYERS ? folder : undefined;
 }
