@@ -83,9 +83,9 @@ function runnerClassOf(
 ): RunnerClass {
   return class extends Base {
     readonly #connection = database.connect();
+    readonly #execute = executorOf(this.#connection);
     /** TypeORM leaves foreign keys off if a migration fails, and an error from `release` would hide that failure. */
     #isMigrating = false;
-    #isRollingBack = false;
 
     constructor(owner: object) {
       super(owner);
@@ -104,19 +104,6 @@ function runnerClassOf(
           finalizeAsync: async () => {},
         }),
       };
-    }
-
-    /** If one call of a `Promise.all` fails, the others continue, and their statements would commit on their own after the rollback. */
-    async #execute(sql: string, params?: Parameter[]): Promise<object> {
-      if (this.#isRollingBack) throw wrongCall("sql", "this statement's transaction has been rolled back");
-      if (sql !== "ROLLBACK") return execute(this.#connection, sql, params);
-      this.#isRollingBack = true;
-      try {
-        return await execute(this.#connection, sql, params);
-      } finally {
-        await new Promise<void>(atEndOfTurn);
-        this.#isRollingBack = false;
-      }
     }
 
     override async query(sql: string, params?: unknown, isStructured = false): Promise<unknown> {
@@ -160,6 +147,22 @@ async function checkNothingIsLeft(connection: DatabaseConnection): Promise<void>
       "sql",
       "`PRAGMA foreign_keys = OFF` cannot outlast its query runner: run all statements on one `createQueryRunner()`, and turn the keys on before `release()`",
     );
+}
+
+/** Rejects statements during a rollback. If one call of a `Promise.all` fails, the others continue, and each would commit on its own. */
+function executorOf(connection: DatabaseConnection): (sql: string, params?: Parameter[]) => Promise<object> {
+  let isRollingBack = false;
+  return async (sql, params) => {
+    if (isRollingBack) throw wrongCall("sql", "this statement's transaction has been rolled back");
+    if (sql !== "ROLLBACK") return execute(connection, sql, params);
+    isRollingBack = true;
+    try {
+      return await execute(connection, sql, params);
+    } finally {
+      await new Promise<void>(atEndOfTurn);
+      isRollingBack = false;
+    }
+  };
 }
 
 async function execute(connection: DatabaseConnection, sql: string, params?: Parameter[]): Promise<object> {
