@@ -1,6 +1,6 @@
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { MosaikError, realEnv } from "../../env/index.ts";
+import { freeBytesOf, MosaikError, realEnv } from "../../env/index.ts";
 import type { Survey } from "../../inspection/index.ts";
 import { ticketSources, ticketValidators } from "../../settings/index.ts";
 import type { lockDirectory } from "../../storage/file/index.ts";
@@ -51,8 +51,7 @@ export function diskChecks(dataDir: string): readonly Check[] {
     ];
     const stats = `${middle.toFixed(1)} ms median, p99 ${slow.toFixed(1)} ms`;
     const isFast = slow < SYNC.slowMs;
-    const { bavail, bsize } = statfsSync(dataDir);
-    const room = bavail * bsize;
+    const room = freeBytesOf(statfsSync(dataDir)) ?? 0;
     const free = `${(room / 2 ** 30).toFixed(1)} GiB free`;
     const hasRoom = room >= ROOM_BYTES_MIN;
     return [

@@ -1,6 +1,7 @@
 /** The files of a database in the data directory. */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
+import { freeBytesOf } from "../../env/index.ts";
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
 
 export function folderFiles(folder: string): SyncFiles {
@@ -20,9 +21,7 @@ export function folderFiles(folder: string): SyncFiles {
     },
     freeBytes() {
       try {
-        const { bavail, blocks, bsize } = fs.statfsSync(folder);
-        // Some user-space file systems report only zeros.
-        return blocks > 0 ? bavail * bsize : undefined;
+        return freeBytesOf(fs.statfsSync(folder));
       } catch {
         return undefined;
       }

@@ -1,4 +1,4 @@
-import { rejects } from "node:assert/strict";
+import { equal, rejects } from "node:assert/strict";
 import * as nodeFs from "node:fs";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { closingStores } from "../../../test/support/other-systems.ts";
 import { realEnv } from "../../env/index.ts";
 import { STORAGE_CONFORMANCE } from "../conformance.ts";
 import { fileStorageFactory } from "./data-directory.ts";
-import { realFileSystem } from "./real-file-system.ts";
+import { freeBytes, realFileSystem } from "./real-file-system.ts";
 import { type NodeFiles, poolRunner } from "./system-calls.ts";
 
 type Refusal = (error: NodeJS.ErrnoException) => void;
@@ -79,3 +79,10 @@ test("a folder that cannot be synced is well, and one that fails to be is not", 
     for (const code of ["EPERM", "EINVAL", "ENOTSUP"]) await filesThatSay(code).syncDirectory(folder);
     for (const code of ["EIO", "ENOSPC"]) await rejects(filesThatSay(code).syncDirectory(folder), { code });
   }));
+
+test("free space is counted in `frsize` if Node reports it, and otherwise in `bsize`", async () => {
+  const freeWith = (stats: object) => freeBytes("/data", (async () => ({ blocks: 20, bavail: 10, ...stats })) as never);
+  equal(await freeWith({ bsize: 1 << 20, frsize: 4096 }), 40_960);
+  equal(await freeWith({ bsize: 512 }), 5_120);
+  equal(await freeWith({ bsize: 0, blocks: 0 }), undefined);
+});

@@ -1,6 +1,6 @@
 import nodeFs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isError } from "../../env/index.ts";
+import { freeBytesOf, isError } from "../../env/index.ts";
 import type { DurationHistogram } from "../../metrics/index.ts";
 import { codeOf, type FileLocation, type FileSystem, type OpenFile, type OpenMode } from "./file-system.ts";
 import {
@@ -259,9 +259,7 @@ async function renameWithRetries(run: RunCall, from: string, to: string): Promis
 /** The disk space available to this user in a folder. Undefined if the system does not report it. */
 export async function freeBytes(path: string, run = onNodePool): Promise<number | undefined> {
   try {
-    const { bavail, blocks, bsize } = (await run({ calls: [["statfs", path]] })) as nodeFs.StatsFs;
-    // Some user-space file systems report only zeros.
-    return blocks > 0 ? bavail * bsize : undefined;
+    return freeBytesOf((await run({ calls: [["statfs", path]] })) as nodeFs.StatsFs);
   } catch {
     return undefined;
   }
