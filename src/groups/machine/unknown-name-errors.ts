@@ -29,6 +29,11 @@ export interface HandlerNames {
   readonly queries: ReadonlyMap<string, unknown>;
 }
 
+/** The error for any command or query of a group that only elects a leader. */
+export function needsMachine(option: "command" | "query", subject = `a ${option}`): MosaikError {
+  return wrongCall(option, `${subject} requires a state machine: write \`join(name, { machine, expect })\``);
+}
+
 /** The error for a command or query that does not have exactly one field. @param given - the fields that count */
 export function wrongFields(
   option: "command" | "query",
@@ -36,6 +41,7 @@ export function wrongFields(
   given: readonly string[],
   names: HandlerNames,
 ): MosaikError {
+  if (names.machine === NO_MACHINE) return needsMachine(option);
   const known = option === "command" ? names.commands : names.queries;
   const call = option === "command" ? "execute" : "query";
   if (types.isPromise(fields))
@@ -55,9 +61,7 @@ export function unknownName(option: "command" | "query", given: string, names: H
   const [known, others] = option === "command" ? [names.commands, names.queries] : [names.queries, names.commands];
   const name = `\`${given.slice(0, 80)}\``;
   const machine = `\`${names.machine}\``;
-  if (names.machine === NO_MACHINE) {
-    return wrongCall(option, `${name} requires a state machine: write \`join(name, { machine, expect })\``);
-  }
+  if (names.machine === NO_MACHINE) return needsMachine(option, name);
   if (others.has(given)) {
     const advice = option === "command" ? "a query: use `group.query`" : "a command: use `group.execute`";
     return wrongCall(option, `${name} of ${machine} is ${advice}`);

@@ -171,6 +171,9 @@ scenario(
     equal(nodes.nowMs(), 0);
     const message = /`add` requires a state machine: write `join\(name, \{ machine, expect \}\)`/;
     await rejects(async () => group["execute"]?.({ add: 1 }), { code: "bad-option", message });
+    for (const call of ["execute", "query"])
+      for (const value of [undefined, 1, [], {}])
+        await rejects(async () => group[call]?.(value), { code: "bad-option", message: /requires a state machine/ });
   },
   [1],
 );
