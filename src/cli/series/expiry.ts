@@ -4,17 +4,19 @@ import { inBatches, type SeriesReader } from "./series-reader.ts";
 
 /**
  * @param latestId - the caller's latest point, which may be newer than the listing
+ * @param neededIds - points that must stay, however old they are
  * @returns the marked points that would otherwise have been deleted
  */
 export async function expireChains(
   { destination, files, ids, markedIds }: SeriesReader,
   latestId: string,
+  neededIds: readonly string[],
   nowMs: number,
   keepDays: number,
 ): Promise<readonly string[]> {
   const isOlder = (id: string, days: number): boolean => nowMs - startMsOf(id) > days * DAY_MS;
   const current = new Set([latestId, ...ids.filter((id) => id > latestId || !isOlder(id, keepDays))].map(chainOf));
-  const kept = new Set([...current, ...markedIds.map(chainOf)]);
+  const kept = new Set([...current, ...markedIds.map(chainOf), ...neededIds.map(chainOf)]);
   // The newest manifests go first, so that the points that an interruption leaves can still be restored.
   const manifests = ids.filter((id) => !kept.has(chainOf(id))).map(manifestName);
   const others = [...files.keys()].filter((name) => {

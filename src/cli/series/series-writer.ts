@@ -91,10 +91,12 @@ export class SeriesWriter {
 
   /** Deletes what has expired. Call it after `addPoint` has succeeded. */
   async expire(): Promise<void> {
-    const { nowMs, keepDays } = this.#options;
+    const { except, nowMs, keepDays } = this.#options;
     // If the latest point lacks a group, a restore needs the one before it.
     if (this.#series === undefined || this.#roundsSinceListing > 0 || this.#previous?.missing.length !== 0) return;
-    for (const id of await expireChains(this.#series, this.#previous.id, nowMs(), keepDays))
+    // A service may join a group only on demand, so a missing group may still have data.
+    const neededIds = this.#previous.lastSeen.filter(({ group }) => !except.includes(group)).map(({ id }) => id);
+    for (const id of await expireChains(this.#series, this.#previous.id, neededIds, nowMs(), keepDays))
       this.#reportMark(id, "a group");
   }
 
@@ -170,13 +172,13 @@ export class SeriesWriter {
     output.note(`mosaik: keeping the backup from ${startTimeOf(id)}, because ${reason}: ${fix}`);
   }
 
-  /** A service may join a group only on demand, so a missing group may still have data. */
   #reportStillMissing({ ids }: SeriesReader, { lastSeen, missing }: SeriesPoint): void {
     const { except, output } = this.#options;
     for (const { group, id } of lastSeen) {
       if (missing.includes(group) || except.includes(group) || !ids.includes(id)) continue;
-      const text = `this backup still lacks \`${group}\`, whose last backup, from ${startTimeOf(id)}, will expire`;
-      output.note(`mosaik: ${text}: if you need that group, join it when the service starts`);
+      const text = `this backup still lacks \`${group}\`, so the one from ${startTimeOf(id)} is kept`;
+      const fix = "join the group when the service starts, or name it in `--except` to let that backup expire";
+      output.note(`mosaik: ${text}: ${fix}`);
     }
   }
 

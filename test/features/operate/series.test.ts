@@ -255,9 +255,9 @@ it("restores the point before one that lacks a group, unless `--except` named it
   match(text, /jobs was left out/);
 });
 
-it("warns of a group that stays missing with each full backup, until its last backup has expired", async () => {
+it("keeps the last backup of a missing group, and warns with each full backup, until `--except` names the group", async () => {
   const shop = new Shop();
-  await shop.add();
+  const last = await shop.add();
   shop.groups.delete("jobs");
   const warned = [];
   for (const days of [0, 0, 1, 0, 8, 1]) {
@@ -265,7 +265,10 @@ it("warns of a group that stays missing with each full backup, until its last ba
     await shop.add(String(shop.nowMs));
     warned.push(shop.notes.splice(0).filter((note) => note.includes("lacks `jobs`")).length);
   }
-  deepEqual(warned, [1, 0, 1, 0, 1, 0]);
+  deepEqual(warned, [1, 0, 1, 0, 1, 1]);
+  equal((await shop.restore(last.completedAt)).orders, "first");
+  await shop.add("without jobs", shop.newWriter(["jobs"]));
+  equal(shop.has(last), false);
 });
 
 it("rejects an empty `--into`, as from an unset variable", async () => {
