@@ -1,7 +1,8 @@
 /** The part of the `sqlite3` package's `Database` that Knex and the hooks of its pool use. */
 import { types } from "node:util";
-import { convertBlobs } from "../calls/results.ts";
-import { boundaryOf } from "../text/index.ts";
+import { convertBlobs, rejection } from "../calls/results.ts";
+import { controlOf } from "../connection/control-statements.ts";
+import { boundaryOf, firstWordsOf } from "../text/index.ts";
 import type { DatabaseConnection, Parameter, Result } from "../types.ts";
 import { sqliteFailureOf } from "./driver-support.ts";
 
@@ -24,6 +25,8 @@ const ERROR_NUMBERS: Readonly<Record<string, number>> = {
 
 export class Sqlite3Connection {
   readonly connection: DatabaseConnection;
+  /** The open transaction has sent `PRAGMA foreign_keys = OFF`, which SQLite ignores there. */
+  #expectsNoForeignKeys = false;
 
   constructor(connection: DatabaseConnection) {
     this.connection = connection;
@@ -66,7 +69,12 @@ export class Sqlite3Connection {
   async #query(sql: string, params: Parameter[]): Promise<Result> {
     const { connection } = this;
     try {
+      if (!connection.isInTransaction) this.#expectsNoForeignKeys = false;
+      if (this.#expectsNoForeignKeys && firstWordsOf(sql, 1)[0] === "delete") throw wouldCascade();
       const result = await connection.query(sql, params);
+      const control = connection.isInTransaction ? controlOf(sql) : undefined;
+      if (control?.type === "foreign-keys" && control.isOn !== undefined)
+        this.#expectsNoForeignKeys = !control.isOn && (await hasForeignKeys(connection));
       for (const row of result.rows) convertBlobs(row);
       return result;
     } catch (cause) {
@@ -75,6 +83,18 @@ export class Sqlite3Connection {
       throw cause;
     }
   }
+}
+
+async function hasForeignKeys(connection: DatabaseConnection): Promise<boolean> {
+  return (await connection.query("PRAGMA foreign_keys")).rows[0]?.["foreign_keys"] === 1;
+}
+
+/** The same migration is harmless with `sqlite3`, where foreign keys are off from the start. */
+function wouldCascade(): Error {
+  const problem = "`PRAGMA foreign_keys = OFF` has no effect inside a transaction, so this DELETE could cascade";
+  const fix =
+    "export `config = { transaction: false }` from the migration, or pass `enforceForeignCheck: false` to `transaction`";
+  return rejection("sql", `${problem}: ${fix}`, "SQLITE_ERROR");
 }
 
 /** As in `sqlite3`, the error of a call without a callback is unhandled. */
