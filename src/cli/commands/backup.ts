@@ -23,21 +23,13 @@ export const backup = defineCommand({
   parameters: "[GROUP] [FILE]",
   summary: "writes the state of a running group to a file, or of all groups to a folder",
   details: `
-With a data directory, run it on that node's host, as the service's user.
-Without one, or with \`--at\`, it finds a member like \`mosaik status\`, and needs
-the secrets and tickets that an observer of each group would.
+Run it on a node's host as the service's user, or use --at with the secrets and
+tickets of an observer. GROUP saves one group, even without a quorum, to FILE or
+standard output. Backups are not encrypted. A database's is a SQLite file.
 
-FILE appears only once it is complete. It may also be a pipe. Without FILE, or
-with \`-\`, the backup goes to standard output.
-It also works without a quorum. The backup is not encrypted.
-For a database, it is an ordinary SQLite file.
-
-\`--all FOLDER\` saves every group of the node into a new or empty folder, so
-that databases agree with the queues of their outboxes. That needs a quorum.
-The folder is complete once it has a \`manifest.json\`.
-
-With \`--every\`, \`--keep-days\` or \`s3://BUCKET/PREFIX\`, it adds to a series:
-a full backup each day, and only the changes in between.`,
+\`--all FOLDER\` saves all groups into an empty folder, and needs a quorum to keep
+databases consistent with their outboxes' queues. With --every, --keep-days or
+\`s3://BUCKET/PREFIX\`, it adds to a series of daily full backups and increments.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,
   options: {

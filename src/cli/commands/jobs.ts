@@ -8,10 +8,10 @@ import { listJobs, listSchedules, showJob, stateIn } from "./jobs-read.ts";
 
 const OPTIONS = {
   state: { type: "string", value: "NAME", help: "list, delete: only jobs in this state, such as done" },
-  limit: { type: "string", value: "20", help: "list, schedules: rows (list without --state: 5)" },
+  limit: { type: "string", value: "20", help: "rows to print (default: 20; 5 for list without --state)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
-  "older-than": { type: "string", value: "7d", help: "delete: only jobs ended (or else added) this long ago" },
+  "older-than": { type: "string", value: "7d", help: "delete: minimum age, from a job's end if it has ended" },
   weak: { type: "boolean", help: "list, show, schedules: read even without a quorum" },
   typed: TYPED_OPTION,
 } as const;
@@ -33,9 +33,9 @@ export const jobs = defineCommand({
   choices: Object.keys(ACTIONS),
   summary: "lists, shows, retries, cancels or deletes jobs",
   details: `
-\`list\` and \`show\` print jobs. \`retry\` restarts failed or cancelled ones, and makes delayed
-ones due. \`cancel\` ends jobs, even running ones, and \`delete\` also removes them. \`schedules\`
-lists schedules, and \`unschedule\` removes some. Each change replicates the group.
+\`list\` and \`show\` print jobs. \`retry\` runs failed, cancelled or delayed jobs now.
+\`cancel\` stops jobs, even running ones, and \`delete\` also removes them. \`schedules\`
+lists schedules, and \`unschedule\` removes them. To write, it first downloads the group's state.
 
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 a
 change was sent but its outcome is unknown.`,

@@ -20,12 +20,12 @@ export const lock = defineCommand({
   parameters: "NAME KEY -- COMMAND",
   summary: "runs a command while holding a distributed lock",
   details: `
-NAME is one of your service's collection groups, or GROUP/COLLECTION to share locks
-with the service. This process replicates that group while it runs.
+NAME is GROUP/COLLECTION, a collection of locks in one of your service's groups. GROUP
+is short for GROUP/locks. This process holds a copy of the group's state while it runs.
 If the lock is lost, the command gets SIGTERM, then SIGKILL before another holder can
 acquire it. Exits with the command's code, or 75 if the lock was not free in time.
 MOSAIK_TOKEN increases with each acquisition: use it as a fencing token.
-A KEY such as 7 locks the string, the number and the bigint.`,
+Without --key-type, the KEY 7 locks "7", 7 and 7n, because the service may use any of them.`,
   example: "mosaik lock shop nightly -- echo done",
   usesNetwork: true,
   options: {

@@ -10,28 +10,23 @@ export const restore = defineCommand({
   parameters: "[GROUP] [FILE]",
   summary: "restores a backup when the service next starts",
   details: `
-\`--all FOLDER\` checks a whole backup, which may also be a tar archive or \`-\`.
-With \`--yes\`, it replaces all groups of a stopped node. Then run
-\`mosaik discard --all\` on every other node. \`GROUP FILE\` restores one group,
-which you must first discard on all nodes. FILE may be a pipe or \`-\`.
+Run it on one stopped node, as the service's user. \`--all SOURCE\` checks a
+backup in a folder, \`s3://BUCKET/PREFIX\`, a tar file or \`-\`, and --yes restores
+it. Then run \`mosaik discard --all\` on all other nodes. \`GROUP FILE\` restores
+one group, which you must first discard on all nodes. In both cases, start
+exactly \`expect\` nodes afterwards, including this one.
 
-FOLDER may also be a series, in a folder or at \`s3://BUCKET/PREFIX\`.
-\`--if-empty\` is for the entry point of a service with one process.
-
-Run either on one node's host, as the service's user. Then start exactly as many nodes
-as \`expect\` specifies, including this one.
-
-Exit codes: 0 done, 1 rejected, 2 \`--all\` with a data directory but no terminal or \`--yes\`.`,
+Exit codes: 0 done, 1 rejected, 2 --yes is needed and there is no terminal.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",
   usesNetwork: false,
   options: {
     all: { type: "boolean", help: "restore all groups from a backup's folder" },
     yes: { type: "string", value: "NETWORK", help: "confirm that `--all` replaces all groups" },
-    before: { type: "string", value: "TIME", help: "use the last backup of a series by then" },
-    into: { type: "string", value: "FOLDER", help: "write a plain backup folder instead" },
+    before: { type: "string", value: "TIME", help: "use the last backup completed by TIME" },
+    into: { type: "string", value: "FOLDER", help: "only extract the backup into FOLDER" },
     "if-empty": { type: "boolean", help: "restore only into an empty data directory" },
     "from-group": { type: "string", value: "NAME", help: "restore a backup of group NAME as GROUP" },
-    "accept-data-loss": { type: "string", value: "GROUP", help: "restore a member's file without its journal" },
+    "accept-data-loss": { type: "string", value: "GROUP", help: "accept a data.sqlite that lacks recent writes" },
     ...OPERATOR_OPTIONS,
     network: NETWORK_OPTIONS.network,
   },

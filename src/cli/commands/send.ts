@@ -19,7 +19,7 @@ export const send = defineCommand({
   details: `
 VALUE is JSON. Without it, or with \`-\`, each line of standard input is a value.
 Consumers need time to discover a new producer, so the command first waits a second.
-It ignores their criteria, and prints which ones received the value.
+It sends each value to all consumers, whatever they filter for, and prints which ones received it.
 It waits for a slow consumer: without a limit, or up to \`--timeout\` if you pass it.
 After the last value, consumers have 5 seconds to take what is still in transit.
 

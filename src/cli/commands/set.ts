@@ -20,7 +20,7 @@ export const set = defineCommand({
   summary: "writes a map entry and prints its position",
   details: `
 VALUE is JSON. It is not validated, so it must match what the service writes. A KEY
-such as 42 gets the type of the map's keys. This process replicates the group while it runs.
+such as 42 gets the type of the map's keys. The command first downloads the group's whole state.
 
 Exit codes: 1 the condition was not met, 4 the write was sent but its outcome is
 unknown.`,
@@ -54,7 +54,7 @@ export const deleteKey = defineCommand({
   parameters: "GROUP/MAP KEY",
   summary: "deletes a map entry",
   details: `
-This process replicates the group while it runs.
+The command first downloads the group's whole state.
 
 Exit codes: 1 the key was not found or the condition was not met, 4 the delete was
 sent but its outcome is unknown.`,

@@ -19,8 +19,8 @@ Run it on a node's host, as the service's user, or anywhere with --url. Without
 SQL or --file, it reads standard input, and shows a prompt in a terminal. It
 stops at the first error, except at the prompt. It is read-only without --write.
 A script's transaction is sent as one write of at most 16 MiB, so split a larger
-one. At the prompt, a transaction may stay open for 30 seconds. Either is rolled
-back unless it ends with COMMIT.
+one. At the prompt, a transaction may stay open for 30 seconds. A transaction
+that does not end with COMMIT is rolled back.
 As in sqlite3, you can use .tables, .schema, .read and .quit.`,
   example: 'mosaik sql stock "SELECT count(*) FROM items" --data-dir data',
   usesNetwork: false,
