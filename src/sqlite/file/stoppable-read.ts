@@ -1,15 +1,26 @@
-/** Runs a read that may be stopped by the clock. A command must never be, because all members share its outcome. */
+// Runs a read that can be stopped midway. SQLite runs a statement synchronously, so a slow or abandoned read would
+// otherwise block all other requests on its thread.
+//
+// The stop rule is installed only for the duration of the read. A write must never be stopped by the clock, because it
+// has to have the same outcome on all members.
+//
+// For example, a write arrives while a long scan runs on the SQL thread. The engine's rule stops the scan, whose
+// outcome then satisfies `isStopped`. The write runs, and the scan starts again on a reader thread without its caller
+// noticing.
 import { STOPPED } from "../sql/budget.ts";
 import { runRead, type SqlRead } from "../sql/commands.ts";
 import type { SqlConnection } from "../sql/connection.ts";
 import type { SqlOutcome } from "../sql/outcome.ts";
 
-/** So many ticks, pages or large values pass between two checks. A small read therefore finishes even if its thread is paused. */
+/**
+ * The rule is checked once per this many units of work (progress callbacks, pages or large values). A small read ends
+ * before the first check, so it is never stopped, even if its thread was paused.
+ */
 const WORK_PER_CHECK = 16;
 
 export interface StopRule {
   nowMs(): number;
-  /** @param elapsedMs - since the first check, so it leaves out loading the schema and compiling */
+  /** @param elapsedMs - the time since the first check, which excludes loading the schema and compiling the statement */
   shouldStop(elapsedMs: number): boolean;
 }
 

@@ -1,4 +1,3 @@
-/** A process's view of the writer lock. It sends the lock's steps, and tells its users when to look again. */
 import { type Env, MosaikError, queueMicrotask, type Timer } from "../../env/index.ts";
 import type { Group } from "../../groups/index.ts";
 import { encodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
@@ -9,8 +8,20 @@ const CHECK_EVERY_MS = 250;
 /** @returns true while it waits for something, and must be called again even if the lock does not change */
 export type LockUser = () => boolean;
 
+/**
+ * A process's view of the writer lock's queue (the *line*), and its way to send lock commands (*steps*). Waiting for
+ * the line to change is not enough, because a step can be lost, and a dead holder's lease expires only when a command
+ * is applied.
+ *
+ * Every function in `users` is therefore called after each change, and every `CHECK_EVERY_MS` while any of them is
+ * waiting. These calls never happen in the middle of applying a command, so the functions may send commands.
+ *
+ * For example, the holder crashes while a local write waits. After `LEASE_MS` without a renewal, this class sends a
+ * `renew` for a slot that does not exist. Applying it expires the dead holder's slot, and `PlainWrites` resends the
+ * write.
+ */
 export class LockLine {
-  /** As of the last command that this member has applied. */
+  /** The lock as of the last command that this member has applied. */
   state: LockState = FREE;
   /** The open handles of the group. Any of them can send a step. */
   readonly groups = new Set<Group>();
@@ -38,7 +49,7 @@ export class LockLine {
     return this.state.tickets.filter(({ owner }) => owner === this.#owner);
   }
 
-  /** The slots of this process's transactions that no other slot precedes. */
+  /** The unbroken run of this process's transaction slots at the front of the line. */
   get frontSlots(): readonly LockSlot[] {
     const slots = this.state.tickets;
     const end = slots.findIndex(({ owner, isTransaction }) => owner !== this.#owner || !isTransaction);
@@ -51,7 +62,7 @@ export class LockLine {
     this.checkSoon();
   }
 
-  /** Its users send commands, which they must not do while the member applies one. */
+  /** Calls the users in a microtask, because they must not send commands while the member is applying one. */
   checkSoon(): void {
     if (this.#isCheckDue) return;
     this.#isCheckDue = true;
@@ -62,7 +73,7 @@ export class LockLine {
     return encodeLockStep(this.#caller, step);
   }
 
-  /** Never rejects. Every step can be repeated. @returns its error, if it failed */
+  /** Sends a step, which is safe to repeat. Never rejects. @returns the error, if the step failed */
   async send(step: LockStep): Promise<unknown> {
     const [group] = this.groups;
     try {
@@ -88,7 +99,7 @@ export class LockLine {
     });
   }
 
-  /** A slot expires only at a log entry, and the waiting calls send none. */
+  /** Sends a step that only triggers the expiry of an overdue lease. No slot has the id 0, so it renews nothing. */
   #probeIfSilent(): void {
     if (this.#isProbing || this.state.tickets.length === 0 || this.nowMs - this.#heardAtMs < LEASE_MS) return;
     this.#isProbing = true;
@@ -98,7 +109,10 @@ export class LockLine {
   }
 }
 
-/** A member that has copied its state no longer knows the reason. If it was a missing upload, sending the write again shows that. */
+/**
+ * Whether the lock may have rejected a write, which should then be resent. The reason is `unknown` if this member has
+ * caught up from a snapshot. If the real reason was a missing upload, the resent write fails with that.
+ */
 export function isLockedOut(error: unknown): boolean {
   return MosaikError.is(error, "command-rejected") && [LOCKED, "unknown"].includes(error.details.reason);
 }

@@ -8,7 +8,7 @@ const caller = new Uint8Array(16).fill(7);
 const SEED = `${"07".repeat(16)}${"00".repeat(4)}`;
 const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
 
-test("the bytes of each step stay as they are", () => {
+test("each lock step keeps its released encoding", () => {
   for (const [at, kind] of KINDS.entries()) {
     const step = { kind, id: 0x0102, command: Uint8Array.of(0xab) };
     const bytes = encodeLockStep(caller, step);
@@ -17,7 +17,7 @@ test("the bytes of each step stay as they are", () => {
   }
 });
 
-test("damaged bytes are either no step, or one that encodes as they do", () => {
+test("damaged bytes either fail to decode, or decode to a step that encodes to the same bytes", () => {
   const random = new SeededRandom(1);
   const outcomes = new Set<boolean>();
   for (let round = 0; round < 2_000; round++) {
@@ -31,7 +31,7 @@ test("damaged bytes are either no step, or one that encodes as they do", () => {
   equal(outcomes.size, 2);
 });
 
-test("a snapshot has the lock only while it has tickets, and version 1 has no lock", () => {
+test("a snapshot includes the lock's slots at version 2, but not at version 1", () => {
   const headAfterAcquire = (version: number) => {
     const feed = new CommandFeed("first", { send: () => {}, onLock: () => {} });
     feed.apply(encodeLockStep(caller, { kind: "acquire", id: 5 }), { position: 1, timeMs: 9, version } as never);

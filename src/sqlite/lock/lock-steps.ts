@@ -5,7 +5,10 @@
 import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";
 
-/** The first four concern a transaction's slot, and the others that of a process's plain writes. New kinds need a new version. */
+/**
+ * `resend` and `leave` act on the slot of a process's plain writes, and the others on a transaction's. A new kind needs
+ * a new version.
+ */
 const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
 const MARK = 0x80;
 /** An id can be a position, which is above 2 ** 48 after a restore. */
@@ -29,7 +32,7 @@ export function encodeLockStep(caller: Uint8Array, { kind, id, command = NO_COMM
   return bytes;
 }
 
-/** Undefined for any other bytes. */
+/** Returns undefined if the bytes are not a lock step, such as an ordinary SQL command. */
 export function decodeLockStep(bytes: Uint8Array): Required<LockStep> | undefined {
   const kind = bytes[SEED_BYTES] === MARK && bytes.length >= HEAD_BYTES && KINDS[bytes[SEED_BYTES + 1] as number];
   if (!kind) return undefined;
@@ -37,7 +40,7 @@ export function decodeLockStep(bytes: Uint8Array): Required<LockStep> | undefine
   return Number.isSafeInteger(id) ? { kind, id, command: bytes.subarray(HEAD_BYTES) } : undefined;
 }
 
-/** Names the process that sent a command. */
+/** The id of the process that sent a command. */
 export function ownerOf(bytes: Uint8Array): string {
   return bufferOf(bytes).toString("hex", 0, CALLER_BYTES);
 }

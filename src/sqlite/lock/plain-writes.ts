@@ -1,10 +1,9 @@
-/** Sends a process's writes that do not hold the lock. If the lock rejects one, it and all later ones wait, and are then sent in their order. */
 import { MosaikError, mosaikError } from "../../env/index.ts";
 import type { OpenCall } from "../open-calls.ts";
 import { isLockedOut, type LockLine } from "./lock-line.ts";
 import { holderOf } from "./writer-lock.ts";
 
-/** The writes that have waited are sent in portions, so that they overload neither the group nor the thread. */
+/** Waiting writes are resent only while less than this is in flight, so that they overload neither the group nor the SQL thread. */
 const PORTION_MAX = { writes: 256, bytes: 4 * 1_024 * 1_024 } as const;
 
 interface Write {
@@ -16,16 +15,28 @@ interface Write {
   readonly reject: (cause: unknown) => void;
 }
 
+/**
+ * Sends a process's *plain writes*, which are those that do not hold the writer lock. The group rejects them while a
+ * transaction holds it, but callers expect them to wait, and to be applied in the order of their calls.
+ *
+ * After a rejection, no write is sent until all those in flight have settled, and the lock is free or this process has
+ * lost its slot. The waiting writes are then resent in their original order. A write that a later one may have
+ * overtaken fails as `not-applied` instead.
+ *
+ * For example, writes 1 and 2 are in flight when a transaction takes the lock. Both are rejected, which gives this
+ * process a slot, and write 3 waits without being sent. After the commit, all three are sent with the slot's id,
+ * followed by a `leave`, which removes the slot so that the next transaction can start.
+ */
 export class PlainWrites {
   readonly #line: LockLine;
   #waiting = new Set<Write>();
   readonly #inFlight = { writes: 0, bytes: 0 };
   #lastNumber = 0;
-  /** The latest write that was applied, and the latest whose outcome is unknown. */
+  /** The numbers of the latest write that was applied, and of the latest whose outcome is unknown. */
   readonly #latest = { applied: 0, unknown: 0 };
   /** A write was rejected, so nothing may be sent until those in flight have ended, and the lock is free. */
   #isStopped = false;
-  /** The slot that the writes up to `lastNumber` name. */
+  /** The current turn: writes up to `lastNumber` are resent with this slot id. Later ones are not, so that the turn ends. */
   #turn: { readonly id: number; readonly lastNumber: number } | undefined;
   #isLeaving = false;
 
@@ -79,7 +90,8 @@ export class PlainWrites {
     const line = this.#line;
     const slot = line.ownSlots.find(({ isTransaction }) => !isTransaction);
     if (this.#isStopped) {
-      // Without a slot, transactions could pass the lock on forever. The next rejection brings a new one.
+      // A process without a slot resends even if the lock is held, because only a rejection gives it a new slot.
+      // Otherwise transactions could pass the lock to each other forever.
       if (this.#inFlight.writes > 0 || (slot !== undefined && holderOf(line.state) !== undefined)) return true;
       this.#resume(slot?.id);
     }
@@ -96,7 +108,12 @@ export class PlainWrites {
     return slot !== undefined;
   }
 
-  /** @param id - undefined if this process has lost its slot, which let later writes pass */
+  /**
+   * Puts the waiting writes back in order, and fails those that may have been overtaken.
+   *
+   * @param id - the id of this process's slot. Undefined if the slot was lost, in which case a later write with an
+   * unknown outcome may have been applied
+   */
   #resume(id: number | undefined): void {
     const { applied, unknown } = this.#latest;
     const overtakenBy = id === undefined ? Math.max(applied, unknown) : applied;

@@ -1,16 +1,24 @@
-/** Finds out whether this member's thread is free for a transaction, by timing a call that does no work. */
 import type { Env } from "../../env/index.ts";
 
 const BUSY_AFTER_MS = 100;
 
 export interface ProbeEvents {
   onBusy(): void;
-  /** Also called if the call has failed, because the transaction's first statement reports that. */
+  /** Called when the call settles, even if it has failed, because the transaction's first statement will report the failure. */
   onFree(): void;
 }
 
+/**
+ * Finds out whether this member's SQL thread is free, by timing a call that does no work. A transaction that took the
+ * writer lock while the thread was busy would block the writes of all members without making progress.
+ *
+ * At most one call is in flight, and `isBusy` is true only from `BUSY_AFTER_MS` after its start until it settles.
+ *
+ * For example, a transaction's turn comes while the thread runs a statement that takes two seconds. `onBusy` is called
+ * after 100 ms, so `LockClaims` lets other processes go first. After `onFree`, it asks for the lock again.
+ */
 export class ThreadProbe {
-  /** The call in flight is overdue. */
+  /** Whether the call in flight has taken longer than `BUSY_AFTER_MS`. */
   isBusy = false;
   readonly #env: Pick<Env, "after">;
   readonly #callThread: () => Promise<unknown>;

@@ -1,7 +1,3 @@
-/**
- * The writer lock, as part of the state machine: a line of slots. While a transaction's slot is first, it holds the lock, and all other writes are
- * rejected before they reach the file. The lock only prevents conflicts. Commits are still validated, so safety does not depend on it.
- */
 import { Rejection } from "../../env/index.ts";
 import { decodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
 
@@ -12,9 +8,9 @@ const SLOTS_MAX = 4_096;
 
 export interface LockSlot {
   readonly owner: string;
-  /** A transaction's process chooses it. For plain writes, it is the position of the last one that was rejected. */
+  /** For a transaction, an id that its process chooses. For plain writes, the log position of the last rejected one. */
   readonly id: number;
-  /** False for the place of a process's plain writes, which keeps transactions from starving them. */
+  /** False if the slot reserves a turn for a process's plain writes, so that transactions cannot starve them. */
   readonly isTransaction: boolean;
 }
 
@@ -31,19 +27,37 @@ export function holderOf({ tickets: [first] }: LockState): LockSlot | undefined 
   return first?.isTransaction === true ? first : undefined;
 }
 
+/**
+ * The writer lock, as part of the replicated state machine. A transaction that cannot be retried, or that keeps
+ * conflicting, needs other writes to wait until it commits. The lock is a queue (the *line*) of *slots*, each for one
+ * transaction or for all plain writes of one process.
+ *
+ * A transaction holds the lock while its slot is first, and all other writes are then rejected before they reach the
+ * file. The state depends only on the log and the group's time, so all members reject the same writes. Commits are
+ * still validated, so losing the lock can cause a conflict, but never a wrong result.
+ *
+ * For example, a transaction of process A holds the lock. B's `INSERT` is rejected, which gives B a slot, and then C
+ * asks for the lock. After A's commit, B resends its write and removes its slot, and only then does C hold the lock.
+ */
 export class WriterLock {
   /** Immutable, so a snapshot or a listener can keep it. */
   state = FREE;
   #timeMs = 0;
 
-  /** @returns the SQL command to run, if there is one @throws Rejection */
+  /**
+   * Applies a log entry to the lock.
+   *
+   * @returns the SQL command to run, if the entry has one
+   * @throws Rejection if that command must wait for its turn
+   */
   admit(bytes: Uint8Array, position: number, timeMs: number): Uint8Array | undefined {
     const step = decodeLockStep(bytes);
     if (step === undefined && this.state.tickets.length === 0) return bytes;
     this.#timeMs = timeMs;
     const owner = ownerOf(bytes);
     const [first] = this.state.tickets;
-    // Others in the line may have died too, and each would cost another lease. Those that are alive ask again.
+    // The first slot has expired. Only the sender's slots stay, because other waiters may have died too, and each would
+    // block the line for another lease. Those that are alive ask again.
     if (first !== undefined && first.owner !== owner && timeMs - this.state.heardMs >= LEASE_MS)
       this.#keep((ticket) => ticket.owner === owner);
     if (step === undefined) return this.#admitWrite(owner, 0, bytes, position);
@@ -66,7 +80,10 @@ export class WriterLock {
     return command;
   }
 
-  /** After one write of a process was rejected, so are those that it had sent behind it, until it names its slot. That keeps them in order. */
+  /**
+   * Admits a plain write. Once one is rejected, the later writes of its process are rejected too, even if the lock is
+   * free by then, so that they cannot overtake it. They pass when the process resends them with the id of its slot.
+   */
   #admitWrite(owner: string, id: number, command: Uint8Array, position: number): Uint8Array {
     const { tickets, heardMs } = this.state;
     const own = tickets.find((one) => one.owner === owner && !one.isTransaction);

@@ -18,7 +18,7 @@ describe("a hot write", () => {
     [order, 1],
     [increment, 2],
   ] as const)
-    it(`lets each ${work.name} on three members commit by run ${runsMax}, with a result of its own`, () =>
+    it(`lets each ${work.name} on three members commit by run ${runsMax}, with a distinct result`, () =>
       withShop(async ({ dbs }) => {
         for (const db of dbs) await makeHot(db, work);
         const runs: number[] = [];
@@ -35,7 +35,7 @@ describe("a hot write", () => {
         equal(Math.max(...runs), runsMax);
       }));
 
-  it("needs many conflicts, and takes no lock once they have ended", () =>
+  it("takes the lock only after many conflicts, and stops taking it once they end", () =>
     withShop(async ({ sim, dbs: [db] }) => {
       const commandsOfOrder = async (): Promise<number> => {
         const { position } = db.group;
@@ -117,7 +117,7 @@ describe("a write from the context of a callback that holds the lock", () => {
       deepEqual(await column(db, "SELECT tag FROM log ORDER BY rowid"), ["inside", "outside"]);
     }));
 
-  it("stalls no other order, and commits once they have ended", () =>
+  it("does not stall other transactions, and commits once they have ended", () =>
     withShop(async ({ dbs: [db] }) => {
       const others = concurrently(8, async () => {
         for (let n = 0; n < 8; n++) await db.transaction(order, { timeoutMs: 900 });

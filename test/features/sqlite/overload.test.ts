@@ -52,7 +52,7 @@ async function offer({ sim, dbs }: Cluster, count: number, gapMs: number, costMs
   return ends;
 }
 
-it("rejects the writes that exceed its capacity, completes the others, and reports that", () =>
+it("rejects the writes that exceed its capacity, completes the others, and reports the overload", () =>
   withSlowThread(async (cluster) => {
     const { nodes, dbs } = cluster;
     const offered = await offer(cluster, 600, 20, 120);
@@ -66,7 +66,7 @@ it("rejects the writes that exceed its capacity, completes the others, and repor
     await over(cluster, nodes[0], "database-behind");
   }));
 
-it("lets writes wait for one long statement or a burst, and reports the long statement", () =>
+it("rejects no write because of one long statement or a burst, and reports the long statement", () =>
   withSlowThread(async (cluster) => {
     const long = await offer(cluster, 1, 1, 6_000);
     const reported = told(cluster, cluster.nodes[0], "database-behind", /unless a migration is running/);
