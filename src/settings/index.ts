@@ -6,16 +6,14 @@
  * A node warns about quotes that an environment file left around a value. They are ignored around addresses, switches, numbers, claims and the paths
  * of files, but count as part of a tag or name. In `MOSAIK_DATA_DIR`, they are ignored only on Windows.
  */
+export { readGiven, readKey } from "./key-files.ts";
 export {
-  blaming,
   claimsOf,
   HOW_TO_REQUIRE,
   HOW_TO_SHOW,
-  readGiven,
-  readKey,
   refuseWholeIssuer,
   tagsOf,
   ticketSources,
   ticketValidators,
 } from "./ticket-settings.ts";
-export { isWrongSetting, NodeSettings, type Variables, wrongSetting } from "./variables.ts";
+export { isWrongSetting, NodeSettings, type Variables, withSettingNames, wrongSetting } from "./variables.ts";

@@ -1,14 +1,13 @@
 // Turns `MOSAIK_*` variables into the tickets (credentials) that a node or a command presents and requires.
 // `mosaik/tickets` is loaded only if a variable needs it.
 //
-// Errors from here end up in logs, so they name the setting, and must never quote a key or a token. For example, if an
-// operator puts the key itself into MOSAIK_ISSUER_KEY_FILE, the error says that the variable must be the path of a
-// readable file, and omits its value.
-import { type ExecFileException, execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
+// Errors from here end up in logs, so they name the setting, and must never quote a key or a token. For example, if
+// MOSAIK_TICKET_CLAIMS is malformed, the error says that the variable must be a JSON object, and omits its value.
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
-import { isPem, type PeerId, parseKeyJson, problemWithKeyText, savedText } from "../identity/index.ts";
-import { isOn, isWrongSetting, type NodeSettings, wrongSetting } from "./variables.ts";
+import type { PeerId } from "../identity/index.ts";
+import { readKey } from "./key-files.ts";
+import { runTicketProgram } from "./ticket-program.ts";
+import { type Given, isOn, type NodeSettings, withSettingNames, wrongSetting } from "./variables.ts";
 
 export type TicketFunction = (self: PeerId) => Promise<Ticket>;
 
@@ -18,14 +17,6 @@ export const HOW_TO_REQUIRE = "set MOSAIK_REQUIRE_ROOTS_FILE, MOSAIK_REQUIRE_KEY
 
 /** The lifetime of a self-signed token, which is renewed before it expires. */
 const OWN_TOKEN_MS = 600_000;
-const PROGRAM = { timeout: 20_000, maxBuffer: 64 * 1_024, killSignal: "SIGKILL" } as const;
-
-/** A setting from an option or an environment variable. */
-export interface Given {
-  /** The option or the variable, for messages. */
-  readonly name: string;
-  readonly text: string;
-}
 
 /** The sources of this process's tickets. @throws `bad-option` */
 export async function ticketSources(settings: NodeSettings): Promise<readonly TicketFunction[]> {
@@ -46,7 +37,7 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
   const sources: (readonly [Given, (self: PeerId) => Ticket | Promise<Ticket>])[] = [];
   if (certificate !== undefined && key !== undefined) {
     const files = { certificate: certificate.text, key: key.text };
-    sources.push([certificate, blaming([certificate, key], () => certificateTicket(files))]);
+    sources.push([certificate, withSettingNames([certificate, key], () => certificateTicket(files))]);
   }
   if (kubernetes !== undefined && isPod) sources.push([kubernetes, kubernetesTicket()]);
   if (issuerKey !== undefined) {
@@ -59,8 +50,8 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
     ]);
   }
   if (program !== undefined) {
-    const words = wordsOf(program);
-    sources.push([program, async (self) => jwtTicket(await printedBy(words, self))]);
+    const commandLine = commandLineOf(program);
+    sources.push([program, async (self) => jwtTicket(await runTicketProgram(commandLine, self))]);
   }
   // A ticket function's error is shown only if it is a `TicketObjection`, because others may contain secrets. These messages contain none.
   return sources.map(([{ name }, source]) => async (self) => {
@@ -101,11 +92,11 @@ export async function ticketValidators(
   const { certificateValidator, jwtValidator } = await import("../tickets/index.ts");
   const validators: TicketValidator[] = [];
   if (roots !== undefined)
-    validators.push(blaming([roots], () => certificateValidator({ roots: roots.text, names: listOf(names) })));
+    validators.push(withSettingNames([roots], () => certificateValidator({ roots: roots.text, names: listOf(names) })));
   if (keys !== undefined)
-    validators.push(blaming([keys], () => jwtValidator({ ...wanted, issuer, keys: readKey(keys) })));
+    validators.push(withSettingNames([keys], () => jwtValidator({ ...wanted, issuer, keys: readKey(keys) })));
   else if (issuer !== undefined)
-    validators.push(blaming([{ name: "the required issuer" }], () => jwtValidator({ ...wanted, issuer })));
+    validators.push(withSettingNames([{ name: "the required issuer" }], () => jwtValidator({ ...wanted, issuer })));
   return validators;
 }
 
@@ -142,44 +133,6 @@ export function claimsOf(settings: NodeSettings, prefix: string, hasOptions = fa
   };
 }
 
-/**
- * Reads a PEM or JSON key. Only an `oct` JWK is a shared secret. A public key in an unknown format must not be treated as one, because
- * anyone could sign with it.
- *
- * @throws `bad-option`
- */
-export function readKey(file: Given): string | Uint8Array {
-  const text = savedText(readGiven(file).toString());
-  const json = parseKeyJson(text) as { readonly kty?: unknown; readonly k?: unknown } | null | undefined;
-  if (json?.kty === "oct" && typeof json.k === "string") return Buffer.from(json.k, "base64url");
-  if (isPem(text) || /^[{[]/.test(text)) return text;
-  const problem = text === "" ? "is empty" : problemWithKeyText(text);
-  const advice =
-    problem === undefined ? '; a shared secret is `{"kty":"oct","k":"<base64url>"}`' : `, but it ${problem}`;
-  throw wrongSetting(`${file.name} must contain a PEM or JWK key${advice}`);
-}
-
-/** @throws `bad-option`, without the path: a key or a token may have been given in its place */
-export function readGiven({ name, text: path }: Given): Buffer {
-  try {
-    // In an option of the CLI, `-` is standard input. In a variable it is a path.
-    return readFileSync(path === "-" && name.startsWith("`--") ? 0 : path);
-  } catch (error) {
-    throw wrongSetting(`${name} must be the path of a readable file (${(error as NodeJS.ErrnoException).code})`);
-  }
-}
-
-/** Calls `make`. If that throws `bad-option`, adds the names of the settings that caused it to the message. @throws `bad-option` */
-export function blaming<T>(settings: readonly Pick<Given, "name">[], make: () => T): T {
-  try {
-    return make();
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    if (code !== "bad-option" || isWrongSetting(error)) throw error;
-    throw wrongSetting(`${settings.map(({ name }) => name).join(" or ")}: ${message}`);
-  }
-}
-
 function listOf(given: Given | undefined): readonly string[] | undefined {
   return given?.text.split(/\s*,\s*/).filter(Boolean);
 }
@@ -199,33 +152,9 @@ function objectOf(given: Given): Readonly<Record<string, unknown>> {
 }
 
 /** A program and its arguments. No shell reads them, so a path may have any character. */
-function wordsOf(given: Given): readonly string[] {
+function commandLineOf(given: Given): readonly string[] {
   if (!given.text.startsWith("[")) return [given.text];
   const words = jsonOf(given);
   if (Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === "string")) return words;
   throw wrongSetting(`${given.name} must be the path of a program, or a JSON array such as '["get-token", "--peer"]'`);
-}
-
-/** Runs a program with the peer's id as its last argument, and returns its output. That may be a secret, so no error quotes it. */
-async function printedBy([file = "", ...args]: readonly string[], self: PeerId): Promise<string> {
-  try {
-    // Node throws most errors of a failed start, and passes only a few to the callback.
-    return await new Promise((resolve, reject) => {
-      const child = execFile(file, [...args, self], PROGRAM, (error, stdout) =>
-        error === null ? resolve(stdout) : reject(error),
-      );
-      child.stdin?.end();
-    });
-  } catch (error) {
-    throw new Error(whyFailed(error as ExecFileException));
-  }
-}
-
-function whyFailed({ code, killed, signal }: ExecFileException): string {
-  if (typeof code === "number")
-    return `it exited with code ${code}; run it manually with a peer id as its last argument`;
-  if (typeof code !== "string")
-    return killed ? `it timed out after ${PROGRAM.timeout / 1_000} s` : `it was killed by ${signal}`;
-  const advice = process.platform === "win32" ? ', so a batch file needs \'["cmd", "/c", "FILE"]\'' : "";
-  return `it could not be started (${code}); note that it is run without a shell${advice}`;
 }

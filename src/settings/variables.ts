@@ -5,6 +5,13 @@ import { decodeUtf16, plainSecret, problemWithSecret } from "../identity/index.t
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
 
+/** A setting from an option or an environment variable. */
+export interface Given {
+  /** The option or the variable, for messages. */
+  readonly name: string;
+  readonly text: string;
+}
+
 /** The `details.option` of an error about a variable. The message names the variable. */
 const ENVIRONMENT = "environment";
 
@@ -15,6 +22,17 @@ export function wrongSetting(message: string): MosaikError<"bad-option"> {
 
 export function isWrongSetting(error: unknown): error is MosaikError<"bad-option"> {
   return MosaikError.is(error, "bad-option") && error.details.option === ENVIRONMENT;
+}
+
+/** Calls `make`. If that throws `bad-option`, adds the names of the settings that caused it to the message. @throws `bad-option` */
+export function withSettingNames<T>(settings: readonly Pick<Given, "name">[], make: () => T): T {
+  try {
+    return make();
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code !== "bad-option" || isWrongSetting(error)) throw error;
+    throw wrongSetting(`${settings.map(({ name }) => name).join(" or ")}: ${message}`);
+  }
 }
 
 /** `docker run --env-file` and `set` on Windows keep quotes as part of the value. */
@@ -30,7 +48,7 @@ function hasInvalidQuotes(variable: string, text: string): boolean {
 }
 
 /** Reads a switch, which is off if it is missing. @throws `bad-option` */
-export function isOn(given: { readonly name: string; readonly text: string } | undefined): boolean {
+export function isOn(given: Given | undefined): boolean {
   if (given === undefined || /^(0|false)$/i.test(given.text)) return false;
   if (/^(1|true)$/i.test(given.text)) return true;
   throw wrongSetting(`${given.name} must be 1 or 0`);
@@ -124,7 +142,7 @@ export class NodeSettings {
   }
 
   /** A command-line option, or else a variable, with the name under which it was given. Undefined if both are empty. */
-  given(variable: string, option = ""): { readonly name: string; readonly text: string } | undefined {
+  given(variable: string, option = ""): Given | undefined {
     const value = this.#options[option] ?? this.#variables[variable];
     if (typeof value !== "string" || value.trim() === "") return undefined;
     if (this.#options[option] !== undefined) return { name: `\`--${option}\``, text: value.trim() };

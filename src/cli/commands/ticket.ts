@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
-import { blaming, claimsOf, readKey, ticketValidators } from "../../settings/index.ts";
+import { claimsOf, readKey, ticketValidators, withSettingNames } from "../../settings/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { jsonText, oneLine } from "../output.ts";
@@ -95,7 +95,7 @@ async function issue({ arguments: [, id], values, settings, output }: Call): Pro
   const expiresInMs = durationMs("for", values.for) ?? LIFE_MS;
   const options = { ...claimsOf(settings, "MOSAIK_TICKET", true), key: readKey(file), peer, expiresInMs };
   const { issueJwt } = await import("../../tickets/index.ts");
-  const { data, expires } = blaming([{ name: "cannot issue the token" }], () =>
+  const { data, expires } = withSettingNames([{ name: "cannot issue the token" }], () =>
     issueJwt({ ...options, algorithm: values.algorithm }),
   );
   const token = Buffer.from(data).toString();
