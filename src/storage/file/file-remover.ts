@@ -1,5 +1,11 @@
 import { type FileSystem, isNoRoom, isSystemError, type OpenFile } from "./file-system.ts";
 
+interface SweepResult {
+  readonly hasDeletedAny: boolean;
+  /** The last `ENOSPC` or `EDQUOT` error, if there was one. */
+  readonly noSpaceError: unknown;
+}
+
 /**
  * Closes and deletes files that a store no longer needs. On a full btrfs or XFS even a deletion needs space, so it can
  * fail just when it is needed most.
@@ -27,7 +33,7 @@ export class FileRemover {
    */
   async remove(path: string, open?: OpenFile): Promise<boolean> {
     if (open !== undefined) this.close(open);
-    return (await this.#enqueueRemoval(path)).isCleaner;
+    return (await this.#enqueueRemoval(path)).hasDeletedAny;
   }
 
   /** Closes a file in the background, because the last close of a deleted file takes as long as a deletion. */
@@ -48,43 +54,43 @@ export class FileRemover {
    */
   async clear(): Promise<void> {
     if (this.#paths.size === 0) return;
-    const { refusal } = await this.#enqueueRemoval();
-    if (refusal !== undefined) throw refusal;
+    const { noSpaceError } = await this.#enqueueRemoval();
+    if (noSpaceError !== undefined) throw noSpaceError;
   }
 
   /** Stops retrying before the folder is read again, because the store may turn out to need one of these files. */
   async forget(): Promise<void> {
     // Waits until the queue is empty, including the sweeps that are added during the wait.
-    for (let last: unknown; last !== this.#sweeping; await last) last = this.#sweeping;
+    let awaited: Promise<unknown>;
+    do {
+      awaited = this.#sweeping;
+      await awaited;
+    } while (awaited !== this.#sweeping);
     this.#paths.clear();
   }
 
-  #enqueueRemoval(path?: string): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
+  #enqueueRemoval(path?: string): Promise<SweepResult> {
     const sweep = this.#sweeping.then(() => this.#removeAll(path));
     this.#sweeping = sweep.catch(() => undefined);
     return sweep;
   }
 
-  /**
-   * Deletes `added`, and retries the earlier failures.
-   *
-   * @returns `isCleaner`: at least one file was deleted. `refusal`: the last out-of-space error, if there was one
-   */
-  async #removeAll(added: string | undefined): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
-    let isCleaner = false;
-    let refusal: unknown;
+  /** Deletes `added`, and retries the earlier failures. */
+  async #removeAll(added: string | undefined): Promise<SweepResult> {
+    let hasDeletedAny = false;
+    let noSpaceError: unknown;
     for (const path of added === undefined ? [...this.#paths] : new Set([...this.#paths, added])) {
       try {
         await this.#files.remove(path);
       } catch (cause) {
         if (!isSystemError(cause)) throw cause;
-        if (isNoRoom(cause)) refusal = cause;
+        if (isNoRoom(cause)) noSpaceError = cause;
         this.#paths.add(path);
         continue;
       }
       this.#paths.delete(path);
-      isCleaner = true;
+      hasDeletedAny = true;
     }
-    return { isCleaner, refusal };
+    return { hasDeletedAny, noSpaceError };
   }
 }
