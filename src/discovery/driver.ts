@@ -262,7 +262,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "link rejected");
     }
     // A dialler at the entrance waits for our entry. It checks it while this node verifies the dialler's.
-    if (!link.isInitiator && this.admission.isRequired) this.links.flushTo(link.remoteId);
+    if (!link.isInitiator && this.admission.isRequired) this.links.news.flushTo(link.remoteId);
     release();
   }
 
@@ -577,7 +577,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     const departure = signDeparture(network, local.entry.version.startMs, identity);
     const goodbye = encodeNews([{ type: "departure", ageMs: 0, departure }]);
     this.admission.gate.close();
-    this.links.flush();
+    this.links.news.flush();
     for (const { link } of this.links.all()) link.send(FRAME.news, goodbye);
     const ended = Promise.all([
       this.links.close(CLOSE.gracefulShutdown, "this peer is leaving the network"),

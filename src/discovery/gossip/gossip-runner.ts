@@ -182,12 +182,12 @@ export class GossipRunner {
     const { logger, onJoined, onChanged, onLeft } = this.#init;
     switch (effect.type) {
       case "tell":
-        return this.#links.enqueue(effect.to, effect.id);
+        return this.#links.news.enqueue(effect.to, effect.id);
       case "spare":
         this.#links.get(effect.to)?.pending.delete(effect.id);
         return;
       case "spread":
-        return this.#links.spread(effect.id, effect.from, effect.isAnnouncement);
+        return this.#links.news.spread(effect.id, effect.from, effect.isAnnouncement);
       case "want":
         return this.#sendWant(effect.to, effect.ids);
       case "digest":

@@ -40,7 +40,7 @@ class Bench {
 
   async announce(times: number): Promise<void> {
     for (let time = 0; time < times; time += 1) {
-      this.#table.spread(idOf(SELF), undefined, true);
+      this.#table.news.spread(idOf(SELF), undefined, true);
       await this.#scope.sleep(BETWEEN_MS);
     }
   }
