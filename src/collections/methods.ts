@@ -48,6 +48,12 @@ export const METHODS = {
 } satisfies Record<string, KindMethods>;
 
 /**
+ * The reads of a single key, which a client's transaction tracks and a gateway can preview. Add any new read of that
+ * kind here, because a transaction would otherwise miss a concurrent write to its key.
+ */
+export const TRACKED_READS: readonly string[] = ["get", "has", "entry"];
+
+/**
  * Writes that a gateway does not offer under this name and signature. A client builds some of them from other calls. They are a separate table so that
  * the portable client does not include them.
  */

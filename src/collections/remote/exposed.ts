@@ -2,6 +2,7 @@ import { badOption, kindOf, wrongCall } from "../../env/index.ts";
 import { type CollectionDefinition, openCollection, remoteMethodsOf } from "../definition.ts";
 import type { Key } from "../keys.ts";
 import type { Access, Request } from "../member/access-types.ts";
+import { TRACKED_READS } from "../methods.ts";
 import type { RemoteMethods } from "../remote-methods.ts";
 import type { Collection } from "../state/index.ts";
 import { checkArity, flagOf, quoted, type RemoteCall, withoutNulls } from "./calls.ts";
@@ -73,7 +74,7 @@ export class Exposed {
 
   /** Reads one key in a transaction's draft. @returns the value there, and the key's position in the replica */
   preview(call: RemoteCall, peek: WriteScope["peek"]): { readonly value: unknown; readonly position: number } {
-    if (!["get", "has", "entry"].includes(call[1]) || !isListed(this.methods.reads, call[1]))
+    if (!TRACKED_READS.includes(call[1]) || !isListed(this.methods.reads, call[1]))
       throw badOption(
         "read",
         `must be a \`get\`, \`has\` or \`entry\` of ${quoted(this.name)}, got ${quoted(call[1])}`,

@@ -15,6 +15,9 @@ import { operationType } from "./operation-type.ts";
 import { type RankedItem, type RankingCollection, readPriority } from "./ranking-collection.ts";
 import { refuse, type Store } from "./store.ts";
 
+/** The code that identifies each operation in the log. */
+const CODE = { rank: 20, rerank: 21, unrank: 22, unrankRange: 23, takeRanked: 24, addToPriority: 83 } as const;
+
 /** An item as it appears in an answer. */
 export type RankedAnswer = readonly [key: Key, value: string, priority: number];
 
@@ -23,7 +26,7 @@ export type RankedAnswer = readonly [key: Key, value: string, priority: number];
  * agree. The answer is the last evicted item.
  */
 export interface Rank extends Operation {
-  readonly code: 20;
+  readonly code: typeof CODE.rank;
   readonly key: Key;
   readonly value: string;
   readonly priority: number;
@@ -31,30 +34,30 @@ export interface Rank extends Operation {
 }
 /** Changes the value, the priority, or both. The answer is whether the key exists. */
 export interface Rerank extends Operation {
-  readonly code: 21;
+  readonly code: typeof CODE.rerank;
   readonly key: Key;
   readonly value: string | undefined;
   readonly priority: number | undefined;
 }
 /** Removes a key. The answer is whether it existed. */
 export interface Unrank extends Operation {
-  readonly code: 22;
+  readonly code: typeof CODE.unrank;
   readonly key: Key;
 }
 /** Removes all from priority `from` to below `below`. The answer is their number. */
 export interface UnrankRange extends Operation {
-  readonly code: 23;
+  readonly code: typeof CODE.unrankRange;
   readonly from: number;
   readonly below: number;
 }
 /** Removes the lowest or the highest item, which is the answer. */
 export interface TakeRanked extends Operation {
-  readonly code: 24;
+  readonly code: typeof CODE.takeRanked;
   readonly isLowest: boolean;
 }
 /** Adds to a priority, which is 0 if the key is absent, and then evicts like `Rank`. The answer is the sum. Since version 4. */
 export interface AddToPriority extends Operation {
-  readonly code: 83;
+  readonly code: typeof CODE.addToPriority;
   readonly key: Key;
   readonly by: number;
   /** The value of a new item. Without one, an absent key is an error. */
@@ -63,7 +66,7 @@ export interface AddToPriority extends Operation {
 }
 
 export function rankKey(collection: string, key: Key, value: string, priority: number, sizeMax: number): Rank {
-  return { code: 20, kind: KIND.ranking, collection, key, value, priority, sizeMax };
+  return { code: CODE.rank, kind: KIND.ranking, collection, key, value, priority, sizeMax };
 }
 export function rerankKey(
   collection: string,
@@ -71,16 +74,16 @@ export function rerankKey(
   value: string | undefined,
   priority: number | undefined,
 ): Rerank {
-  return { code: 21, kind: KIND.ranking, collection, key, value, priority };
+  return { code: CODE.rerank, kind: KIND.ranking, collection, key, value, priority };
 }
 export function unrankKey(collection: string, key: Key): Unrank {
-  return { code: 22, kind: KIND.ranking, collection, key };
+  return { code: CODE.unrank, kind: KIND.ranking, collection, key };
 }
 export function unrankKeys(collection: string, from: number, below: number): UnrankRange {
-  return { code: 23, kind: KIND.ranking, collection, from, below };
+  return { code: CODE.unrankRange, kind: KIND.ranking, collection, from, below };
 }
 export function takeRanked(collection: string, isLowest: boolean): TakeRanked {
-  return { code: 24, kind: KIND.ranking, collection, isLowest };
+  return { code: CODE.takeRanked, kind: KIND.ranking, collection, isLowest };
 }
 export function addToPriority(
   collection: string,
@@ -89,14 +92,14 @@ export function addToPriority(
   value: string | undefined,
   sizeMax: number,
 ): AddToPriority {
-  return { code: 83, kind: KIND.ranking, collection, key, by, value, sizeMax };
+  return { code: CODE.addToPriority, kind: KIND.ranking, collection, key, by, value, sizeMax };
 }
 
 const COMMON = { command: "write", kinds: [KIND.ranking], changes: "other", urgency: "normal" } as const;
 
 const rank = operationType<Rank>({
   ...COMMON,
-  code: 20,
+  code: CODE.rank,
   keyOf: ({ key }) => key,
   dependsOnOrder: ({ sizeMax }) => sizeMax > 0,
   write(writer, { key, value, priority, sizeMax }) {
@@ -104,7 +107,7 @@ const rank = operationType<Rank>({
     writer.latin1(value).float64(priority).varint(sizeMax);
   },
   read: (reader, { kind, collection }) => ({
-    code: 20,
+    code: CODE.rank,
     kind,
     collection,
     key: readKey(reader),
@@ -136,7 +139,7 @@ const rank = operationType<Rank>({
 
 const rerank = operationType<Rerank>({
   ...COMMON,
-  code: 21,
+  code: CODE.rerank,
   keyOf: ({ key }) => key,
   write(writer, { key, value, priority }) {
     writeKey(writer, key);
@@ -148,7 +151,14 @@ const rerank = operationType<Rerank>({
     const key = readKey(reader);
     const [hasValue, hasPriority] = [reader.bool(), reader.bool()];
     const value = hasValue ? reader.latin1(LIMITS.commandBytesMax) : undefined;
-    return { code: 21, kind, collection, key, value, priority: hasPriority ? readPriority(reader) : undefined };
+    return {
+      code: CODE.rerank,
+      kind,
+      collection,
+      key,
+      value,
+      priority: hasPriority ? readPriority(reader) : undefined,
+    };
   },
   growthOf(store, { collection, key, value }) {
     const known = rankingIn(store, collection)?.get(key);
@@ -166,10 +176,10 @@ const rerank = operationType<Rerank>({
 
 const unrank = operationType<Unrank>({
   ...COMMON,
-  code: 22,
+  code: CODE.unrank,
   keyOf: ({ key }) => key,
   write: (writer, { key }) => writeKey(writer, key),
-  read: (reader, { kind, collection }) => ({ code: 22, kind, collection, key: readKey(reader) }),
+  read: (reader, { kind, collection }) => ({ code: CODE.unrank, kind, collection, key: readKey(reader) }),
   apply(store, { collection: name, key }) {
     const ranking = rankingIn(store, name);
     const known = ranking?.get(key);
@@ -181,11 +191,11 @@ const unrank = operationType<Unrank>({
 
 const unrankRange = operationType<UnrankRange>({
   ...COMMON,
-  code: 23,
+  code: CODE.unrankRange,
   keyOf: () => undefined,
   write: (writer, { from, below }) => void writer.float64(from).float64(below),
   read: (reader, { kind, collection }) => ({
-    code: 23,
+    code: CODE.unrankRange,
     kind,
     collection,
     from: readBound(reader),
@@ -204,11 +214,11 @@ const unrankRange = operationType<UnrankRange>({
 
 const take = operationType<TakeRanked>({
   ...COMMON,
-  code: 24,
+  code: CODE.takeRanked,
   keyOf: () => undefined,
   dependsOnOrder: () => true,
   write: (writer, { isLowest }) => void writer.bool(isLowest),
-  read: (reader, { kind, collection }) => ({ code: 24, kind, collection, isLowest: reader.bool() }),
+  read: (reader, { kind, collection }) => ({ code: CODE.takeRanked, kind, collection, isLowest: reader.bool() }),
   apply(store, { collection: name, isLowest }) {
     const ranking = rankingIn(store, name);
     const item = isLowest ? ranking?.min : ranking?.max;
@@ -218,7 +228,7 @@ const take = operationType<TakeRanked>({
 
 const add = operationType<AddToPriority>({
   ...COMMON,
-  code: 83,
+  code: CODE.addToPriority,
   version4Feature: () => "a priority queue's `increment`",
   keyOf: ({ key }) => key,
   dependsOnOrder: ({ sizeMax }) => sizeMax > 0,
