@@ -12,7 +12,7 @@ const join = (node: SimNode): Group<typeof Counter> =>
 const problemOf = (node: SimNode): string =>
   node.network.status().problems.find(({ code }) => code === "no-bootstrap")?.message ?? "";
 
-story("two lone founders that start together in a DHT with silent and lying nodes form one group", async (sim) => {
+story("two nodes that start together form one group despite unresponsive and lying DHT nodes", async (sim) => {
   const faulty: readonly Behavior[] = ["silent", "forging", "silent", "garbling", "forgetful", "careless", "replaying"];
   const { bootstrap } = sim.dht(20, (index) => faulty[index - 1] ?? "honest");
   const nodes = await Promise.all(["ada", "bob"].map((name) => sim.node(name, { bootstrap, secret })));
@@ -26,7 +26,7 @@ story("two lone founders that start together in a DHT with silent and lying node
   deepEqual(sums.sort(), [1, 2]);
 });
 
-story("a lone founder reports a silent DHT, and forms its group only once the DHT answers", async (sim) => {
+story("a node reports an unresponsive DHT, and forms no group until it responds", async (sim) => {
   const dht = sim.dht(3);
   dht.setAll("silent");
   const ada = await sim.node("ada", { bootstrap: dht.bootstrap, secret });
@@ -41,7 +41,7 @@ story("a lone founder reports a silent DHT, and forms its group only once the DH
   equal(problemOf(ada), "");
 });
 
-story("a lone founder waits for a node that it sees in the DHT but cannot reach", async (sim) => {
+story("group formation waits for a node that it sees in the DHT but cannot reach", async (sim) => {
   const { bootstrap } = sim.dht(1);
   const ada = await sim.node("ada", { bootstrap, secret });
   const first = join(ada);
@@ -58,7 +58,7 @@ story("a lone founder waits for a node that it sees in the DHT but cannot reach"
   equal((await second.query("value")).result, 1);
 });
 
-story("a lone founder waits for a node that has its own private address behind another NAT", async (sim) => {
+story("group formation waits for a node with the same private address behind a different NAT", async (sim) => {
   const options = { bootstrap: sim.dht(1).bootstrap, secret };
   const start = (name: string) =>
     sim.simulation.addNode(name, options, { nat: name, privateAddress: "192.168.1.2:7000" });
@@ -90,7 +90,7 @@ story("nodes behind NAT that hold all slots of the DHT meet through a relay that
   await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 30_000 });
 });
 
-story("a lone founder joins the running group after the router of a private DHT restarts empty", async (sim) => {
+story("a new node joins the running group after a private DHT's router restarts empty", async (sim) => {
   const dht = sim.dht(1);
   const options = { bootstrap: dht.bootstrap, secret };
   const first = join(await sim.node("ada", options));
@@ -124,7 +124,7 @@ story("nodes meet although crashed relays hold all slots of the DHT", async (sim
   await sim.meets(() => nodes.every(({ network }) => network.discovery.peers().length === 1), { withinMs: 45_000 });
 });
 
-story("with one of two DHT routers down, a lone founder names it and waits, and nodes still meet", async (sim) => {
+story("with one of two DHT routers down, group formation reports it and waits, and nodes still meet", async (sim) => {
   const options = { bootstrap: `${sim.dht(1).bootstrap} dht:198.51.100.9:6881`, secret };
   const ada = await sim.node("ada", options);
   const group = join(ada);

@@ -9,7 +9,7 @@ interface Inspected {
 }
 
 story(
-  "a founder that never hears of its group keeps it from opening, until it does",
+  "a new group stays offline until every initial member has received its first log entry",
   async (sim) => {
     const nodes = [await sim.node("ada"), await sim.node("bob"), await sim.node("cyd")];
     const groups = nodes.map(({ network }) => network.groups.join("counter", { machine: Counter, expect: 3 }));

@@ -94,7 +94,7 @@ function assertNoTermTwice(works: readonly Work[]): void {
 for (const storage of ["memory", "file"] as const) {
   const where = storage === "memory" ? "in memory" : "on disk";
 
-  story(`lone founders ${where} that meet late are one group, in a term that none of them had`, async (sim) => {
+  story(`empty single-member groups ${where} merge when they meet, and continue in a new term`, async (sim) => {
     const { all, works } = await foundAlone(sim, storage);
     // A read that found an empty group is also right in any other group that was empty then.
     for (const { group } of all) if (sim.random() < 0.5) equal((await group.query("value")).result, 0);
@@ -110,7 +110,7 @@ for (const storage of ["memory", "file"] as const) {
     );
   });
 
-  story(`of lone founders ${where} one has a command, and the others follow it`, async (sim) => {
+  story(`empty single-member groups ${where} merge into the one that has a command`, async (sim) => {
     const { all, works } = await foundAlone(sim, storage);
     const first = all[Math.floor(sim.random() * all.length)] as GroupFormation;
     await first.group.execute({ add: 5 });
@@ -123,7 +123,7 @@ for (const storage of ["memory", "file"] as const) {
     for (const { group } of all) equal((await group.query("value")).result, 5);
   });
 
-  story(`two lone founders ${where} with commands both stay, and both say so at once`, async (sim) => {
+  story(`two single-member groups ${where} with commands keep their data and report split brain`, async (sim) => {
     sim.allowRivals();
     const { all } = await foundAlone(sim, storage);
     const [ada, bob, cyd] = all as [GroupFormation, GroupFormation, GroupFormation];
@@ -138,7 +138,7 @@ for (const storage of ["memory", "file"] as const) {
   });
 }
 
-story("lone founders whom nobody asked for anything become one group with those that follow them", async (sim) => {
+story("two unused single-member groups merge, including the members that joined them later", async (sim) => {
   const groups: Group<typeof Counter>[] = [];
   for (const [initialMember, follower] of [
     ["ada", "dan"],
@@ -161,7 +161,7 @@ story("lone founders whom nobody asked for anything become one group with those 
 });
 
 story(
-  "lone founders that crash while they become one group lose no command, and end as one or say that they do not",
+  "single-member groups that crash during a merge lose no command, and either merge or report split brain",
   async (sim) => {
     sim.allowRivals();
     const { all, works } = await foundAlone(sim, "file");

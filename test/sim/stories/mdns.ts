@@ -65,7 +65,7 @@ story("mdns: hosts with several networks meet, and use an interface that comes l
 });
 
 for (const lossMs of [0, 1_500]) {
-  story(`mdns: two lone founders form one group, with ${lossMs} ms of packet loss at the start`, async (sim) => {
+  story(`mdns: two nodes form only one group, with ${lossMs} ms of packet loss at the start`, async (sim) => {
     const [ada, bob] = [await sim.node("ada", MDNS), await sim.node("bob", MDNS)];
     const groups = [ada, bob].map(joinAlone);
     sim.cut(ada, bob);
@@ -76,7 +76,7 @@ for (const lossMs of [0, 1_500]) {
   });
 }
 
-story("mdns: a replay of a dead node's records and goodbyes does not block a founder", async (sim) => {
+story("mdns: a replay of a dead node's records and goodbyes does not block group formation", async (sim) => {
   const outsider = await eavesdrop(sim);
   const dead = await sim.node("ada", MDNS);
   await sim.sleep(500);
@@ -94,7 +94,7 @@ story("mdns: a replay of a dead node's records and goodbyes does not block a fou
   ok(dialed.length > 0 && dialed.length < 10, `${dialed.length} dials`);
 });
 
-story("mdns: founders that hear each other but cannot connect wait, until one of them crashes", async (sim) => {
+story("mdns: nodes that discover each other but cannot connect form no group until one crashes", async (sim) => {
   const { wire } = sim.simulation;
   const connect = wire.connect.bind(wire);
   wire.connect = (from, _address, ...rest) => connect(from, `${OUTSIDER}:7000`, ...rest);
@@ -184,7 +184,7 @@ story("mdns: nodes that started in a partition meet when it heals", async (sim) 
   await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 40_000 });
 });
 
-story("mdns: a founder that is blocked at its start, and then loses packets, still finds the group", async (sim) => {
+story("mdns: a node that is blocked at its start, and then loses packets, still finds the group", async (sim) => {
   const ada = await sim.node("ada", MDNS);
   await joinAlone(ada).execute({ add: 1 });
   const bob = await sim.node("bob", MDNS);

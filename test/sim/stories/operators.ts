@@ -206,7 +206,7 @@ story("a single voter stays available when the learner that is next to be promot
 });
 
 story(
-  "two clusters of one name meet by mistake, and each keeps its own data, also over a rolling restart",
+  "two clusters with the same name that meet by mistake keep their own data, even after a rolling restart",
   async (sim) => {
     sim.allowRivals();
     // The address of a node follows from the order of the starts.
@@ -239,47 +239,41 @@ story(
   },
 );
 
-story(
-  "members in memory that are restarted one by one after they lost their majority begin anew, and empty",
-  async (sim) => {
-    const pods = await startPods(sim, ["ada", "bob", "cyd"], "memory");
-    await pods[0]?.group.execute({ add: 1 });
-    // The group survives the loss of one member, but not of two at once.
-    const last = pods[Math.floor(sim.random() * pods.length)] as Pod;
-    const lost = pods.filter((pod) => pod !== last);
-    for (const { node } of lost) node.crash();
-    for (const pod of lost) await pod.replace(sim, { storage: "memory", keepDisk: false, mayKill: false });
-    await sim.sleep(20_000);
-    equal(last.group.state, "no-quorum", "it has a copy, and waits for its operator");
-    // The last voter ends now.
-    sim.allowNewBeginning();
-    for (const pod of [last, ...lost]) {
-      await pod.replace(sim, { storage: "memory", keepDisk: false, mayKill: false });
-      await sim.sleep(3_000);
-    }
-    for (const pod of pods) await survived(isReady(sim, pod));
-    await survived(last.group.execute({ add: 2 }).then(({ result }) => equal(result, 2)));
-  },
-);
+story("an in-memory group that has lost its quorum forms again, empty, after a rolling restart", async (sim) => {
+  const pods = await startPods(sim, ["ada", "bob", "cyd"], "memory");
+  await pods[0]?.group.execute({ add: 1 });
+  // The group survives the loss of one member, but not of two at once.
+  const last = pods[Math.floor(sim.random() * pods.length)] as Pod;
+  const lost = pods.filter((pod) => pod !== last);
+  for (const { node } of lost) node.crash();
+  for (const pod of lost) await pod.replace(sim, { storage: "memory", keepDisk: false, mayKill: false });
+  await sim.sleep(20_000);
+  equal(last.group.state, "no-quorum", "it has a copy, and waits for its operator");
+  // The last voter ends now.
+  sim.allowNewBeginning();
+  for (const pod of [last, ...lost]) {
+    await pod.replace(sim, { storage: "memory", keepDisk: false, mayKill: false });
+    await sim.sleep(3_000);
+  }
+  for (const pod of pods) await survived(isReady(sim, pod));
+  await survived(last.group.execute({ add: 2 }).then(({ result }) => equal(result, 2)));
+});
 
-story(
-  "members in memory that are cut off from living voters begin nothing anew: silence proves no death",
-  async (sim) => {
-    const nodes: SimNode[] = [];
-    for (const name of ["ada", "bob", "cyd", "dan", "eve", "fay"]) nodes.push(await sim.node(name));
-    const options = { machine: Counter, expect: 3, maxVoters: 3, storage: "memory" } as const;
-    const groups = nodes.map(({ network }) => network.groups.join("counter", options));
-    await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 60_000 });
-    await groups[0]?.execute({ add: 1 });
-    const voters = groups[0]?.members.filter(({ role }) => role === "voter").map(({ id }) => id) ?? [];
-    const isVoter = ({ network }: SimNode): boolean => voters.includes(network.peerId);
-    const spares = nodes.filter((node) => !isVoter(node));
-    sim.cut(nodes.filter(isVoter), spares);
-    // Twice the time after which a silent voter counts as dead.
-    await sim.sleep(60_000);
-    sim.heal();
-    await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 60_000 });
-    for (const group of groups) equal((await group.query("value", { timeoutMs: 10_000 })).result, 1);
-    equal((await groups[5]?.execute({ add: 1 }))?.result, 2);
-  },
-);
+story("in-memory learners form no new group during a partition, because the voters may still be alive", async (sim) => {
+  const nodes: SimNode[] = [];
+  for (const name of ["ada", "bob", "cyd", "dan", "eve", "fay"]) nodes.push(await sim.node(name));
+  const options = { machine: Counter, expect: 3, maxVoters: 3, storage: "memory" } as const;
+  const groups = nodes.map(({ network }) => network.groups.join("counter", options));
+  await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 60_000 });
+  await groups[0]?.execute({ add: 1 });
+  const voters = groups[0]?.members.filter(({ role }) => role === "voter").map(({ id }) => id) ?? [];
+  const isVoter = ({ network }: SimNode): boolean => voters.includes(network.peerId);
+  const spares = nodes.filter((node) => !isVoter(node));
+  sim.cut(nodes.filter(isVoter), spares);
+  // Twice the time after which a silent voter counts as dead.
+  await sim.sleep(60_000);
+  sim.heal();
+  await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 60_000 });
+  for (const group of groups) equal((await group.query("value", { timeoutMs: 10_000 })).result, 1);
+  equal((await groups[5]?.execute({ add: 1 }))?.result, 2);
+});

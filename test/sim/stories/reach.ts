@@ -61,7 +61,7 @@ story("a function that tells where others are is asked again, whatever it did be
   equal(hasProblem(), false);
 });
 
-story("a lone founder waits for a name that its function told, though it does not resolve yet", async (sim) => {
+story("group formation waits for a name from the bootstrap function that does not resolve yet", async (sim) => {
   sim.dns.name("later", []);
   const bob = await sim.node("bob", { bootstrap: [] });
   const old = bob.network.groups.join("counter", { machine: Counter, expect: 1 });

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
 
-story("a survivor of three begins the group anew, and the others start over in it", async (sim) => {
+story("the last of three voters recovers the group, and the others rejoin it when they return", async (sim) => {
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   for (let i = 1; i <= 10; i++) await bob.group.execute({ add: i });
   await sim.until(() => ada.group.position === 10, { withinMs: 20_000 });

@@ -102,7 +102,7 @@ story("two nodes behind NAT share a group, a lock, a stream and a service throug
   }
 });
 
-story("a lone founder waits for a member that has not reached its relay yet", async (sim) => {
+story("group formation waits for a member that has not reached its relay yet", async (sim) => {
   await sim.simulation.addNode("hub");
   const bob = await startAtHome(sim, "bob");
   await joinCounter(bob, 1).execute({ add: 1 });
@@ -116,7 +116,7 @@ story("a lone founder waits for a member that has not reached its relay yet", as
   equal((await written).result, 2);
 });
 
-story("a lone founder waits for a member whose NAT has dropped its connections", async (sim) => {
+story("group formation waits for a member whose NAT has dropped its connections", async (sim) => {
   const relay = await startRelay(sim);
   const bob = await startAtHome(sim, "bob");
   await joinCounter(bob, 1).execute({ add: 1 });
@@ -146,7 +146,7 @@ story("in-memory voters with forwarded ports restart although their beacon relay
   await voters[0]?.group("counter").execute({ add: 1 }, { timeoutMs: 60_000 });
 });
 
-story("a lone founder stops waiting for a relay and a member that it cannot reach", async (sim) => {
+story("group formation stops waiting for a relay and a member that stay unreachable", async (sim) => {
   await sim.simulation.addNode("hub");
   await startAtHome(sim, "relay", { relay: true, advertise: "192.168.7.7:7000" });
   const bob = await startAtHome(sim, "bob");

@@ -61,7 +61,7 @@ async function assertRestored(
   equal(problemsOf(restored).includes("restore-failed"), false);
 }
 
-story("a lost group begins once with its backup, whichever node starts first, and through crashes", async (sim) => {
+story("a lost group is restored from its backup once, in any start order and despite crashes", async (sim) => {
   const bytes = await backupOf5(sim);
   const groups = new Map<SimNode, Group<typeof Counter>>();
   let restored: SimNode | undefined;
@@ -101,7 +101,7 @@ for (const expect of [1, 2]) {
   });
 }
 
-story("while a backup cannot be restored nobody founds the group, and all say why", async (sim) => {
+story("no node forms the group while its backup cannot be restored, and all nodes report why", async (sim) => {
   const bytes = await backupOf5(sim);
   const ada = await sim.node("ada");
   sim.putBackup(ada, "counter", bytes.subarray(0, -1));
@@ -124,7 +124,7 @@ story("while a backup cannot be restored nobody founds the group, and all say wh
   await assertRestored(sim, ada, groups, 2);
 });
 
-story("a backup beside a group that exists is not restored, and its node says so", async (sim) => {
+story("a backup is not restored if its group already exists, and its node reports that", async (sim) => {
   const bytes = await backupOf5(sim);
   const { ada } = await sim.group(Counter, ["ada", "bob"]);
   await ada.group.execute({ add: 7 }, { timeoutMs: 30_000 });
