@@ -71,6 +71,9 @@ export interface GroupProblems extends ProblemReporter {
   forget(): void;
 }
 
+/** A deploy replaces a node within this time, so a shorter absence that does no harm is not logged. */
+export const DEPLOY_QUIET_MS = 60_000;
+
 const FROZEN_US = 3_000_000;
 const RECONNECT_US = 5_000_000;
 

@@ -156,7 +156,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
   }
   const names = new Names(survey);
   const views = viewsOf(survey.reports).filter(([id]) => only === undefined || id === only.id);
-  const all = reportedBy(survey).filter(({ group }) => only === undefined || group === only.id);
+  const all = preferRestoringNode(reportedBy(survey)).filter(({ group }) => only === undefined || group === only.id);
   const groups = views.map(([id, members]) => groupOf(id, members, names, only?.name));
   const lost = lostVoters(survey);
   const { problems, notes } = sortOut(
@@ -297,6 +297,19 @@ function reportedBy({ reports }: Survey): readonly NodeProblem[] {
         return code !== "voter-lost" || leader === undefined || leader === by.id;
       })
       .map((problem) => ({ ...problem, sinceMs: problem.sinceMs + aheadMs(by), by })),
+  );
+}
+
+/** Only the node with the backup knows that a failed restore has cost the quorum. The others would suggest recovering the old state. */
+function preferRestoringNode(all: readonly NodeProblem[]): readonly NodeProblem[] {
+  const restoring = all.filter(
+    ({ code, group, by }) =>
+      code === "no-quorum" &&
+      by.groups.some(({ id, voters }) => id === group && voters === 0) &&
+      by.problems.some((one) => one.code === "restore-failed" && one.group === group),
+  );
+  return all.filter(
+    (one) => restoring.includes(one) || !restoring.some(({ code, group }) => code === one.code && group === one.group),
   );
 }
 

@@ -1,3 +1,4 @@
+import { DEPLOY_QUIET_MS } from "../../env/index.ts";
 import { DialError, isLoopbackAddress } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 import type { BootstrapAddressesInit } from "./bootstrap-addresses.ts";
@@ -73,7 +74,9 @@ export class BootstrapProblems {
     const summary = `no node answered at ${bootstrap.text} (${describeFailure(cause)})`;
     const diagnosis = isRefusedWith(cause, CLOSE.undecided) ? undefined : ({ code: "no-node", summary } as const);
     const text = (this.#mayLackListen(cause) ? withoutListenText : problemText)(bootstrap, cause);
-    this.#init.problems.begin("no-bootstrap", bootstrap.text, text, { quietMs: QUIET_MS, diagnosis });
+    const mayBeRestarting = [...bootstrap.sources.values()].some((source) => source.hasAnswered && source.isSilent);
+    const quietMs = mayBeRestarting && this.#init.hasNeighbours() ? DEPLOY_QUIET_MS : QUIET_MS;
+    this.#init.problems.begin("no-bootstrap", bootstrap.text, text, { quietMs, diagnosis });
   }
 
   /** Copies of an application that sets no `listen` all dial ports on which none of them listens. */

@@ -84,6 +84,8 @@ export class OfflineDiagnosis {
         this.#voters.unreachable.every((voter) => lost.has(voter) || lost.isVolatile(voter)),
       isDormant: this.#options.isDormant(),
       rival: this.#servingRival,
+      isRestoreBlocked: isCounted && this.#isRestoreBlocked,
+      mayBeDiscarded: this.#mayBeDiscarded,
       members,
       known,
       isUnfit,
@@ -91,6 +93,17 @@ export class OfflineDiagnosis {
     });
     const { silent } = this.#options.formation.wait;
     return silent.length === 0 ? reason : { ...reason, text: `${reason.text}. ${noAnswerFrom(silent)}` };
+  }
+
+  /** This member gave up its backup to join an existing group, from which it has received nothing. */
+  get #isRestoreBlocked(): boolean {
+    return this.#voters.count === 0 && this.#options.problems.all.some(({ code }) => code === "restore-failed");
+  }
+
+  /** A discarded store looks like a deleted one, but a damaged store leaves a mark. */
+  get #mayBeDiscarded(): boolean {
+    const { isLost, peers } = this.#options.formation.lostStore;
+    return !isLost && peers.size === 0 && this.#voters.isQuorumWiped;
   }
 
   get diskStuckText(): string {

@@ -29,6 +29,10 @@ export interface OfflineView {
   /** The missing voters are running, but have not joined the group. Default: false. */
   readonly isDormant?: boolean;
   readonly rival?: ServingRival | undefined;
+  /** This member could not restore its backup, because another node still has the group. Default: false. */
+  readonly isRestoreBlocked?: boolean;
+  /** The voters that a quorum needs are running without their stores, which were not found damaged. Default: false. */
+  readonly mayBeDiscarded?: boolean;
   /** The number of connected members that can vote. */
   readonly members: number;
   /** This member may not vote, so it does not count toward `expect`. Default: false. */
@@ -61,6 +65,9 @@ const FIX_IN_MEMORY =
 /** An unreachable voter may be running behind a partition or with an empty disk, where a restart does not help. */
 const FIX_ON_DISK =
   "start those that are down, scaling up if need be, and check the network to those that are running. If they or their disks are permanently lost, run `mosaik recover`";
+const DISCARD_EVERYWHERE = "stop all nodes, run `mosaik discard` for this group on each";
+const FIX_BLOCKED_RESTORE = `a node still has the old group, so the backup was not restored: ${DISCARD_EVERYWHERE}, and run \`mosaik restore\` again`;
+const FIX_WITHOUT_STORES = `voters have restarted without their data. If you discarded it, a node still has the old group: ${DISCARD_EVERYWHERE}, and repeat any \`mosaik restore\`. If it was lost, run \`mosaik recover\``;
 
 /** Explains why the group has no leader, as far as this member knows. */
 export function whyOffline(view: OfflineView): OfflineReason {
@@ -104,10 +111,13 @@ export function whyOffline(view: OfflineView): OfflineReason {
   };
 }
 
-function adviceWithoutQuorum({ rival, isInMemory, isDormant }: OfflineView): string {
-  if (isDormant === true && rival === undefined)
-    return "they are running without this group: deploy a release that joins it";
-  if (rival === undefined) return isInMemory === true ? FIX_IN_MEMORY : FIX_ON_DISK;
+function adviceWithoutQuorum({ rival, isInMemory, isDormant, isRestoreBlocked, mayBeDiscarded }: OfflineView): string {
+  if (rival === undefined) {
+    if (isDormant === true) return "they are running without this group: deploy a release that joins it";
+    if (isRestoreBlocked === true) return FIX_BLOCKED_RESTORE;
+    if (isInMemory === true) return FIX_IN_MEMORY;
+    return mayBeDiscarded === true ? FIX_WITHOUT_STORES : FIX_ON_DISK;
+  }
   const serves = `${rival.who} serves a different incarnation of the group`;
   const rejoin = `drop this member's incarnation (${rival.own}): ${HOW_TO_DISCARD}`;
   if (rival.hasState) return `${serves}, which was restored or recovered, so ${rejoin}`;

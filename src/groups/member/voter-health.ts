@@ -1,4 +1,5 @@
 import { describePeer } from "../../discovery/index.ts";
+import { DEPLOY_QUIET_MS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
@@ -97,6 +98,20 @@ export class VoterHealth {
     return { count: newer.length, missing };
   }
 
+  /** So many voters run with a different store, which has no vote, that starting the others cannot bring back a quorum. */
+  get isQuorumWiped(): boolean {
+    const {
+      member: { raftNode },
+      connections,
+      lastVoters,
+    } = this.#options;
+    if (raftNode === undefined) return false;
+    const voters = lastVoters.newerThan(raftNode)?.map(({ member }) => member) ?? raftNode.voters;
+    const running = [raftNode.self, ...connections.all.map(({ member }) => member)];
+    const wiped = voters.filter((voter) => running.some((one) => one !== voter && peerOf(one) === peerOf(voter)));
+    return wiped.length > 0 && wiped.length * 2 >= voters.length;
+  }
+
   get unreachable(): readonly MemberId[] {
     return (this.#options.member.raftNode?.voters ?? []).filter((voter) => !this.isReachable(voter));
   }
@@ -164,7 +179,8 @@ export class VoterHealth {
     for (const peer of silent) {
       this.#lost.set(peer, true);
       const text = voterLost(group, this.count, missing, this.#missingVoterInfo(peer));
-      problems.begin("voter-lost", peer, text, { quietMs: this.logDelayMsOf([peer]) });
+      const quietMs = this.#closed.get(peer)?.isOrderly === true ? DEPLOY_QUIET_MS : this.logDelayMsOf([peer]);
+      problems.begin("voter-lost", peer, text, { quietMs });
     }
   }
 

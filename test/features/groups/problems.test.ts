@@ -172,7 +172,7 @@ scenario(
     await nodes.sleep(2_000);
 
     await cyd?.close();
-    await nodes.sleep(4_000);
+    await nodes.sleep(59_000);
     deepEqual(lines(nodes, "ada", "warn"), []);
     await nodes.sleep(3_000);
     match(lines(nodes, "ada", "warn").join("\n"), /^voter `cyd` at [^\n]*$/);
