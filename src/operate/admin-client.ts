@@ -98,12 +98,13 @@ async function whyNoNode(dataDir: string, code: string | undefined): Promise<str
   }
   if (!existsSync(dataDir)) return `directory ${dataDir} does not exist`;
   const names = readdirSync(dataDir);
-  if (!names.includes(IDENTITY)) return `${dataDir} is not a node's data directory: pass the service's \`dataDir\``;
+  if (!names.includes(IDENTITY))
+    return `${dataDir} is not a node's data directory: pass the service's \`dataDir\`, or wait for its first start`;
   for (const name of names.filter((one) => LOCK.test(one))) {
     const lock = await connectIn(dataDir, name).catch(() => undefined);
     lock?.destroy();
     if (lock !== undefined) {
-      return `the node in ${dataDir} is running but has no operator socket: unless it is still starting, upgrade it, or see its log for the reason`;
+      return `the node in ${dataDir} is running but has no operator socket: unless it is starting, stopping or being restored, upgrade it, or see its log for the reason`;
     }
   }
   return `no node is running in ${dataDir}: start the service first`;

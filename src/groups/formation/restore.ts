@@ -139,14 +139,14 @@ export class Restore {
       if (scope.isClosed || !MosaikError.is(cause)) throw cause;
       const { message, cause: origin } = cause;
       const reason = isError(origin) ? `${message} (${origin.message})` : message;
-      this.#rejectBackup(
-        path,
-        reason,
-        "run `mosaik restore` with the correct file, or delete this file to start with an empty group",
-      );
+      const refusal = MosaikError.is(cause, "snapshot-refused") ? cause.details.reason : undefined;
+      const fix =
+        refusal === "newer-version"
+          ? "start the build that the backup was taken from, or restore an earlier backup"
+          : "run `mosaik restore` with the correct file, or delete this file to start with an empty group";
+      this.#rejectBackup(path, reason, fix);
       // The read may succeed next time.
-      const mayPass = MosaikError.is(cause, "snapshot-refused") && cause.details.reason === "source-failed";
-      return mayPass ? undefined : version;
+      return refusal === "source-failed" ? undefined : version;
     }
   }
 

@@ -126,6 +126,19 @@ scenario(
 );
 
 scenario(
+  "a build that is older than the backup advises the newer build, and not deleting the backup",
+  async (nodes) => {
+    const backups = new Folder();
+    const formatOffset = 8;
+    backups.bytes = Uint8Array.from(await backupOf5(nodes)).with(formatOffset, 9);
+    const network = await nodes.start("ada", { network: "shop", bootstrap: [], backups });
+    network.groups.join("counter", { expect: 1, machine: Counter });
+    await told(nodes, "ada", "restore-failed", /newer version.*start the build.*restore an earlier backup$/);
+  },
+  SEEDS,
+);
+
+scenario(
   "a backup that was deleted leaves an empty group, and one beside a group is set aside",
   async (nodes) => {
     const bytes = await backupOf5(nodes);
