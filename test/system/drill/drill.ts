@@ -99,8 +99,9 @@ export class Drill {
     await killed.start();
     await this.#isWell("it is started again, as advised");
 
+    const leader = await this.#leader();
     sinceMs = Date.now();
-    const lost = await this.#killMajority();
+    const lost = await this.#killMajority(leader);
     await this.#isTold("no-quorum", lost[0] as Member, sinceMs, TOLD_MS.killed);
     await this.#alert("MosaikGroupStopped", sinceMs, 30_000);
     await Promise.all(lost.map((member) => member.start()));
@@ -149,7 +150,7 @@ export class Drill {
   async #recover(): Promise<void> {
     for (const member of this.#members) member.order("pause");
     await this.#isWell("nobody writes");
-    const lost = await this.#killMajority();
+    const lost = await this.#killMajority(await this.#leader());
     for (const { options } of lost)
       if (options.dataDir !== this.#smallDisk) rmSync(options.dataDir, { recursive: true });
     const left = this.#members.find((member) => member.isRunning) as Member;
@@ -180,8 +181,7 @@ export class Drill {
   }
 
   /** Kills three nodes, and their leader first. */
-  async #killMajority(): Promise<readonly Member[]> {
-    const leader = await this.#leader();
+  async #killMajority(leader: Member): Promise<readonly Member[]> {
     const lost = [leader, ...this.#members.filter((member) => member !== leader && !this.#isSmall(member)).slice(0, 2)];
     await Promise.all(lost.map((member) => member.kill()));
     return lost;
