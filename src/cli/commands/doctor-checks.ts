@@ -1,6 +1,6 @@
-import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from "node:fs";
+import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { freeBytesOf, MosaikError, realEnv } from "../../env/index.ts";
+import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Survey } from "../../inspection/index.ts";
 import { ticketSources, ticketValidators } from "../../settings/index.ts";
 import type { lockDirectory } from "../../storage/file/index.ts";
@@ -42,7 +42,8 @@ function openFilesMax(): number | undefined {
 }
 
 /** Checks a data directory's sync latency and free space by writing and deleting a small file. */
-export function diskChecks(dataDir: string): readonly Check[] {
+export async function diskChecks(dataDir: string): Promise<readonly Check[]> {
+  const { freeBytes } = await import("../../storage/file/index.ts");
   try {
     const times = syncTimes(dataDir);
     const [middle, slow] = [0.5, 0.99].map((part) => times[Math.floor((times.length - 1) * part)] ?? 0) as [
@@ -51,7 +52,7 @@ export function diskChecks(dataDir: string): readonly Check[] {
     ];
     const stats = `${middle.toFixed(1)} ms median, p99 ${slow.toFixed(1)} ms`;
     const isFast = slow < SYNC.slowMs;
-    const room = freeBytesOf(statfsSync(dataDir)) ?? 0;
+    const room = (await freeBytes(dataDir)) ?? 0;
     const free = `${(room / 2 ** 30).toFixed(1)} GiB free`;
     const hasRoom = room >= ROOM_BYTES_MIN;
     return [

@@ -25,7 +25,7 @@ where the service runs. Exit codes: 0 all checks passed, 1 a check failed.`,
     const dataDir = values["data-dir"];
     try {
       const nodes = nodeChecks(await survey.surveyor.poll(), survey.adviceIfRefused);
-      const disk = dataDir === undefined ? [] : [...diskChecks(dataDir), ...(await lockChecks(dataDir))];
+      const disk = dataDir === undefined ? [] : [...(await diskChecks(dataDir)), ...(await lockChecks(dataDir))];
       const checks = [...machineChecks(), ...disk, ...tickets, ...nodes];
       output.print({ checks }, textOf(checks));
       return checks.every(({ isGood }) => isGood) ? EXIT.done : EXIT.no;
