@@ -21,8 +21,6 @@ const TESTED_ELSEWHERE = [
   "mosaik/tdx",
   // It runs on one node, after the others are lost: see `test/features/groups/recover.test.ts`.
   ".recover(",
-  // NestJS is not installed here: see the `frameworks` part of `npm run test:full`.
-  "@nestjs/",
 ];
 /** Reports to the test once the node has met both others and is ready. It also stands in for the registry of the discovery guide. */
 const WATCHER = `

@@ -15,6 +15,6 @@ export function replicatedExamples(): readonly Replicated[] {
       .filter(({ program }) =>
         /await Network\.fromEnv\(|await Network\.create\(.*(bootstrap|expect: [2-9])/s.test(program),
       )
-      .filter(({ program }) => !/^\/\/ \S+\.mjs\n/.test(program)),
+      .filter(({ program }) => !/^\/\/ \S+\.m[jt]s\n/.test(program)),
   );
 }
