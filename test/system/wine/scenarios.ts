@@ -97,7 +97,8 @@ await scenario("the README's programs print what it shows", async () => {
     else {
       const commands = [...step.command.matchAll(/node ([^&]+)/g)].map(([, words = ""]) => words.trim().split(" "));
       const outputs = await Promise.all(commands.map((args) => outputOf(...args)));
-      deepEqual(outputs.flatMap((output) => output.split("\n")).sort(), step.printed.toSorted());
+      const lines = outputs.filter((output) => output !== "").flatMap((output) => output.split("\n"));
+      deepEqual(lines.sort(), step.printed.toSorted());
     }
   }
 });
