@@ -1,4 +1,4 @@
-import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { defineStateMachine, type Group, type NoMachine } from "../../../src/groups/index.ts";
 import type { Network } from "../../../src/network/network.ts";
 import { SimDisk, simStorageFactory } from "../../../src/storage/index.ts";
@@ -221,13 +221,6 @@ scenario(
         [RIVAL_MESSAGE],
         `${name} says so, once`,
       );
-      ok(
-        nodes
-          .network(name)
-          .metrics()
-          .match(/mosaik_groups_rivals\{[^}]*\} 1/),
-        "and its metrics",
-      );
     }
 
     // The group that got no command follows the one with the lower id, as newcomers do.
@@ -245,6 +238,8 @@ scenario(
     // Followers log the rival too, once they are connected to it.
     await nodes.sleep(1_000);
     nodes.log.length = 0;
+    // Checked after the merge, because a group that starts a new term to absorb n2 briefly does not count as a rival.
+    for (const name of ["n0", "n1"]) match(nodes.network(name).metrics(), /mosaik_groups_rivals\{[^}]*\} 1/);
 
     // The operator decides. The loser's store is set aside, and the loser starts over as a follower of the other group.
     const other = names[1 - lower] as string;
