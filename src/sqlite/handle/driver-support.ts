@@ -1,6 +1,6 @@
 /** What the drivers for Knex and TypeORM share. Each imitates a native SQLite package on `db.connect()`. */
 import { badOption, kindOf, MosaikError } from "../../env/index.ts";
-import type { Database } from "../types.ts";
+import type { Database, DatabaseConnection } from "../types.ts";
 
 /** @throws `bad-option` */
 export function checkDriverArguments(database: Database, options: unknown = {}): void {
@@ -19,6 +19,10 @@ export function requireMethods(
   const missing = methods.find((name) => typeof Reflect.get(Object(object), name) !== "function");
   if (missing !== undefined)
     throw badOption(option, `does not provide \`${missing}\`, which the driver needs: it is tested with ${tested}`);
+}
+
+export async function hasForeignKeys(connection: DatabaseConnection): Promise<boolean> {
+  return (await connection.query("PRAGMA foreign_keys")).rows[0]?.["foreign_keys"] !== 0;
 }
 
 /** Returns SQLite's own code and message, because applications parse them. Undefined if the error is not from SQLite. */

@@ -2,9 +2,9 @@
 import { types } from "node:util";
 import { convertBlobs, rejection } from "../calls/results.ts";
 import { controlOf } from "../connection/control-statements.ts";
-import { boundaryOf, firstWordsOf } from "../text/index.ts";
+import { boundaryOf, deletesRows } from "../text/index.ts";
 import type { DatabaseConnection, Parameter, Result } from "../types.ts";
-import { sqliteFailureOf } from "./driver-support.ts";
+import { hasForeignKeys, sqliteFailureOf } from "./driver-support.ts";
 
 type Callback = (this: unknown, error: unknown, value?: unknown) => void;
 
@@ -70,7 +70,7 @@ export class Sqlite3Connection {
     const { connection } = this;
     try {
       if (!connection.isInTransaction) this.#expectsNoForeignKeys = false;
-      if (this.#expectsNoForeignKeys && firstWordsOf(sql, 1)[0] === "delete") throw wouldCascade();
+      if (this.#expectsNoForeignKeys && deletesRows(sql)) throw wouldCascade();
       const result = await connection.query(sql, params);
       const control = connection.isInTransaction ? controlOf(sql) : undefined;
       if (control?.type === "foreign-keys" && control.isOn !== undefined)
@@ -85,13 +85,9 @@ export class Sqlite3Connection {
   }
 }
 
-async function hasForeignKeys(connection: DatabaseConnection): Promise<boolean> {
-  return (await connection.query("PRAGMA foreign_keys")).rows[0]?.["foreign_keys"] === 1;
-}
-
 /** The same migration is harmless with `sqlite3`, where foreign keys are off from the start. */
 function wouldCascade(): Error {
-  const problem = "`PRAGMA foreign_keys = OFF` has no effect inside a transaction, so this DELETE could cascade";
+  const problem = "`PRAGMA foreign_keys = OFF` has no effect inside a transaction, so this statement could cascade";
   const fix =
     "export `config = { transaction: false }` from the migration, or pass `enforceForeignCheck: false` to `transaction`";
   return rejection("sql", `${problem}: ${fix}`, "SQLITE_ERROR");

@@ -5,7 +5,7 @@
 import { atEndOfTurn, badOption, kindOf, mosaikError, wrongCall } from "../../env/index.ts";
 import { convertBlobs, objectsOf } from "../calls/results.ts";
 import type { Database, DatabaseConnection, Parameter, Value } from "../types.ts";
-import { checkDriverArguments, requireMethods, sqliteFailureOf } from "./driver-support.ts";
+import { checkDriverArguments, hasForeignKeys, requireMethods, sqliteFailureOf } from "./driver-support.ts";
 import { queryableOf, registerOrmTransaction } from "./orm-transactions.ts";
 
 /** The parts of TypeORM that the driver uses. */
@@ -141,8 +141,7 @@ function runnerClassOf(
 async function checkNothingIsLeft(connection: DatabaseConnection): Promise<void> {
   if (connection.isInTransaction)
     throw wrongCall("sql", "a transaction cannot outlast its query runner: use `transaction()` instead of BEGIN");
-  const { rows } = await connection.query("PRAGMA foreign_keys");
-  if (rows[0]?.["foreign_keys"] === 0)
+  if (!(await hasForeignKeys(connection)))
     throw wrongCall(
       "sql",
       "`PRAGMA foreign_keys = OFF` cannot outlast its query runner: run all statements on one `createQueryRunner()`, and turn the keys on before `release()`",
