@@ -17,6 +17,7 @@ export async function addGroup(stage: Stage): Promise<void> {
   await pods.untilReady("a scale-up");
   const name = `orders-${pods.groupNames.length}`;
   pods.groupNames.push(name);
+  pods.images.canRollBack = false;
   for (const ordinal of range(0, size).toReversed()) {
     await pods.stop(ordinal);
     // A new pod of 0.5.0 waits for the group, and stalls the rollout.

@@ -21,6 +21,8 @@ export class Images {
   readonly #random: SeededRandom;
   /** True while a deploy of the current image is in progress. */
   isUpgrading = false;
+  /** A group that only current pods have formed starts at the newest version of its state machine, which the release cannot run. */
+  canRollBack = true;
 
   constructor(random: SeededRandom, release: Image | undefined) {
     this.#random = random;
@@ -28,8 +30,14 @@ export class Images {
   }
 
   draw(): Image {
-    if (this.#release === undefined || this.isUpgrading) return CURRENT_IMAGE;
+    if (this.#release === undefined || this.isUpgrading || !this.canRollBack) return CURRENT_IMAGE;
     return this.#random.pick([this.#release, CURRENT_IMAGE]);
+  }
+
+  /** At least one of the pods that form the first group runs the release, so that any pod can be rolled back later. */
+  drawFirst(count: number): Image[] {
+    const images = Array.from({ length: count }, () => this.draw());
+    return this.#release === undefined || images.includes(this.#release) ? images : images.with(0, this.#release);
   }
 }
 

@@ -55,7 +55,7 @@ export async function runFleet(seed: number, { release, ...options }: FleetOptio
 async function play(stage: Stage): Promise<void> {
   const { simulation, plan, pods, application } = stage;
   simulation.trace.add("sim", `plans ${JSON.stringify(plan)}`);
-  await pods.start(FIRST);
+  for (const [ordinal, image] of pods.images.drawFirst(FIRST.length).entries()) await pods.start([ordinal], image);
   await pods.untilReady("the first start");
   application.run().catch((error) => simulation.world.fail(error));
   for (const act of plan.acts) {
