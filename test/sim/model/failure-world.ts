@@ -267,7 +267,7 @@ export class FailureWorld {
       groupId: hash("group") as UniqueId,
       networkId: hash("network") as UniqueId,
       logger: silentLogger,
-      problems: { begin: ignore },
+      problems: { begin: ignore, end: ignore },
       snapshotEveryEntries: 1,
       diskSpace: {},
       entryArena: {},
@@ -309,6 +309,7 @@ export class FailureWorld {
   }
 
   #connection(one: Member, other: Member): void {
+    const { commandNames } = runtimeOf(machineOf(() => false));
     for (const [from, to] of [
       [one, other],
       [other, one],
@@ -316,7 +317,7 @@ export class FailureWorld {
       const connection = {
         peer: peer(to.name),
         member: memberId(peer(to.name), store(to.name)),
-        machine: { format: undefined, version: 1 },
+        machine: { format: undefined, version: 1, commands: commandNames },
         isOpen: true,
         link: { receivedBytes: 0 },
         get status() {
