@@ -42,7 +42,10 @@ export function boundaryOf(sql: string): Boundary | undefined {
   return END.test(text) ? { type: text.startsWith("rollback") ? "rollback" : "commit" } : undefined;
 }
 
-/** Recognizes `DELETE`, and each form of `REPLACE`, which deletes the rows that it conflicts with. */
+/**
+ * Recognizes `DELETE`, and `REPLACE` or `OR REPLACE`, which delete conflicting rows. It reads only the statement, so it misses
+ * deletions that come from the schema, through a trigger or `ON CONFLICT REPLACE`.
+ */
 export function deletesRows(sql: string): boolean {
   const start = firstWordsOf(sql, 3);
   if (start[0] !== "with") return DELETION.test(start.join(" "));
