@@ -4,7 +4,7 @@ import { inspectGroup } from "./busy-nodes.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
 
-story("a leader cut off from the majority commits nothing, and says so", async (sim) => {
+story("a leader without a majority steps down, and its write rejects with `outcome-unknown`", async (sim) => {
   // Three members have a counter, and ada leads.
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   await sim.elect(ada);
@@ -31,7 +31,7 @@ story("a leader cut off from the majority commits nothing, and says so", async (
   ok(["100 10", "100 10 1"].includes(histories[0] as string), histories[0]);
 });
 
-story("a strong read at a leader that was replaced behind its back is not answered from the past", async (sim) => {
+story("a strong read at a partitioned former leader sees the new leader's write", async (sim) => {
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   await sim.elect(ada);
   await ada.group.execute({ add: 1 });
@@ -69,7 +69,7 @@ story("a hibernating leader that is cut off ends its work before the next leader
   if (works[0]?.aborted !== true) throw new RunViolation("one-lease", "ada still works, and so does the next leader");
 });
 
-story("a leader that can speak but not hear gives way, and the terms stay few", async (sim) => {
+story("a leader that can send but not receive is replaced within four terms", async (sim) => {
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   await sim.elect(ada);
   const before = ada.group.term;
@@ -84,7 +84,7 @@ story("a leader that can speak but not hear gives way, and the terms stay few", 
   ok(ada.group.term - before <= 4, `terms went from ${before} to ${ada.group.term}`);
 });
 
-story("a voter that its leader cannot reach is served by one whom both reach", async (sim) => {
+story("if the leader cannot reach a voter, leadership moves to a member that reaches both", async (sim) => {
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   await sim.elect(ada);
   sim.cut(ada, cyd);
@@ -99,7 +99,7 @@ story("a voter that its leader cannot reach is served by one whom both reach", a
   await sim.until(() => [ada, bob, cyd].every(({ group }) => group.position === 6), { withinMs: 10_000 });
 });
 
-story("a paused leader wakes up as no leader, and what it took meanwhile is applied once or never", async (sim) => {
+story("a paused leader is replaced, and its pending write is applied at most once", async (sim) => {
   const { ada, bob, cyd } = await sim.group(Counter, ["ada", "bob", "cyd"]);
   await sim.elect(ada);
   await ada.group.execute({ add: 1 });

@@ -80,7 +80,7 @@ async function afterTen(sim: Sim): Promise<
 }
 
 for (const lagging of POLICIES) {
-  const outcome = lagging === "wait" ? "sets the pace, and loses nothing" : "costs values, and each is told as missed";
+  const outcome = lagging === "wait" ? "loses no values" : "drops values, and reports each as missed";
   story(`streams: a slow link with \`${lagging}\` ${outcome}`, async (sim) => {
     const [ada, bob] = [await sim.node("ada"), await sim.node("bob")];
     const shop = new Shop(ada.network.streams.produce(Parcels, { lagging, maxQueued: 10 }));
@@ -105,7 +105,7 @@ for (const lagging of POLICIES) {
   });
 }
 
-story("streams: what a half-open link swallows is told when its consumer comes back", async (sim) => {
+story("streams: values lost on a half-open link are reported as missed after a reconnect", async (sim) => {
   const { ada, bob, shop, bobs, cyds } = await afterTen(sim);
 
   // Neither node is told. Ada goes on sending to bob until she takes him for dead.
@@ -122,7 +122,7 @@ story("streams: what a half-open link swallows is told when its consumer comes b
   deepEqual(cyds.counts, [45, 0]);
 });
 
-story("streams: a link that ends before a value comes takes nothing from what is told", async (sim) => {
+story("streams: the count of missed values survives a connection that delivers no value", async (sim) => {
   const { ada, bob, shop, bobs, cyds } = await afterTen(sim);
   for (const until of [15, 20]) {
     sim.cut(ada, bob);
@@ -139,7 +139,7 @@ story("streams: a link that ends before a value comes takes nothing from what is
   deepEqual(cyds.counts, [30, 0]);
 });
 
-story("streams: a producer that is restarted counts anew, and nothing of its former life comes after", async (sim) => {
+story("streams: values from before a producer's restart never arrive after its new ones", async (sim) => {
   const [ada, bob] = [await sim.node("ada"), await sim.node("bob")];
   const former = new Shop(produce(ada));
   const consumer = consume(bob);
@@ -168,7 +168,7 @@ story("streams: a producer that is restarted counts anew, and nothing of its for
   deepEqual(places, [11, 12, 13, 14, 15].slice(0, ofFormer).concat([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]));
 });
 
-story("streams: a consumer that is restarted begins with what is sent then, and costs others nothing", async (sim) => {
+story("streams: a restarted consumer gets only new values, and other consumers miss none", async (sim) => {
   const { bob, shop, cyds } = await afterTen(sim);
   bob.crash();
   await sim.until(() => shop.producer.consumers.length === 1, { withinMs: 60_000 });
@@ -184,7 +184,7 @@ story("streams: a consumer that is restarted begins with what is sent then, and 
   deepEqual(cyds.counts, [30, 0]);
 });
 
-story("streams: a partition that ends before the link does costs nothing", async (sim) => {
+story("streams: no value is lost if a partition heals before the link times out", async (sim) => {
   const [ada, bob] = [await sim.node("ada"), await sim.node("bob")];
   const shop = new Shop(produce(ada));
   const reader = new Reader(consume(bob));
@@ -197,7 +197,7 @@ story("streams: a partition that ends before the link does costs nothing", async
   deepEqual(reader.counts, [100, 0]);
 });
 
-story("streams: each side of a partition goes on, and after the heal each hears what it missed", async (sim) => {
+story("streams: both sides of a partition keep delivering, and later report what they missed", async (sim) => {
   const [ada, bob] = [await sim.node("ada"), await sim.node("bob")];
   const [cyd, dan] = [await sim.node("cyd"), await sim.node("dan")];
   const shops = [new Shop(produce(ada)), new Shop(produce(cyd))] as const;
