@@ -16,20 +16,32 @@ async function sleepingGroup(nodes: Nodes): Promise<[Member, Member, Member]> {
   return members.sort((a, b) => Number(b.group.isLeader) - Number(a.group.isLeader)) as [Member, Member, Member];
 }
 
-/** Counts the moments per minute at which a timer wakes each node, by name. */
-async function wakeUpsPerMinute(nodes: Nodes): Promise<(name: string) => number> {
+/** The functions that set discovery's timers, which fire at random times. */
+const DISCOVERY = /#runPeriodically|#spendBudget|#flushWithin|#startWaitingDialBacks|scheduleProbe/;
+
+/**
+ * Records the moments at which a timer wakes a node. Call it before the nodes start, so that it sees every timer.
+ * @returns a function that waits 20 seconds, and then has each node's wake-ups per minute, by name. Those for discovery are summed up under "discovery"
+ */
+function watchWakeUps(nodes: Nodes): () => Promise<(name: string) => number> {
   const { world } = nodes;
   const schedule = world.schedule;
   const moments = new Set<string>();
-  world.schedule = (delayUs, node, label, run) =>
-    schedule.call(world, delayUs, node, label, () => {
-      // Shorter delays are those of the network.
-      if (label === "timer" && delayUs >= 1_000) moments.add(`${node.name} ${world.nowUs}`);
+  world.schedule = (delayUs, node, label, run) => {
+    // Shorter delays are those of the network.
+    if (label !== "timer" || delayUs < 1_000) return schedule.call(world, delayUs, node, label, run);
+    const owner = DISCOVERY.test(new Error().stack ?? "") ? `discovery ${node.name}` : node.name;
+    return schedule.call(world, delayUs, node, label, () => {
+      moments.add(`${owner} ${world.nowUs}`);
       run();
     });
-  await nodes.sleep(20_000);
-  world.schedule = schedule;
-  return (name) => 3 * [...moments].filter((moment) => moment.startsWith(name)).length;
+  };
+  return async () => {
+    moments.clear();
+    await nodes.sleep(20_000);
+    const sample = [...moments];
+    return (name) => 3 * sample.filter((moment) => moment.startsWith(name)).length;
+  };
 }
 
 /** Runs `whileLeader` until its first abort. @returns the time of the abort */
@@ -45,13 +57,16 @@ function abortOfWork(nodes: Nodes, group: Counters): Promise<number> {
 scenario(
   "an idle leader wakes for its heartbeats, also in `whileLeader`, and a follower's group never",
   async (nodes) => {
+    const wakeUpsPerMinute = watchWakeUps(nodes);
     const [leader, follower] = await sleepingGroup(nodes);
-    const idle = await wakeUpsPerMinute(nodes);
+    const idle = await wakeUpsPerMinute();
     void abortOfWork(nodes, leader.group);
-    const working = await wakeUpsPerMinute(nodes);
+    const working = await wakeUpsPerMinute();
     const counts = [idle(follower.name), idle(leader.name), working(leader.name)] as const;
-    // A minute has 400 heartbeats. The rest belongs to the node: discovery, problems and the links' keep-alives.
-    ok(counts[0] <= 100 && counts[1] <= 500 && counts[2] <= 500, counts.join());
+    const discovery = (idle("discovery") + working("discovery")) / 2 / NAMES.length;
+    // A minute has 400 heartbeats. The node's routine checks and keep-alives share one wake-up a second.
+    ok(counts[0] <= 60 && counts[1] <= 450 && counts[2] <= 450, counts.join());
+    ok(discovery <= 50, `discovery wakes a node ${discovery} times a minute`);
   },
 );
 
