@@ -32,7 +32,7 @@ for (const method of ["create", "fromEnv"]) {
     const network = await start(...given);
     // An example that ends would otherwise be gone before the third copy starts.
     await network.discovery.when.found({ minimumOf: 2 });
-    Object.defineProperty(network, Symbol.asyncDispose, { value: async () => {} });
+    for (const end of ["close", Symbol.asyncDispose]) Object.defineProperty(network, end, { value: async () => {} });
     setTimeout(() => network.when.ready().then(() => process.send("ready")), 100);
     return network;
   };
