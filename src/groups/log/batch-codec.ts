@@ -68,15 +68,15 @@ export function readCommands<T>(
 
 const ARENA_BYTES = 16 * 1024;
 /** Larger pieces get a dedicated buffer. */
-export const SHARED_BYTES_MAX = ARENA_BYTES / 4;
+const SHARED_BYTES_MAX = ARENA_BYTES / 4;
 let arena = new Uint8Array(ARENA_BYTES);
 let arenaUsed = 0;
 
 /**
- * Allocates long-lived bytes. Small pieces share a buffer, because a dedicated buffer costs more than the small commands in it. Pieces that share a buffer are
- * released at about the same time, so one of them pins little memory.
+ * Allocates bytes for a call in flight. The small calls of all groups share a buffer, because a dedicated one costs more than the commands in it.
+ * Anything that outlives the call must copy these bytes, as the log does.
  */
-export function allocateBytes(length: number): { readonly bytes: Uint8Array; readonly start: number } {
+function allocateBytes(length: number): { readonly bytes: Uint8Array; readonly start: number } {
   if (length > SHARED_BYTES_MAX) return { bytes: new Uint8Array(length), start: 0 };
   if (length > ARENA_BYTES - arenaUsed) {
     arena = new Uint8Array(ARENA_BYTES);
