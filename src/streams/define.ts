@@ -9,6 +9,7 @@ import {
   type Options,
 } from "../env/index.ts";
 import {
+  BytePool,
   type ByteReader,
   ByteWriter,
   type Codec,
@@ -30,6 +31,8 @@ export interface StreamRuntime {
   readonly codec: InlineCodec<unknown>;
   readonly schema: Schema<unknown> | undefined;
   readonly matches: ((value: unknown, criteria: unknown) => boolean) | undefined;
+  /** Each stream has its own, so that its queued values keep no garbage of a busier one in memory. Definitions of 0.8.0 lack it. */
+  readonly pool?: BytePool;
 }
 
 // A global symbol, because a definition may come from another copy of the package, such as that of a dependency.
@@ -71,6 +74,7 @@ export function defineStream<In = unknown, Out = In, Criteria = undefined>(
     codec: codec === undefined ? inlineMessagePack : (inlineCodec(codec) as InlineCodec<unknown>),
     schema,
     matches: matches as StreamRuntime["matches"],
+    pool: new BytePool(),
   };
   const definition: StreamDefinition<In, Out, Criteria> = { name };
   Object.defineProperty(definition, RUNTIME, { value: runtime, enumerable: false });
@@ -141,7 +145,8 @@ function reasonOf(value: unknown, cause: unknown): string {
 }
 
 /** Decodes a value of `bytes` bytes, in any form. @throws what the codec throws */
-export function readValue({ codec }: StreamRuntime, reader: ByteReader, bytes: number): unknown {
+export function readValue({ codec, pool }: StreamRuntime, reader: ByteReader, bytes: number): unknown {
+  reader.pool = pool;
   reader.valueForm = 2;
   return codec.read(reader, bytes);
 }
@@ -164,7 +169,7 @@ export function encodeValue(runtime: StreamRuntime, value: unknown): EncodedValu
     writer.valueForm = 2;
     writeValue(runtime, writer, value);
     const form = writer.valueFormSeen;
-    return { bytes: writer.finishPooled(), form };
+    return { bytes: writer.finishPooled(runtime.pool), form };
   } finally {
     idle = writer;
   }

@@ -1,14 +1,16 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { copyOf } from "./copy-bytes.ts";
+import { BytePool } from "./copy-bytes.ts";
 
 const LENGTHS = [0, 1, 64, 65, 100, 256, 257, 1024, 5000, ...Array.from({ length: 100 }, (_, i) => 60 + i * 2)];
 
-describe("copies for programs", () => {
+describe("copies from a pool", () => {
+  const pool = new BytePool();
+
   it("are equal and unshared, whatever their length and kind", () => {
     for (const kind of [Uint8Array, Buffer]) {
       const sources = LENGTHS.map((length, n) => kind.from(new Uint8Array(length + 10).fill(n)));
-      const copies = sources.map((source) => copyOf(source, 5, source.length - 5));
+      const copies = sources.map((source) => pool.copy(source, 5, source.length - 5));
       for (const source of sources) source.fill(255);
       for (const [n, copy] of copies.entries()) {
         deepEqual(copy, new Uint8Array(LENGTHS[n] as number).fill(n));
@@ -20,7 +22,7 @@ describe("copies for programs", () => {
   });
 
   it("have dedicated or untransferable buffers", () => {
-    const copies = LENGTHS.map((length) => copyOf(new Uint8Array(length).fill(7), 0, length));
+    const copies = LENGTHS.map((length) => pool.copy(new Uint8Array(length).fill(7), 0, length));
     for (const copy of copies) {
       const isAlone = copy.buffer.byteLength === copy.length;
       equal(isAlone, copy.length < 65 || copy.length > 256);
