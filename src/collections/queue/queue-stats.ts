@@ -42,44 +42,54 @@ export interface QueueStats extends QueueNumbers {
 /** The label for all queues beyond `LIMITS.queuesInMetricsMax`. */
 const OTHER_QUEUES = "(others)";
 
+type Attempts = Record<keyof QueueStats["attempts"], number>;
+
 /**
- * Reads a group's queues for metrics. A scraper keeps every series that it has seen, so the number of labels must stay
- * bounded even if the application keeps creating queues.
+ * Counts this node's attempts, and reads a group's queues for metrics.
  *
- * The first `LIMITS.queuesInMetricsMax` queues keep their labels while the group is open, even when they are empty, and
- * later ones share a label. For example, with a queue per tenant, the later tenants add up under `(others)`.
+ * Up to `LIMITS.queuesInMetricsMax` queues have their own label, and the rest share one. For example, with a queue per
+ * tenant, the later tenants add up under `(others)`. A queue keeps its label until the group drops it for being empty.
  */
 export class QueueMeter {
-  readonly #labeled = new Set<string>();
-  readonly #problems: Pick<QueueProblems, "has">;
-  #hasOthers = false;
+  readonly #labeled = new Map<string, Attempts>();
+  /** Undefined until a queue has had to share this label. */
+  #others: Attempts | undefined;
 
-  constructor(problems: Pick<QueueProblems, "has">) {
-    this.#problems = problems;
+  countAttempt(queue: string, result: keyof Attempts): void {
+    this.#assignLabel(queue)[result]++;
   }
 
   read(
     queues: ReadonlyMap<string, QueueCollection>,
-    attempts: ReadonlyMap<string, QueueStats["attempts"]>,
+    problems: Pick<QueueProblems, "has">,
     wallMs: number,
   ): readonly QueueStats[] {
-    const statsOf = (name: string): QueueStats => ({
+    for (const name of this.#labeled.keys()) if (!queues.has(name)) this.#labeled.delete(name);
+    for (const name of queues.keys()) this.#assignLabel(name);
+    const statsOf = (name: string, attempts: Attempts): QueueStats => ({
       ...queueNumbers(name, queues.get(name), wallMs),
-      attempts: attempts.get(name) ?? { done: 0, failed: 0 },
-      problems: byProblem((code) => Number(this.#problems.has(code, name))),
+      attempts,
+      problems: byProblem((code) => Number(problems.has(code, name))),
     });
-    let others = { ...statsOf(""), name: OTHER_QUEUES };
-    for (const name of new Set([...attempts.keys(), ...queues.keys()])) {
-      if (this.#labeled.has(name)) continue;
-      const mayLabel = name !== "" && name !== OTHER_QUEUES && this.#labeled.size < LIMITS.queuesInMetricsMax;
-      if (mayLabel) this.#labeled.add(name);
-      else if (name !== "") others = sumOf(others, statsOf(name));
-      this.#hasOthers ||= !mayLabel;
-    }
-    return [...Array.from(this.#labeled, statsOf), ...(this.#hasOthers ? [others] : [])];
+    const labeled = Array.from(this.#labeled, ([name, attempts]) => statsOf(name, attempts));
+    if (this.#others === undefined) return labeled;
+    let others = { ...statsOf("", this.#others), name: OTHER_QUEUES };
+    for (const name of queues.keys()) if (!this.#labeled.has(name)) others = sumOf(others, statsOf(name, this.#others));
+    return [...labeled, others];
+  }
+
+  /** Returns the counters of the queue's label. */
+  #assignLabel(queue: string): Attempts {
+    if (!this.#labeled.has(queue) && queue !== OTHER_QUEUES && this.#labeled.size < LIMITS.queuesInMetricsMax)
+      this.#labeled.set(queue, { done: 0, failed: 0 });
+    const own = this.#labeled.get(queue);
+    if (own !== undefined) return own;
+    this.#others ??= { done: 0, failed: 0 };
+    return this.#others;
   }
 }
 
+/** Adds up two queues that share a label, and with it their count of attempts. */
 function sumOf(a: QueueStats, b: QueueStats): QueueStats {
   const counts = Object.fromEntries(JOB_STATES.map((state) => [state, a.counts[state] + b.counts[state]]));
   return {
@@ -88,7 +98,7 @@ function sumOf(a: QueueStats, b: QueueStats): QueueStats {
     workers: a.workers + b.workers,
     isPaused: a.isPaused || b.isPaused,
     oldestWaitingMs: Math.max(a.oldestWaitingMs ?? 0, b.oldestWaitingMs ?? 0),
-    attempts: { done: a.attempts.done + b.attempts.done, failed: a.attempts.failed + b.attempts.failed },
+    attempts: a.attempts,
     problems: byProblem((code) => Math.max(a.problems[code], b.problems[code])),
   };
 }

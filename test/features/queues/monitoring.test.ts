@@ -80,11 +80,14 @@ scenario(
       ["done", "failed"].map((one) => value("attempts_total", `,result="${one}"`));
     deepEqual(attempts(), [2, 1]);
 
-    // The group drops an empty queue, but its series must not disappear.
-    await worker.close();
     await mail.resume();
     await mail.clear();
     deepEqual([value("jobs", ',state="done"'), ...attempts()], [0, 2, 1]);
+    // Only its worker has kept the queue in the group.
+    await worker.close();
+    doesNotMatch(network.metrics(), /mosaik_queue_\w+\{/);
+    await mail.add(0);
+    deepEqual(attempts(), [0, 0]);
     await group.close();
     doesNotMatch(network.metrics(), /mosaik_queue_\w+\{/);
   },
@@ -92,7 +95,7 @@ scenario(
 );
 
 scenario(
-  "queues beyond the limit share one label, even after the first ones are gone",
+  "queues beyond the limit share one label, until a deleted queue gives up its own",
   async (nodes) => {
     const { network, queue } = await alone(nodes);
     const max = LIMITS.queuesInMetricsMax;
@@ -102,7 +105,9 @@ scenario(
     await queue("tenant 0").clear();
     await queue("late").add(1);
     equal(waiting().length, max + 1);
-    ok(waiting().includes('queue="(others)",state="waiting"} 3'));
+    ok(waiting().includes('queue="(others)",state="waiting"} 2'));
+    ok(waiting().includes(`queue="tenant ${max}",state="waiting"} 1`));
+    doesNotMatch(network.metrics(), /"tenant 0"/);
   },
   SEEDS,
 );
