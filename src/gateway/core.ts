@@ -78,7 +78,7 @@ export class GatewayCore {
     this.#logger = logger;
     this.#warnings = new Throttle(env.clock, LOG_EVERY_MS);
     this.#closer = new Closer(env, { method: "gateway.close", logger });
-    void (group ?? database)?.closed.then((cause) =>
+    this.#closer.follow((group ?? (database as SqlEndpoint)).closed, (cause) =>
       this.#closer.start(() => this.#drain(), cause as MosaikError | undefined),
     );
   }

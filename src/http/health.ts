@@ -9,21 +9,35 @@ const WORDS: Readonly<Record<GroupStatus["state"], string>> = {
   closed: "is closed",
 };
 
+/** The newest tracker of each network, with the groups that were open when it was created. */
+const NEWEST = new WeakMap<Network, { readonly health: NetworkHealth; readonly groups: string }>();
+const CLOSED = new WeakSet<Network>();
+
 /** Tracks whether a network is alive and whether it has ever been ready. */
 export class NetworkHealth {
   readonly #network: Network;
-  #isClosed = false;
   /** How many groups the node had when it became ready, or undefined if it has never been ready. */
   #readyGroups: number | undefined;
   /** The undeployed groups without which a probe that names groups has passed. It keeps passing while they form. */
   #passedWithout: readonly string[] | undefined;
   #isWaiting = false;
 
-  constructor(network: Network) {
+  /**
+   * Handlers that are created with the same groups open share a tracker. A handler that is created for each request
+   * therefore leaves nothing behind, and knows that the node has been ready.
+   */
+  static of(network: Network): NetworkHealth {
+    const groups = JSON.stringify(network.status().groups.map(({ name }) => name));
+    const newest = NEWEST.get(network);
+    if (newest?.groups === groups) return newest.health;
+    if (newest === undefined) void network.closed.then(() => CLOSED.add(network));
+    const health = new NetworkHealth(network);
+    NEWEST.set(network, { health, groups });
+    return health;
+  }
+
+  private constructor(network: Network) {
     this.#network = network;
-    void network.closed.then(() => {
-      this.#isClosed = true;
-    });
     this.#trackReadiness();
   }
 
@@ -33,7 +47,7 @@ export class NetworkHealth {
 
   /** What has stopped and needs a restart. */
   get ends(): readonly string[] {
-    if (this.#isClosed) return ["the network is closed"];
+    if (CLOSED.has(this.#network)) return ["the network is closed"];
     const { problems, groups } = this.#network.status();
     // A member with a halted state machine also reports this problem, but it still votes, and a restart would halt it again.
     const isOpen = (group: string | undefined): boolean => groups.some(({ name }) => name === group);

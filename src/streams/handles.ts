@@ -77,7 +77,7 @@ abstract class HandleBase {
     });
     this.#closer = new Closer(env, this.#policyOf("close"));
     this.closed = this.#closer.closed;
-    void whole.closed.then((cause) => {
+    this.#closer.follow(whole.closed, (cause) => {
       this.#closer.onEnded(cause);
       this.waits.endAll(cause ?? this.closedError());
     });

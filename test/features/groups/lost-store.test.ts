@@ -274,5 +274,5 @@ scenario("a lost store holds back a probe that names another group", async (node
   const network = nodes.network("ada");
   await network.groups.join("other", { expect: 1 }).when.online();
   await nodes.sleep(LONG_MS);
-  ok(new NetworkHealth(network).obstacles(["other"]).includes("group counter is waiting for other members"));
+  ok(NetworkHealth.of(network).obstacles(["other"]).includes("group counter is waiting for other members"));
 });

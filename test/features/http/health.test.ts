@@ -53,6 +53,7 @@ scenario("a node is alive without a majority, and ready unless the probe names t
   );
   equal(ask(health, "/livez"), "200 ok");
   equal(ask(health, "/readyz"), "200 ok\ngroup counter has lost its majority");
+  match(ask(handler(network), "/readyz"), /^200 /, "a handler that is created for each request");
   equal(ask(health, "/readyz?group=counter"), "503 group counter has lost its majority");
 });
 

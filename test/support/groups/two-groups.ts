@@ -37,7 +37,7 @@ export class TwoGroups {
       const network = await nodes.start(name, { disk, ...options.node });
       nodes.cut([name], options.apartFrom ?? []);
       this.#groups.set(name, network.groups.join("counter", { ...(options.join ?? { expect: 3 }), machine: Counter }));
-      this.#probes.set(name, new NetworkHealth(network));
+      this.#probes.set(name, NetworkHealth.of(network));
     }
   }
 
