@@ -52,4 +52,6 @@ export interface Env {
    * until it is done.
    */
   compute<T>(job: () => Promise<T>): Promise<T>;
+  /** True if the process has too little memory left for optional copies of its data. Undefined in the simulator, where memory is never short. */
+  readonly isMemoryShort?: () => boolean;
 }

@@ -4,6 +4,7 @@ import { performance } from "node:perf_hooks";
 import { memoryUsage, versions } from "node:process";
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { type Clock, clockOf, type Env } from "../env.ts";
+import { isMemoryShort } from "./memory-pressure.ts";
 import { SystemTimer, type TimerFunctions } from "./system-timer.ts";
 
 // Test suites mock timers and clocks, but a network in the background must keep running. These functions are therefore
@@ -59,6 +60,7 @@ export function realEnv(): Env {
     },
     after: (delayMs, callback) => new SystemTimer(system, delayMs, callback),
     compute: (job) => job(),
+    isMemoryShort,
   };
 }
 

@@ -65,6 +65,24 @@ const Numbers = defineStateMachine<number, undefined, undefined, number>("number
   },
 });
 
+/** A plain state, in which one command changes every record. */
+const accounts = runtimeOf(
+  defineMachine("accounts", {
+    state: () => ({ byId: new Map<number, { payments: unknown[] }>(), names: {} as Record<string, number> }),
+    commands: {
+      open({ byId }, count: number) {
+        for (let id = 0; id < count; id++) byId.set(id, { payments: ["x".repeat(8_000)] });
+      },
+      payAll({ byId }) {
+        for (const { payments } of byId.values()) payments.push(1);
+      },
+      name({ names }, count: number) {
+        for (let id = 0; id < count; id++) names[`user-${id}`] = id;
+      },
+    },
+  }),
+);
+
 class Bench {
   readonly world = new VirtualWorld({ seed: 1 });
   readonly env = this.world.env("ada");
@@ -76,6 +94,7 @@ class Bench {
   readonly failures: unknown[] = [];
   pinned: number | undefined;
   base = 0;
+  isMemoryShort = false;
   readonly replica: Replica;
   readonly snapshotter: Snapshotter;
   readonly applier: Applier;
@@ -95,7 +114,7 @@ class Bench {
       },
     });
     this.snapshotter = new Snapshotter({
-      env: this.env,
+      env: Object.assign(this.env, { isMemoryShort: () => this.isMemoryShort }),
       scope: this.scope,
       storage: storage ?? this.storage,
       replica: this.replica,
@@ -330,6 +349,60 @@ describe("taking snapshots", () => {
     await bench.sleep(10);
     deepEqual(bench.saved, []);
     deepEqual([bench.replica.index, bench.replica.position], [50, 99]);
+  });
+});
+
+describe("a snapshot of a plain state", () => {
+  /** Takes a snapshot while a command arrives in every tick, and checks its bytes. @returns the share of the ticks in which commands waited */
+  async function pausedShare(onTick: (bench: Bench, tick: number) => void = () => {}): Promise<number> {
+    const bench = new Bench(1_000, undefined, accounts);
+    return await bench.world.run(async () => {
+      bench.command({ open: 2_000 }, accounts);
+      const expected = Buffer.concat([...(bench.replica.encodeSnapshot() ?? [])]);
+      bench.applier.takeSnapshot(5, { index: 5, term: 1 });
+      let [ticks, paused] = [0, 0];
+      for (; bench.saved.length === 0; ticks++) {
+        onTick(bench, ticks);
+        bench.command("payAll", accounts);
+        if (bench.replica.index === 5) paused++;
+        await bench.sleep(0);
+      }
+      equal(bench.replica.index, 5 + ticks);
+      const reader = await bench.storage.openSnapshot();
+      ok(expected.equals((await reader?.read(0, 2 * expected.length)) as Uint8Array), "the snapshot differs");
+      deepEqual([bench.warnings, bench.failures], [[], []]);
+      return paused / ticks;
+    });
+  }
+
+  it("pauses commands only for a copy, and holds none of those that run while it is encoded", async () => {
+    // On virtual time, copying a chunk takes as long as encoding it.
+    const share = await pausedShare();
+    ok(share > 0.3 && share < 0.6, `${share}`);
+  });
+
+  it("pauses commands until it is encoded if memory is short, or runs short during the copy", async () => {
+    for (const from of [0, 4]) {
+      const share = await pausedShare((bench, tick) => (bench.isMemoryShort = tick >= from));
+      ok(share > 0.8, `${share}`);
+    }
+  });
+
+  it("warns once about an object with very many keys", async () => {
+    const bench = new Bench(1_000, undefined, accounts);
+    await bench.world.run(async () => {
+      const warnings: number[] = [];
+      for (const count of [1_000, 100_000, 0]) {
+        bench.command({ name: count }, accounts);
+        const { index } = bench.replica;
+        bench.applier.takeSnapshot(index, { index, term: 1 });
+        await bench.sleep(1_000);
+        equal(bench.storage.snapshot?.index, index);
+        warnings.push(bench.warnings.length);
+      }
+      deepEqual(warnings, [0, 1, 1]);
+      ok(bench.warnings[0]?.includes("use a Map"));
+    });
   });
 });
 
