@@ -6,10 +6,13 @@ const USED_SHARE_MAX = 0.75;
 /** The part of V8's heap limit that only short-lived objects can use, at most. V8 does not report it. */
 const YOUNG_HEAP_BYTES = (Number.parseInt(process.versions.node, 10) < 23 ? 48 : 192) * 1024 * 1024;
 
+/** The memory of the container or host. It is read once, because that takes several system calls. */
+let limitBytes: number | undefined;
+
 /** True if this process is near the limit of its heap, or of the memory of its container or host. */
 export function isMemoryShort(): boolean {
   try {
-    const limitBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+    limitBytes ??= Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
     if (process.memoryUsage.rss() > USED_SHARE_MAX * limitBytes) return true;
   } catch {
     // Linux reports these in files, and the process may be out of file descriptors.
