@@ -38,6 +38,7 @@ import { importing } from "./import.ts";
 import { inspection } from "./inspection.ts";
 import { jobs } from "./jobs.ts";
 import { lone } from "./lone.ts";
+import { machineSize } from "./machine-size.ts";
 import { BULLMQ, ETCD, NATS, POSTGRES, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 import { DIRECT, relay } from "./relay.ts";
 import { rpc } from "./rpc.ts";
@@ -63,6 +64,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["reads", { run: reads, peers: [ETCD, RAW_TLS], takesBuild: true }],
   ["catch-up", { run: catchUp, peers: [RAW_TLS] }],
   ["snapshot", { run: snapshot, peers: [RAW_TLS] }],
+  ["machine-size", { run: machineSize, peers: [] }],
   ["formation", { run: formation, peers: [RAW_TLS] }],
   ["streams", { run: streams, peers: [NATS, RAW_TLS], takesBuild: true }],
   ["topics", { run: topics, peers: [REDIS] }],
@@ -186,7 +188,7 @@ async function run(): Promise<number> {
     for (const peerName of new Set(rows.map((row) => row.peerName))) {
       const beside = rows.filter((row) => row.peerName === peerName);
       console.log(
-        `${table(beside)}\nratio: above 1 means mosaik is better; peer: ${peerName}; medians of ${plan.repeats}${starts > 1 ? `, and of ${starts} starts` : ""}`,
+        `${table(beside)}\nratio: above 1 means mosaik is better; peer: ${peerName}; medians of ${Math.ceil(Math.max(...beside.map((row) => row.repeats)) / starts)}${starts > 1 ? `, and of ${starts} starts` : ""}`,
       );
     }
   }

@@ -140,7 +140,7 @@ async function writeUntilSnapshot({ members, clients }: Side): Promise<void> {
 }
 
 /** @returns a check whether every member has saved a snapshot of a state later than the present one. It throws `WrongResult` if that takes too long */
-async function watchSnapshots(members: readonly Part[]): Promise<() => Promise<boolean>> {
+export async function watchSnapshots(members: readonly Part[]): Promise<() => Promise<boolean>> {
   const logs = () => Promise.all(members.map((one) => one.call<{ applied: number; snapshotIndex: number }>("log")));
   const applied = Math.max(...(await logs()).map((log) => log.applied));
   const endMs = performance.now() + SNAPSHOT_WAIT_MS_MAX;

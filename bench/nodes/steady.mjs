@@ -58,7 +58,7 @@ export class Steady {
     const times = await this.#stop();
     countOperations(times.length);
     const at = (share) => times[Math.ceil(share * times.length) - 1];
-    return { p50: at(0.5), p99: at(0.99) };
+    return { p50: at(0.5), p99: at(0.99), max: at(1) };
   }
 
   /** Blocks the event loop periodically, or stops that. It waits instead of computing, so that busy applications do not compete for cores. */
