@@ -105,6 +105,21 @@ describe("a command that throws", () => {
     equal(host.rebuilds, 1);
   });
 
+  test("damages a state of 24,000 records once, and a much larger one each time", () => {
+    const rebuildsWith = (length: number): number => {
+      const records = () => Array.from({ length }, (_, id) => [id, { id, name: "a", city: "b", cents: 0 }] as const);
+      const Bank = defineMachine("bank", {
+        state: () => ({ accounts: new Map<number, { cents: number }>(records()) }),
+        commands: { deposit: ({ accounts }, id: number) => ++(accounts.get(id) as { cents: number }).cents },
+      });
+      const host = new Host(Bank);
+      for (let time = 0; time < 3; time++) equal(host.run({ deposit: -1 }).type, "failed");
+      deepEqual(host.run({ deposit: 1 }), { type: "applied", result: 1 });
+      return host.rebuilds;
+    };
+    deepEqual([24_000, 40_000].map(rebuildsWith), [1, 3]);
+  });
+
   test("changes nothing for those that do not throw", () => {
     const host = new Host(Accounts);
     host.run({ pay: { order: 7, by: "ann" } });

@@ -22,32 +22,10 @@ export function findUnstorable(
   sourceOf: (value: object) => object,
   isKnown: (value: object) => boolean = () => false,
 ): UnstorableValue | undefined {
-  const found = search(root, name, sourceOf, isKnown);
-  return found === "too-large" ? undefined : found;
-}
-
-/** True if a snapshot can hold the whole state. False also for a state that is too large to search. */
-export function isSurelyPlain(state: object): boolean {
-  return (
-    search(
-      state,
-      "state",
-      (value) => value,
-      () => false,
-    ) === undefined
-  );
-}
-
-function search(
-  root: unknown,
-  name: string,
-  sourceOf: (value: object) => object,
-  isKnown: (value: object) => boolean,
-): UnstorableValue | "too-large" | undefined {
   const stack: UnstorableValue[] = [{ name, value: root }];
   const seen = new Set<unknown>();
   for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
-    if (seen.size + stack.length >= VALUES_MAX) return "too-large";
+    if (seen.size + stack.length >= VALUES_MAX) return undefined;
     const { value } = next;
     if (typeof value === "function" || typeof value === "symbol") return next;
     if (typeof value !== "object" || value === null || seen.has(value) || isKnown(value)) continue;
@@ -58,7 +36,7 @@ function search(
     for (const [key, item] of entriesOf(value, kind)) {
       if (kind === "map") stack.push({ name: `a key of ${next.name}`, value: key });
       stack.push({ name: next.name + stepOf(kind, key), value: item });
-      if (stack.length >= VALUES_MAX) return "too-large";
+      if (stack.length >= VALUES_MAX) return undefined;
     }
   }
   return undefined;

@@ -2,7 +2,8 @@ import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { runInNewContext } from "node:vm";
 import fc from "../../../../test/support/property.ts";
-import { copyOf } from "./plain-copy.ts";
+import { LIMITS } from "../../../env/index.ts";
+import { copyOf, trialCopyOf } from "./plain-copy.ts";
 
 class Thing {
   readonly #secret = 5;
@@ -131,5 +132,28 @@ describe("a copy of plain data", () => {
     const copy = copyOf(value);
     deepEqual(Object.keys(copy), ["__proto__"]);
     equal(Object.getPrototypeOf(copy), Object.prototype);
+  });
+});
+
+describe("the copy of a state for a trial", () => {
+  test("keeps shared references, because a command may depend on them", () => {
+    const order = { id: 1 };
+    const copy = trialCopyOf({ last: order, open: new Set([order]) });
+    deepEqual([copy?.last === order, copy?.open.has(copy.last)], [false, true]);
+  });
+
+  test("is not made if it would share a value with the state", () => {
+    for (const bad of [/a/, () => 1, Symbol()])
+      for (const inner of [{ bad }, [bad], new Set([bad]), new Map([[bad, 1]]), new Map([[1, bad]])])
+        equal(trialCopyOf({ inner }), undefined);
+  });
+
+  test("is not made of too many objects, values or keys", () => {
+    const statesWith = (more: number): object[] => [
+      Array.from({ length: LIMITS.trialObjectsMax - 1 + more }, () => ({})),
+      new Array(LIMITS.trialValuesMax + more).fill(0),
+      { ...new Array(LIMITS.trialObjectsMax + more).fill(0) },
+    ];
+    for (const more of [0, 1]) for (const state of statesWith(more)) equal(trialCopyOf(state) === undefined, more > 0);
   });
 });

@@ -1,4 +1,5 @@
-import { kindOf } from "./plain-kinds.ts";
+import { LIMITS } from "../../../env/index.ts";
+import { kindOf, type PlainKind } from "./plain-kinds.ts";
 
 /**
  * Deep-copies plain data, so that an application that modifies a query result cannot change a replica.
@@ -8,6 +9,48 @@ import { kindOf } from "./plain-kinds.ts";
  */
 export function copyOf<T>(value: T): T {
   return isObject(value) ? (new Copier().copy(value) as T) : value;
+}
+
+/**
+ * Like `copyOf`, for a state that a command is tried on. Returns undefined if the state is not plain data, because the copy would share that part, or
+ * if it is too large to copy in one event-loop tick.
+ */
+export function trialCopyOf<T extends object>(state: T): T | undefined {
+  try {
+    return new Copier(new TrialCheck()).copy(state) as T;
+  } catch (cause) {
+    if (cause === NOT_COPIED) return undefined;
+    throw cause;
+  }
+}
+
+const NOT_COPIED = Symbol("not copied");
+
+/** Counts and validates each object of a state before it is copied. */
+class TrialCheck {
+  #objects = 0;
+  #values = 0;
+
+  /** @throws NOT_COPIED */
+  add(source: object, kind: PlainKind | undefined): void {
+    if (kind === undefined || ++this.#objects > LIMITS.trialObjectsMax) throw NOT_COPIED;
+    if (kind === "record" || kind === "array") {
+      const values = kind === "array" ? (source as unknown[]) : Object.values(source);
+      // Each key of a large object takes as long to copy as a whole small one.
+      if (kind === "record" && values.length > LIMITS.trialObjectsMax) throw NOT_COPIED;
+      this.#addValues(values, values.length);
+    } else if (kind === "map" || kind === "set") {
+      const table = source as Table;
+      this.#addValues(table.values(), table.size);
+      if (kind === "map") this.#addValues(table.keys(), table.size);
+    }
+  }
+
+  #addValues(values: Iterable<unknown>, count: number): void {
+    this.#values += count;
+    if (this.#values > LIMITS.trialValuesMax) throw NOT_COPIED;
+    for (const value of values) if (typeof value === "function" || typeof value === "symbol") throw NOT_COPIED;
+  }
 }
 
 /** Up to this many objects, a search through all of them is faster than a map. */
@@ -22,6 +65,11 @@ class Copier {
   readonly #records: Record<string, unknown>[] = [];
   readonly #arrays: unknown[][] = [];
   readonly #tables: (readonly [Table, Table])[] = [];
+  readonly #check: TrialCheck | undefined;
+
+  constructor(check?: TrialCheck) {
+    this.#check = check;
+  }
 
   copy(root: object): object {
     const copy = this.#copyOf(root);
@@ -63,7 +111,9 @@ class Copier {
   }
 
   #createShallowCopy(source: object): object {
-    switch (kindOf(source)) {
+    const kind = kindOf(source);
+    this.#check?.add(source, kind);
+    switch (kind) {
       case "record": {
         const copy: Record<string, unknown> = { ...source };
         if (Object.getPrototypeOf(source) === null) Object.setPrototypeOf(copy, null);
