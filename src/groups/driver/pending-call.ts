@@ -4,6 +4,7 @@ import type { CommandBatch } from "../log/batch-codec.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/replica.ts";
 import type { EndCall } from "./group-monitor.ts";
+import type { LateOutcomes } from "./late-outcomes.ts";
 import type { MemberStats } from "./member-stats.ts";
 import type { Submission } from "./proposer.ts";
 
@@ -34,7 +35,8 @@ export class PendingCall<R> implements Submission {
   readonly #resultOf: ResultOf<R>;
   readonly #mayStayUnhandled: MayStayUnhandled;
   readonly #signal: AbortSignal | undefined;
-  #resolve: (value: Positioned<R>) => void = ignore;
+  readonly #late: LateOutcomes | undefined;
+  #resolve: (value: Positioned<R> | Promise<Positioned<R>>) => void = ignore;
   #reject: (cause: unknown) => void = ignore;
   #endListening: () => void = ignore;
 
@@ -57,6 +59,7 @@ export class PendingCall<R> implements Submission {
     resultOf: ResultOf<R>,
     mayStayUnhandled: MayStayUnhandled,
     signal: AbortSignal | undefined,
+    late?: LateOutcomes,
   ) {
     this.batch = batch;
     this.values = values;
@@ -70,6 +73,7 @@ export class PendingCall<R> implements Submission {
     this.#resultOf = resultOf;
     this.#mayStayUnhandled = mayStayUnhandled;
     this.#signal = signal;
+    this.#late = late;
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -89,7 +93,8 @@ export class PendingCall<R> implements Submission {
       const result = this.#resultOf(batch, this.values);
       this.#span?.succeed();
       this.endCall?.();
-      this.#resolve({ position: batch.position, result });
+      const value = { position: batch.position, result };
+      this.#resolve(this.#late?.isEmpty === false ? this.#late.succeed(value) : value);
     } catch (cause) {
       this.#rejectCall(cause);
     }
@@ -108,7 +113,8 @@ export class PendingCall<R> implements Submission {
     this.endCall?.(cause);
     // The application may not await the call, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
-    this.#reject(cause);
+    if (this.#late === undefined) this.#reject(cause);
+    else this.#resolve(this.#late.fail(cause, this.#signal));
   }
 }
 

@@ -1,4 +1,4 @@
-import type { MosaikError } from "../../env/index.ts";
+import { attributeToCaller, type MosaikError } from "../../env/index.ts";
 import type { CallDeadline } from "./default-timeout.ts";
 import type { EndCall } from "./group-monitor.ts";
 import type { MayStayUnhandled } from "./pending-call.ts";
@@ -42,7 +42,7 @@ export class StrongRead<T> implements ReadWaiter {
       } catch (cause) {
         return this.#rethrow(cause);
       }
-    });
+    }, this.#rethrow);
   }
 
   onReady(): void {
@@ -58,19 +58,14 @@ export class StrongRead<T> implements ReadWaiter {
 
   fail(cause: unknown): void {
     this.endCall?.(cause);
-    this.#suppressUnhandledRejection(cause);
     this.#reject(cause);
   }
 
   readonly #rethrow = (cause: unknown): never => {
-    this.#suppressUnhandledRejection(cause);
-    throw cause;
-  };
-
-  /** The application may not await the read, and an unhandled rejection would terminate the process. */
-  #suppressUnhandledRejection(cause: unknown): void {
+    // The application may not await the read, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
-  }
+    throw attributeToCaller(cause, this.#signal);
+  };
 }
 
 function ignore(): void {}

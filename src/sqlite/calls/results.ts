@@ -1,6 +1,6 @@
 /** Turns what the engine reports into the application's results and errors. */
 import { types } from "node:util";
-import { type Env, MosaikError, mosaikError, shareAcrossCopies } from "../../env/index.ts";
+import { type Env, MosaikError, mosaikError } from "../../env/index.ts";
 import type { SqlRefusal, Table } from "../sql/outcome.ts";
 import { NO_SPACE } from "../sql/space-limit.ts";
 import type { QueryOptions, Result, Value } from "../types.ts";
@@ -9,8 +9,6 @@ import type { QueryOptions, Result, Value } from "../types.ts";
 const STEP_VALUES = 65_536;
 /** The same for results without rows. */
 const STEP_RESULTS = 4_096;
-/** Errors whose stack already leads to the application's call. */
-const ATTRIBUTED = /* @__PURE__ */ shareAcrossCopies("attributed-sql-errors", new WeakSet<object>());
 
 export function rejection(reason: string, message: string, sqliteCode?: string, statement?: number): MosaikError {
   return mosaikError("command-rejected", message, {
@@ -109,25 +107,4 @@ function objectMakerOf(columns: readonly string[]): (values: readonly Value[]) =
     for (let at = 0; at < columns.length; at++) row[columns[at] as string] = values[at] as Value;
     return row;
   };
-}
-
-/**
- * Gives an error that a timer or a message created the stack of the functions that await it. Call it after the `await`, so that calls which
- * succeed cost nothing. `overloaded` has no stack, which keeps it cheap.
- */
-export function attributeToCaller(error: unknown): unknown {
-  if (!MosaikError.is(error) || error.code === "overloaded" || ATTRIBUTED.has(error)) return error;
-  Error.captureStackTrace(error, attributeToCaller);
-  return keepStack(error);
-}
-
-/** True for an error that is only passing through an outer call, such as a transaction. */
-export function hasReachedCaller(error: unknown): boolean {
-  return MosaikError.is(error) && ATTRIBUTED.has(error);
-}
-
-/** Exempts an error of the application's callback from `attributeToCaller`. */
-export function keepStack(error: unknown): unknown {
-  if (MosaikError.is(error)) ATTRIBUTED.add(error);
-  return error;
 }
