@@ -25,6 +25,7 @@ class Bench {
       self: ADA,
       own: this.own,
       voters: () => voters,
+      isHistoryChanged: () => false,
       onDifference: (difference) => this.found.push(difference),
     });
   }

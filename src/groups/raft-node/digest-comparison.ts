@@ -25,7 +25,7 @@ export interface Difference {
   readonly positions: readonly number[];
   /** The names of the commands at these positions. */
   readonly commands: readonly string[];
-  /** Members with equal results, the largest side first. */
+  /** Members with equal results, the side with the most votes first. */
   readonly sides: readonly (readonly PeerId[])[];
   readonly hasMajority: boolean;
   /** Voters that lack these results, for example after a snapshot, could still form a majority. The next full-state comparison includes them. */
@@ -37,6 +37,7 @@ export interface Difference {
 interface Report {
   readonly digests: RecentDigests;
   repairs: number;
+  isHistoryChanged: boolean;
   /** The number of digests that were compared so far. */
   compared: number;
   quietUntilTick: number;
@@ -47,11 +48,15 @@ interface Finding {
   readonly sinceTick: number;
 }
 
-/** Compares all members' digests with the leader's, and reports the members that differ. */
+/**
+ * Compares all members' digests with the leader's, and reports the members that differ. A member whose history has changed has no vote, because a
+ * bad deploy would otherwise overwrite the last correct state, and a rollback could not undo that.
+ */
 export class DigestComparison {
   readonly #self: PeerId;
   readonly #own: RecentDigests<OwnDigest>;
   readonly #voters: () => readonly PeerId[];
+  readonly #isHistoryChanged: () => boolean;
   readonly #onDifference: (difference: Difference) => void;
   readonly #reports = new Map<PeerId, Report>();
   #finding: Finding | undefined;
@@ -67,22 +72,34 @@ export class DigestComparison {
     self: PeerId;
     own: RecentDigests<OwnDigest>;
     voters: () => readonly PeerId[];
+    isHistoryChanged: () => boolean;
     onDifference: (difference: Difference) => void;
   }) {
     this.#self = options.self;
     this.#own = options.own;
     this.#voters = options.voters;
+    this.#isHistoryChanged = options.isHistoryChanged;
     this.#onDifference = options.onDifference;
   }
 
   /** Records a member's digests. @param repairs - how many times it has repaired its state */
-  onReport(peer: PeerId, repairs: number, digests: readonly Digest[]): void {
+  onReport(peer: PeerId, repairs: number, digests: readonly Digest[], isHistoryChanged = false): void {
     let report = this.#reports.get(peer);
     if (report === undefined || report.repairs !== repairs) {
-      report = { digests: new RecentDigests(), repairs, compared: 0, quietUntilTick: 0 };
+      report = { digests: new RecentDigests(), repairs, isHistoryChanged, compared: 0, quietUntilTick: 0 };
       this.#reports.set(peer, report);
     }
+    report.isHistoryChanged = isHistoryChanged;
     for (const digest of digests) report.digests.add(digest);
+  }
+
+  hasChangedHistory(peer: PeerId): boolean {
+    return peer === this.#self ? this.#isHistoryChanged() : this.#reports.get(peer)?.isHistoryChanged === true;
+  }
+
+  /** Counts those of these members that vote in a comparison. */
+  #votesOf(side: readonly PeerId[]): number {
+    return this.#voters().filter((peer) => side.includes(peer) && !this.hasChangedHistory(peer)).length;
   }
 
   /** How many times a member has repaired its state, according to its last report. */
@@ -117,8 +134,8 @@ export class DigestComparison {
     if (own?.tookMs === undefined) return false;
     if (this.#tick - sinceTick >= WAIT_TICKS + (SLOWER_FACTOR * own.tookMs) / TICK_MS) return false;
     const voters = this.#voters();
-    const votes = this.#groupByDigest(own).map((side) => side.filter((peer) => voters.includes(peer)).length);
-    return Math.max(...votes) * 2 <= voters.length && votes.reduce((sum, count) => sum + count) < voters.length;
+    const votes = this.#groupByDigest(own).map((side) => this.#votesOf(side));
+    return Math.max(...votes) * 2 <= voters.length && votes.reduce((sum, count) => sum + count) < this.#votesOf(voters);
   }
 
   /** Compares new digests. Those beyond the leader's applied position wait for the next call. */
@@ -149,21 +166,21 @@ export class DigestComparison {
   }
 
   #reportDivergedMembers(digests: readonly OwnDigest[]): void {
-    const voters = new Set(this.#voters());
-    const votesOf = (side: readonly PeerId[]): number => side.filter((peer) => voters.has(peer)).length;
+    const voters = this.#voters();
+    const votesOf = (side: readonly PeerId[]): number => this.#votesOf(side);
     // A member that has just started lacks the earlier results. Its later ones may complete the majority.
     let sides: PeerId[][] = [];
     for (const digest of digests) {
       const found = this.#groupByDigest(digest).sort((a, b) => votesOf(b) - votesOf(a));
-      if (found.length > 1 && votesOf(found[0] ?? []) > votesOf(sides[0] ?? [])) sides = found;
+      if (found.length > 1 && (sides[0] === undefined || votesOf(found[0] ?? []) > votesOf(sides[0]))) sides = found;
     }
     const isState = digests.some((digest) => digest.isState);
     if (isState) this.#isStateAwaited = false;
     if (sides.length === 0) return;
     const [largest = [], ...others] = sides;
-    const hasMajority = votesOf(largest) * 2 > voters.size;
-    const missing = voters.size - votesOf(sides.flat());
-    const isOpen = !hasMajority && (votesOf(largest) + missing) * 2 > voters.size;
+    const hasMajority = votesOf(largest) * 2 > voters.length;
+    const missing = votesOf(voters) - votesOf(sides.flat());
+    const isOpen = !hasMajority && (votesOf(largest) + missing) * 2 > voters.length;
     const isKnown = isState && isOpen && this.#isStateOpen;
     this.#isStateAwaited ||= isOpen;
     this.#isStateOpen = isState && isOpen;

@@ -5,6 +5,7 @@ import { expectErrors, scenario } from "../../support/groups/nodes.ts";
 import { over, told } from "../../support/groups/problem-kit.ts";
 import {
   type Booking,
+  type Bookings,
   book,
   bookings,
   CHOIR,
@@ -190,3 +191,42 @@ scenario("migrated replicas are compared without the order of their keys", async
   drift.seats = 0;
   await nodes.sleep(15_000);
 });
+
+const sales = (fee: number) =>
+  defineMachine("sales", {
+    state: () => ({ fees: [] as number[] }),
+    commands: { book: ({ fees }, _: Booking) => fees[fees.push(fee) - 1] },
+    queries: { all: ({ fees }) => fees },
+  });
+
+for (const [changed, leader] of [
+  [["ada", "bob"], "ada"],
+  [["ada", "bob"], "cyd"],
+  [NAMES, "ada"],
+] as const) {
+  scenario(
+    `a rollback undoes a forgotten version on ${changed.length} members while ${leader} leads`,
+    async (nodes) => {
+      const { startAll, start, deploy } = serviceOf(nodes, 3);
+      await book(await startAll(sales(10)), 20);
+      await nodes.sleep(10_000);
+      const groups = new Map([["cyd", await deploy("cyd", sales(10))]]);
+      for (const name of changed) groups.set(name, await start(name, sales(12)));
+      const group = groups.get(leader) as Bookings;
+      for (const one of groups.values()) await one.when.online();
+      if (!group.isLeader) await group.transferLeadership(nodes.network(leader).peerId);
+      await book(group, 1);
+      await nodes.sleep(20_000);
+      deepEqual(
+        NAMES.filter((name) => reportOf(nodes, name) !== ""),
+        changed,
+      );
+      for (const one of groups.values()) await nodes.within(100, one.query("all"), "no member is paused");
+
+      for (const name of changed) groups.set(name, await deploy(name, sales(10)));
+      for (const one of groups.values()) deepEqual((await one.query("all")).result, new Array(21).fill(10));
+      if (changed.length === 2)
+        expectErrors(nodes, "replicas differ, and no majority agrees, so none will be repaired");
+    },
+  );
+}
