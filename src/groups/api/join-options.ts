@@ -37,7 +37,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   observer: 'use `leadership: "observer"`',
 };
 const TUNING =
-  "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries spreadLeaders".split(
+  "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries spreadLeaders versionDelayMs".split(
     " ",
   );
 const RELUCTANT_FACTOR = 3;
@@ -89,6 +89,7 @@ export function timingOf({ tuning, ...options }: OpenOptions & { readonly leader
     if (value >= min && value <= max) return value;
     throw badOption(`tuning.${name}`, `must be from ${min}${least} to ${max}, got ${kindOf(tuning?.[name])}`);
   };
+  const isGiven = (name: keyof GroupTuning): boolean => (tuning?.[name] ?? "") !== "";
   const heartbeatIntervalMs = ms("heartbeatIntervalMs", 150, 25, 60_000);
   const electionTimeoutMs = ms(
     "electionTimeoutMs",
@@ -106,6 +107,7 @@ export function timingOf({ tuning, ...options }: OpenOptions & { readonly leader
     promoteAfterMs: ms("promoteAfterMs", 1_000, 0, 3_600_000),
     removeDeadAfterMs: ms("removeDeadAfterMs", 30_000, electionTimeoutMs, 86_400_000, " (the election timeout)"),
     sessionTtlMs: ms("sessionTtlMs", 600_000, electionTimeoutMs, 604_800_000, " (the election timeout)"),
+    versionDelayMs: isGiven("versionDelayMs") ? ms("versionDelayMs", 0, 0, 604_800_000) : undefined,
   };
 }
 

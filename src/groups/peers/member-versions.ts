@@ -18,7 +18,7 @@ type Level = Pick<Support, "format" | "version">;
  */
 export class MemberVersions {
   readonly #nowUs: () => number;
-  readonly #settleMs: number;
+  readonly #settleMs: Readonly<Record<keyof Level, number>>;
   /** When this process started tracking. */
   readonly #sinceUs: number;
   /** The latest report from each peer, newest last. */
@@ -26,10 +26,13 @@ export class MemberVersions {
   /** When each level was last seen on a peer, newest last. */
   readonly #seen = new Map<string, { readonly level: Level; readonly untilUs: number }>();
 
-  /** @param settleMs - a level is settled after no peer has lacked it for this long */
-  constructor(nowUs: () => number, settleMs = SETTLE_MS) {
+  /**
+   * @param settleMs - a level is settled after no peer has lacked it for this long
+   * @param versionDelayMs - the same, but only for the state machine's version
+   */
+  constructor(nowUs: () => number, settleMs = SETTLE_MS, versionDelayMs = settleMs) {
     this.#nowUs = nowUs;
-    this.#settleMs = settleMs;
+    this.#settleMs = { format: settleMs, version: versionDelayMs };
     this.#sinceUs = nowUs();
   }
 
@@ -74,7 +77,7 @@ export class MemberVersions {
     for (const { level, untilUs } of this.#seen.values()) {
       if (level[what] < value) lackedUs = Math.max(lackedUs, untilUs);
     }
-    return Math.max(0, this.#settleMs - (this.#nowUs() - lackedUs) / 1_000);
+    return Math.max(0, this.#settleMs[what] - (this.#nowUs() - lackedUs) / 1_000);
   }
 }
 
