@@ -141,6 +141,12 @@ class CustomStorage implements Storage {
   prunePrefix(upTo: Index): Promise<void> {
     return this.#calls.run("prunePrefix", () => this.#given.prunePrefix(upTo));
   }
+  startSegment(): Promise<void> {
+    return this.#calls.run("startSegment", async () => this.#given.startSegment?.());
+  }
+  deleteObsoleteFiles(): Promise<void> {
+    return this.#calls.run("deleteObsoleteFiles", async () => this.#given.deleteObsoleteFiles?.());
+  }
   resetTo(snapshot: Snapshot): Promise<void> {
     return this.#calls.run("resetTo", () => this.#given.resetTo(snapshot));
   }

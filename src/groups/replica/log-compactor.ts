@@ -54,15 +54,20 @@ export class LogCompactor {
 
   /** Compacts the log without a new snapshot: once no member needs the rest, when the disk runs short, or after a start with a longer tail. */
   tick(): void {
-    const { raft, pins, followers, compact } = this.#options;
+    const { raft, compact } = this.#options;
     const snapshot = raft.snapshot?.index ?? 0;
     const base = raft.base.index;
     if (base >= snapshot) return;
     if (this.#schedule.diskSpace === "full") return compact(snapshot, snapshot);
     const upTo = this.#tailStart(snapshot);
-    if (upTo <= base) return;
+    if (upTo > base && !this.isNeeded(upTo)) compact(snapshot, upTo);
+  }
+
+  /** True if a follower or a transfer can still use entries up to this index. */
+  isNeeded(upTo: Index): boolean {
+    const { raft, pins, followers } = this.#options;
     const needed = [...pins().map(({ index }) => index), ...followers()];
-    if (!needed.some((index) => index >= base && index < upTo)) compact(snapshot, upTo);
+    return needed.some((index) => index >= raft.base.index && index < upTo);
   }
 
   /** True if the log between one of these indexes and the snapshot is still there, and near its limit. */

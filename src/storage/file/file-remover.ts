@@ -2,8 +2,8 @@ import { type FileSystem, isNoRoom, isSystemError, type OpenFile } from "./file-
 
 interface SweepResult {
   readonly hasDeletedAny: boolean;
-  /** The last `ENOSPC` or `EDQUOT` error, if there was one. */
-  readonly noSpaceError: unknown;
+  /** The errors of the deletions that failed. */
+  readonly errors: readonly unknown[];
 }
 
 /**
@@ -11,7 +11,7 @@ interface SweepResult {
  * fail just when it is needed most.
  *
  * Calls run one at a time and in order. A file that could not be deleted stays in `#paths`, and each later *sweep* (a
- * `remove` or a `clear`) retries it, until it is gone or `forget` is called.
+ * `remove`, `clear` or `confirm`) retries it, until it is gone or `forget` is called.
  *
  * For example, deleting a half-written snapshot fails with `ENOSPC`. Before the next snapshot, `clear` retries, and
  * throws if there is still no space, so that partial files do not pile up.
@@ -54,8 +54,14 @@ export class FileRemover {
    */
   async clear(): Promise<void> {
     if (this.#paths.size === 0) return;
-    const { noSpaceError } = await this.#enqueueRemoval();
+    const noSpaceError = (await this.#enqueueRemoval()).errors.findLast(isNoRoom);
     if (noSpaceError !== undefined) throw noSpaceError;
+  }
+
+  /** Resolves once the files of all earlier calls are gone. @throws the error of a deletion that still fails */
+  async confirm(): Promise<void> {
+    const { errors } = await this.#enqueueRemoval();
+    if (errors.length > 0) throw errors[0];
   }
 
   /** Stops retrying before the folder is read again, because the store may turn out to need one of these files. */
@@ -78,19 +84,19 @@ export class FileRemover {
   /** Deletes `added`, and retries the earlier failures. */
   async #removeAll(added: string | undefined): Promise<SweepResult> {
     let hasDeletedAny = false;
-    let noSpaceError: unknown;
+    const errors: unknown[] = [];
     for (const path of added === undefined ? [...this.#paths] : new Set([...this.#paths, added])) {
       try {
         await this.#files.remove(path);
       } catch (cause) {
         if (!isSystemError(cause)) throw cause;
-        if (isNoRoom(cause)) noSpaceError = cause;
+        errors.push(cause);
         this.#paths.add(path);
         continue;
       }
       this.#paths.delete(path);
       hasDeletedAny = true;
     }
-    return { hasDeletedAny, noSpaceError };
+    return { hasDeletedAny, errors };
   }
 }

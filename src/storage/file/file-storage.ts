@@ -166,6 +166,19 @@ export class FileStorage implements Storage {
     return this.#requestWrite(() => this.#view.planPrune(upTo));
   }
 
+  startSegment(): Promise<void> {
+    return this.#requestWrite(() => ({ records: [], startsSegment: true }));
+  }
+
+  async deleteObsoleteFiles(): Promise<void> {
+    await this.#requestWrite(() => ({ records: [], dropsSegments: true }));
+    const { remover, files, folder } = this.#parts;
+    await this.#translateErrors(async () => {
+      await remover.confirm();
+      await files.syncDirectory(folder);
+    });
+  }
+
   async resetTo(snapshot: Snapshot): Promise<void> {
     const writer = await this.createSnapshot(snapshot);
     try {

@@ -102,6 +102,13 @@ export class SegmentWritePlanner {
     return "here";
   }
 
+  /** Decides about an empty write that must be the first of a segment. */
+  admitRotation(): WriteDecision {
+    if (this.#isNextInUse || this.#next === undefined) return this.isFull ? "refuse" : "wait";
+    this.#isNextInUse = true;
+    return "next";
+  }
+
   /** Corrects the used bytes after a write: `cost` were reserved, and `bytes` were written. */
   onWritten(cost: number, bytes: number): void {
     this.#tail.used -= cost - bytes;

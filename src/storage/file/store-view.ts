@@ -11,6 +11,10 @@ export interface PlannedChange {
   /** A snapshot to delete once the change is durable. */
   readonly obsolete?: SnapshotRef | undefined;
   readonly snapshot?: SnapshotHead;
+  /** The log moves on to the next segment first. */
+  readonly startsSegment?: boolean;
+  /** Deletes the segments without kept entries, even if this change removes none. */
+  readonly dropsSegments?: boolean;
 }
 
 /**
@@ -99,7 +103,7 @@ export class StoreView {
   }
 
   /** @returns the first segment that is still needed, or undefined if that did not change */
-  apply({ records, snapshot }: PlannedChange, tail: number): number | undefined {
+  apply({ records, snapshot, dropsSegments = false }: PlannedChange, tail: number): number | undefined {
     let hasRemoved = false;
     for (const record of records) {
       if (record.type === "entries") {
@@ -116,7 +120,7 @@ export class StoreView {
       hasRemoved ||= record.type === "truncate" || record.type === "prune" || record.type === "reset";
     }
     if (snapshot !== undefined) this.#snapshot = snapshot;
-    return hasRemoved ? (this.#index.firstSegment ?? tail) : undefined;
+    return hasRemoved || dropsSegments ? (this.#index.firstSegment ?? tail) : undefined;
   }
 
   /** Records that the entry is in a file. Has no effect if the entry was removed or replaced meanwhile. */

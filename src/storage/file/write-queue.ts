@@ -5,7 +5,7 @@ import type { FileRemover } from "./file-remover.ts";
 import { type FileSystem, isNoRoom } from "./file-system.ts";
 import { recordBytesMax, type StoreMetadata } from "./record-codec.ts";
 import type { LogEnd, SegmentLog } from "./segment-log.ts";
-import { FRAME_OVERHEAD_BYTES, type SegmentWritePlanner } from "./segment-write-planner.ts";
+import { FRAME_OVERHEAD_BYTES, type SegmentWritePlanner, type WriteDecision } from "./segment-write-planner.ts";
 import type { PlannedChange, StoreView } from "./store-view.ts";
 import { refusal, storageError } from "./translate-errors.ts";
 
@@ -141,8 +141,7 @@ export class WriteQueue {
       const planned = this.#tryPlanWrite(request);
       if (planned === undefined) continue;
       const cost = costOf(planned);
-      const hasEntries = planned.records.some(({ type }) => type === "entries");
-      const verdict = cost === 0 ? "here" : this.#segmentSpace.admit(cost, hasEntries);
+      const verdict = this.#admit(planned, cost);
       if (verdict === "wait") {
         if (!this.#segmentSpace.isNextInUse) this.#prepareNextSegment(cost);
         break;
@@ -164,6 +163,12 @@ export class WriteQueue {
     }
     if (this.#segmentSpace.wantsNext) this.#prepareNextSegment(0);
     this.#scheduleWriteLoop();
+  }
+
+  #admit({ records, startsSegment }: PlannedChange, cost: number): WriteDecision {
+    if (startsSegment === true) return this.#segmentSpace.admitRotation();
+    const hasEntries = records.some(({ type }) => type === "entries");
+    return cost === 0 ? "here" : this.#segmentSpace.admit(cost, hasEntries);
   }
 
   /** Returns undefined if the write is invalid, which is a bug of its caller. The caller's promise is rejected then. */

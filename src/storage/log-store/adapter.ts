@@ -111,6 +111,14 @@ export class LogStoreAdapter implements Storage {
     return this.#enqueue(() => this.#log.prunePrefix(upTo));
   }
 
+  async startSegment(): Promise<void> {
+    await this.#log.ledger.startSegment?.();
+  }
+
+  async deleteObsoleteFiles(): Promise<void> {
+    await this.#log.ledger.deleteObsoleteFiles?.();
+  }
+
   async resetTo({ data, ...place }: Snapshot): Promise<void> {
     const writer = await this.createSnapshot(place);
     await writer.write(data);
