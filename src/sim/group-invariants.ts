@@ -289,6 +289,10 @@ export class GroupInvariants implements GroupMonitor {
     this.#runGuarded(() => this.#raftInvariantsOf(source).onLeader(source.member, term));
   }
 
+  onClockJump(source: MonitorSource, timeMs: number): void {
+    this.#time.onClockJump(source, timeMs);
+  }
+
   onCommit(source: MonitorSource, index: Index, term: Term): void {
     this.#runGuarded(() => {
       const log = this.#logOfMember(source);

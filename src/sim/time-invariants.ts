@@ -33,13 +33,16 @@ interface Stamping extends TimeSample {
   readonly leader: string;
   /** The commands that the leader had appended last. */
   readonly previous: Held | undefined;
+  /** A jump to the wall clock accounts for this time. */
+  readonly followsJump: boolean;
 }
 
 /**
  * Checks the group's time, which leaders write into the log:
  *
  * - The time never goes back from one entry to the next.
- * - The time runs no faster than a clock with the largest drift, counted from the genesis and from one committed entry to the next.
+ * - The time runs no faster than a clock with the largest drift, counted from the genesis and from one committed entry to the next. With
+ *   `clock: "wall"`, it may also count from a jump.
  * - The time does not stand still between leaders: a new leader adds what passed since it received its predecessor's last entry.
  */
 export class TimeInvariants {
@@ -47,6 +50,8 @@ export class TimeInvariants {
   readonly #fail: (message: string) => never;
   /** The time in each incarnation's first entry. All members count from there. */
   readonly #genesis = new Map<IncarnationId, TimeSample>();
+  /** The jump that went furthest ahead in each incarnation. */
+  readonly #jumps = new Map<IncarnationId, TimeSample>();
   readonly #latest = new Map<
     IncarnationId,
     { index: number; timeMs: number; key: string; stamping: Stamping | undefined }
@@ -73,6 +78,12 @@ export class TimeInvariants {
     this.#stateOfMember(member).ledTerm = term;
   }
 
+  onClockJump({ incarnation }: MonitorSource, timeMs: number): void {
+    if (incarnation === undefined) return;
+    const [known, now] = [this.#jumps.get(incarnation), { timeMs, atUs: this.#nowUs() }];
+    if (known === undefined || excessMs(known, now) > 0) this.#jumps.set(incarnation, now);
+  }
+
   /** @param name - the member's name, for the message */
   onAppend(name: string, { member, incarnation }: MonitorSource, entries: readonly Entry[]): void {
     const own = this.#stateOfMember(member);
@@ -82,9 +93,12 @@ export class TimeInvariants {
       const previous = own.held;
       own.held = now;
       if (entry.term !== own.ledTerm || this.#stampings.has(now.key)) continue;
-      this.#stampings.set(now.key, { ...now, leader: name, previous });
+      const jump = this.#jumps.get(incarnation);
+      const followsJump = jump !== undefined && excessMs(jump, now) <= ROUNDING_MS;
+      const stamping = { ...now, leader: name, previous, followsJump };
+      this.#stampings.set(now.key, stamping);
       const genesis = this.#genesis.get(incarnation);
-      if (genesis !== undefined) this.#checkNotTooFast(name, genesis, now);
+      if (genesis !== undefined) this.#checkNotTooFast(name, genesis, stamping);
     }
   }
 
@@ -106,10 +120,9 @@ export class TimeInvariants {
     if (stamping.previous?.key === latest.key) this.#checkNotTooSlow(stamping.leader, stamping.previous, stamping);
   }
 
-  #checkNotTooFast(name: string, from: TimeSample, now: TimeSample): void {
-    const mostMs = (passedMs(from, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
+  #checkNotTooFast(name: string, from: TimeSample, now: Stamping): void {
     const gainedMs = now.timeMs - from.timeMs;
-    if (gainedMs > mostMs)
+    if (excessMs(from, now) > ROUNDING_MS && !now.followsJump)
       this.#fail(`${name} advanced the time by ${gainedMs} ms while ${passedMs(from, now)} ms passed`);
   }
 
@@ -129,6 +142,11 @@ export class TimeInvariants {
 
 function passedMs(from: TimeSample, to: TimeSample): number {
   return (to.atUs - from.atUs) / 1_000;
+}
+
+/** How much more the time has gained than the fastest clock would have. */
+function excessMs(from: TimeSample, to: TimeSample): number {
+  return to.timeMs - from.timeMs - (passedMs(from, to) * (MILLION + DRIFT_PPM_MAX)) / MILLION;
 }
 
 function keyOf(incarnation: IncarnationId, { index, term }: Entry): string {

@@ -56,6 +56,8 @@ export interface GroupMonitor {
   onAppend(source: MonitorSource, entries: readonly Entry[]): void;
   /** This member leads the term, with these voters. */
   onLeader(source: MonitorSource, term: Term, voters: readonly MemberId[]): void;
+  /** This leader advanced the group's time to the voters' wall clocks. */
+  onClockJump?(source: MonitorSource, timeMs: number): void;
   /** This member learned that all entries up to `index` are committed. `term` is its current term. */
   onCommit(source: MonitorSource, index: Index, term: Term): void;
   /** The replica applied this entry. `position` is the number of commands applied after it. */

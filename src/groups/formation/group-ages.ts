@@ -17,19 +17,27 @@ type Own = Pick<RaftNode, "incarnation" | "timeMs">;
  * highest one therefore counts, and a late report never makes an incarnation younger. An age is *exact* if members have
  * passed it on ever since the group formed.
  *
+ * With `clock: "wall"`, group time overstates the age if the clock was behind at formation, so an exact age overrides it.
+ *
  * For example, a group runs for a minute, and then all members are down for a day. Afterwards no member has the exact
  * age: `minMs` is the minute of group time, and `maxMs` is about a day, according to the wall clock.
  */
 export class GroupAges {
   readonly #clock: Pick<Clock, "monotonicUs" | "wallMs">;
+  readonly #mayJump: boolean;
   readonly #known = new Map<IncarnationId, { readonly startMs: number; readonly isExact: boolean }>();
 
-  constructor(clock: Pick<Clock, "monotonicUs" | "wallMs">) {
+  constructor(clock: Pick<Clock, "monotonicUs" | "wallMs">, mayJump = false) {
+    this.#mayJump = mayJump;
     this.#clock = clock;
   }
 
   /** Learns that the incarnation has at least this age now. */
   record(incarnation: IncarnationId, ageMs: number, isExact: boolean): void {
+    if (this.#prefersExact(incarnation) && isExact !== this.isExact(incarnation)) {
+      if (!isExact) return;
+      this.#known.delete(incarnation);
+    }
     const known = this.#known.get(incarnation);
     const startMs = Math.min(this.#nowMs - ageMs, known?.startMs ?? Number.POSITIVE_INFINITY);
     this.#known.set(incarnation, { startMs, isExact: isExact || known?.isExact === true });
@@ -51,6 +59,7 @@ export class GroupAges {
 
   /** The least age that this member's incarnation can have. Group time is in the log, so this survives a restart of all members. */
   minMs({ incarnation, timeMs }: Own): number {
+    if (this.#prefersExact(incarnation) && this.isExact(incarnation)) return Math.floor(this.reportedMs(incarnation));
     const { position, tokenBase } = startOf(incarnation);
     // The id holds the creation time in microseconds. `startOf` returns it as `position` after a restore or a recovery,
     // and as `tokenBase` otherwise. The other field is 0, so the sum is that time. Both are 0 before version 0.3.0.
@@ -70,6 +79,10 @@ export class GroupAges {
     if (this.isExact(own.incarnation)) return minMs;
     const byWallMs = this.#clock.wallMs() - startMs;
     return byWallMs < minMs - CLOCK_SLACK_MS ? Number.POSITIVE_INFINITY : Math.max(minMs, byWallMs);
+  }
+
+  #prefersExact(incarnation: IncarnationId): boolean {
+    return this.#mayJump && emptyStartMs(incarnation) !== undefined;
   }
 
   get #nowMs(): number {

@@ -26,6 +26,7 @@ function meet(afterMs: number, precedence: Partial<PrecedenceStatus> | undefined
   const all: (typeof connection)[] = [];
   const context = {
     env: { clock: { monotonicUs: () => nowMs * 1_000 } },
+    runtime: {},
     connections: { all, get: () => all[0] },
     defersToThisNode: () => precedence?.senior === OURS,
   };

@@ -20,6 +20,7 @@ import {
   encodeSessionEnd,
   encodeTime,
   encodeVersion,
+  TIME_MS_MAX,
   timeOf,
 } from "../log/entry-codec.ts";
 import { encodeTermBase } from "../log/failure-records.ts";
@@ -43,6 +44,8 @@ export class LeaderAppender {
   readonly term: Term;
   readonly #sessions: AppendedSessions;
   readonly #nowMs: () => number;
+  /** The sum of the jumps in this term. */
+  #jumpedMs = 0;
   /** Sessions to open, with key and owner. */
   readonly #sessionsToOpen = new Map<string, PeerId>();
   /** Sessions to end. */
@@ -97,9 +100,13 @@ export class LeaderAppender {
   get isServing(): boolean {
     return this.#isServing;
   }
-  /** The group's time. Within a term it follows only this leader's monotonic clock, so neither a wall clock nor a peer can make it jump. */
+  /** The group's time. Within a term it follows this leader's monotonic clock, and only `advanceTimeTo` can make it jump. */
   get timeMs(): number {
-    return this.#nowMs();
+    return Math.min(this.#nowMs() + this.#jumpedMs, TIME_MS_MAX);
+  }
+  /** An entry that carries the time is waiting. */
+  get wantsStamp(): boolean {
+    return this.#wantsTime || this.#queue.count > 0;
   }
   /** The next step has something to append. */
   get wantsToAppend(): boolean {
@@ -162,6 +169,13 @@ export class LeaderAppender {
   /** Writes the group's time into the log with the next step. Ignored while this leader does not serve. */
   wantTime(): void {
     this.#wantsTime = this.#isServing;
+  }
+
+  /** @returns false if the group's time has already reached `timeMs` */
+  advanceTimeTo(timeMs: number): boolean {
+    const behindMs = timeMs - this.timeMs;
+    if (behindMs > 0) this.#jumpedMs += behindMs;
+    return behindMs > 0;
   }
 
   /**

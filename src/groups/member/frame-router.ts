@@ -89,8 +89,9 @@ export class FrameRouter {
   }
 }
 
-/** True for the frames of an idle group: heartbeats, their replies, and the `fetch` that a member without a vote repeats every second. */
+/** True for the frames of an idle group: heartbeats, their replies, wall clocks, and the `fetch` that a member without a vote repeats every second. */
 function isRoutine(frame: MemberFrame): boolean {
+  if (frame.type === "group-time") return frame.wallMs !== undefined;
   if (frame.type !== "raft") return frame.type === "fetch";
   for (const message of frame.messages) if (message.type === "append" && message.entries.length > 0) return false;
   return true;

@@ -12,11 +12,13 @@ interface Inspected {
 /** Nodes on disk that may end up in two incarnations of one group, and what a load balancer and an operator see of them. */
 export class TwoGroups {
   readonly #nodes: Nodes;
+  readonly #machine: typeof Counter;
   readonly #disks = new Map<string, SimDisk>();
   readonly #groups = new Map<string, Counters>();
   readonly #probes = new Map<string, NetworkHealth>();
 
-  constructor(nodes: Nodes) {
+  constructor(nodes: Nodes, machine = Counter) {
+    this.#machine = machine;
     this.#nodes = nodes;
     nodes.invariants.allowRivals();
   }
@@ -36,7 +38,10 @@ export class TwoGroups {
       this.#disks.set(name, disk);
       const network = await nodes.start(name, { disk, ...options.node });
       nodes.cut([name], options.apartFrom ?? []);
-      this.#groups.set(name, network.groups.join("counter", { ...(options.join ?? { expect: 3 }), machine: Counter }));
+      this.#groups.set(
+        name,
+        network.groups.join("counter", { ...(options.join ?? { expect: 3 }), machine: this.#machine }),
+      );
       this.#probes.set(name, NetworkHealth.of(network));
     }
   }
