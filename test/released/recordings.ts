@@ -34,3 +34,12 @@ export function missingIn(document: unknown, recorded: unknown, describe: (leaf:
   const present = new Set(leavesOf(document, describe));
   return leavesOf(recorded, describe).filter((leaf) => !present.has(leaf));
 }
+
+/** Drops the fields that were added after the recording. Arrays keep their order and their length. */
+export function withoutAdditions(value: unknown, recorded: unknown): unknown {
+  if (!(value instanceof Object && recorded instanceof Object)) return value;
+  if (Array.isArray(value)) return value.map((item, at) => withoutAdditions(item, Reflect.get(recorded, at)));
+  return Object.fromEntries(
+    Object.entries(recorded).map(([key, inner]) => [key, withoutAdditions(Reflect.get(value, key), inner)]),
+  );
+}

@@ -34,7 +34,7 @@ function question(fields: Pick<BackupRequest, "step" | "outbox">) {
   return growing({ id: 300, topic: TOPIC.backup, since: 0, backup }, encodeQuestion, decodeQuestion);
 }
 
-function request(task: OperatorRequest["task"], fields: Partial<OperatorRequest> = {}) {
+export function request(task: OperatorRequest["task"], fields: Partial<OperatorRequest> = {}) {
   return exact(
     { task, group: "", node: undefined, isForced: false, ...fields },
     (value) => Buffer.from(encodeRequest(value)),
