@@ -20,8 +20,9 @@ import { runSqlite } from "./sqlite/index.ts";
 import { runStreams } from "./streams/index.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
-/** Every so many mixed runs use 0.3.0, which keeps collections at version 2. */
 const SEEDS_PER_OLDER_RELEASE = 4;
+/** These keep collections at versions 2 and 4. They get the even seeds, so that any two seeds in a row include the latest release. */
+const OLDER_COLLECTIONS_RELEASES = ["0.3.0", undefined, "0.7.0"];
 /** These keep a database at versions 1 and 2. Each gets one of every `SEEDS_PER_OLDER_RELEASE` seeds. */
 const OLDER_DATABASE_RELEASES = ["0.5.0", "0.6.0"];
 const SEEDS_PER_OUTAGE_RUN = 20;
@@ -125,10 +126,11 @@ export const runSeedScaling: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runScaling(seed, { keepTrace })), core: undefined };
 };
 
-/** A collections run in which some members run a release, mostly the latest. Every fifth seed is a job run instead. It needs the git history. */
+/** A collections run in which some members run a release. Every fifth seed is a job run instead. It needs the git history. */
 export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
   const run = seed % SEEDS_PER_JOB_RUN === 0 ? runJobs : runCollections;
-  const release = await (seed % SEEDS_PER_OLDER_RELEASE === 0 ? releaseOf("0.3.0") : latestRelease());
+  const older = OLDER_COLLECTIONS_RELEASES[seed % SEEDS_PER_OLDER_RELEASE];
+  const release = await (older === undefined ? latestRelease() : releaseOf(older));
   return { ...(await run(seed, { keepTrace, release })), core: undefined };
 };
 
