@@ -6,7 +6,7 @@ import fc from "../../../test/support/property.ts";
 import { SEEDS } from "../../../test/support/seeds.ts";
 import { type Random, SeededRandom } from "../../env/index.ts";
 import { SessionTable } from "../log/session-table.ts";
-import { plainChunks, prependChunks } from "../machine/plain/plain-chunks.ts";
+import { plainChunks } from "../machine/plain/plain-chunks.ts";
 import { encodeSnapshot, type StateReading } from "./snapshot-format.ts";
 
 function encode(chunks: Iterable<unknown>, reading?: StateReading, format = 2): Buffer {
@@ -78,11 +78,10 @@ describe("the snapshot of a plain state", () => {
   it("has the same bytes however much of it is copied, and whatever changes after it is read", () => {
     const property = fc.property(fc.nat(), fc.nat(60), (seed, copiesMax) => {
       const state = randomState(seed);
-      const head = [{ pending: [1] }];
-      const expected = encode([...head, ...plainChunks(state)]);
+      const expected = encode(plainChunks(state));
       let copies = 0;
-      const reading = { mayCopy: () => copies++ < copiesMax, onRead: () => overwrite([head, state]) };
-      ok(encode(prependChunks(head, plainChunks(state)), reading).equals(expected));
+      const reading = { mayCopy: () => copies++ < copiesMax, onRead: () => overwrite(state) };
+      ok(encode(plainChunks(state), reading).equals(expected));
       ok("0" in state);
     });
     fc.assert(property, { numRuns: 50 * SEEDS.length });
@@ -92,7 +91,7 @@ describe("the snapshot of a plain state", () => {
     const ring: unknown[] = [];
     ring.push(ring);
     const message = /state\.orders\[1\]\.bad/;
-    const chunksWith = (bad: unknown) => prependChunks(["head"], plainChunks({ orders: [1, { bad }] }));
+    const chunksWith = (bad: unknown) => plainChunks({ orders: [1, { bad }] });
     for (const bad of [/a/, () => 1, Symbol(), ring, JSON.parse('{"__proto__":1}')])
       throws(() => encode(chunksWith(bad), COPYING), { code: "not-encodable", message });
     throws(() => encode(chunksWith(new Set()), COPYING, 1), { code: "not-encodable", message });
