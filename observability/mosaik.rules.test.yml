@@ -620,6 +620,33 @@ tests:
               summary: "a no longer runs the leader's work of cron"
               description: "The callback of `whileLeader` threw. Restart the node, and pass `onError` so that it tries again."
 
+  - name: an outbox that fills up
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="outbox-backlog",level="advisory"}'
+        values: "1x6"
+      - series: 'mosaik_group_outbox_bytes{network="shop",group="orders",instance="a"}'
+        values: "40+10x6"
+      - series: 'mosaik_group_outbox_max_bytes{network="shop",group="orders",instance="a"}'
+        values: "100x6"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikOutboxBacklog, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikOutboxBacklog
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "Messages that orders emitted are not being delivered"
+              description: "`mosaik status` names the queue. Call `deliverJobs` for it, and check that it accepts jobs."
+      - { eval_time: 4m, alertname: MosaikOutboxFull, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikOutboxFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: critical }
+            exp_annotations:
+              summary: "The outbox of orders is nearly full"
+              description: "At the limit, all commands fail. Resume the delivery, raise `maxOutboxBytes`, or call `dropMessages`."
+
   - name: a failing service, one without a server, and one that restarts
     interval: 1m
     input_series:

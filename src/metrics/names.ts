@@ -119,6 +119,17 @@ export const METRICS = {
     "group",
     "1 while this member reports `history-changed` for a state without a custom snapshot.",
   ),
+  groupOutboxMessages: gauge(
+    "group_outbox_messages",
+    "group, queue",
+    "Messages that commands have emitted, and that are not delivered yet.",
+  ),
+  groupOutbox: gauge("group_outbox_bytes", "group", "Memory of a state machine's undelivered messages."),
+  groupOutboxMax: gauge(
+    "group_outbox_max_bytes",
+    "group",
+    "The `maxOutboxBytes` at which this member's commands fail.",
+  ),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),
   groupBackup: gauge(
     "group_backup_timestamp_seconds",

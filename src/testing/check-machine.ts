@@ -11,6 +11,7 @@ import {
   runtimeOf,
 } from "../groups/index.ts";
 import { differenceOf, oneLine } from "./describe-difference.ts";
+import { emittedSince } from "./history-values.ts";
 import { LocalLog, type LoggedCommand, MachineCopy } from "./machine-copy.ts";
 import { checkRunOptions, type Generate } from "./run-options.ts";
 
@@ -37,6 +38,7 @@ interface Step {
   readonly command: unknown;
   readonly logged: LoggedCommand;
   readonly result: unknown;
+  readonly emitted: object | undefined;
   readonly state: readonly Uint8Array[] | undefined;
   readonly reading?: Reading | undefined;
 }
@@ -159,6 +161,8 @@ class MachineCheck {
         throw this.#errorWithSeed(
           `${both} returned different results for ${which}: ${differenceOf("results", results, expected)}`,
         );
+      const [emitted, separately] = [batching, single].map((copy) => emittedSince(copy, batch[0] as LoggedCommand));
+      this.#assertSameMessages(emitted, separately, `${both} emitted different messages for ${which}`);
       if (isDeepStrictEqual(stateOf(batching), stateOf(single))) continue;
       this.#assertSameState(batching.snapshot(), single.snapshot(), `${both} had different effects for ${which}`);
     }
@@ -175,7 +179,8 @@ class MachineCheck {
     const before = this.#state;
     const outcome = this.#first.apply(logged);
     this.#state = this.#first.snapshot();
-    const step = { number, command, logged, result: resultOf(outcome), state: this.#state };
+    const emitted = emittedSince(this.#first, logged);
+    const step = { number, command, logged, result: resultOf(outcome), emitted, state: this.#state };
     if (outcome.type === "failed") throw this.#stepError(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
     if (outcome.type === "rejected") {
       this.#assertSameState(
@@ -228,6 +233,11 @@ class MachineCheck {
       this.#second.snapshot(),
       `${this.#describeStep(step)} had different effects on two replicas`,
     );
+    this.#assertSameMessages(
+      step.emitted,
+      emittedSince(this.#second, step.logged),
+      `${this.#describeStep(step)} emitted different messages on two replicas`,
+    );
     this.#replayQuery(step.reading, `on two replicas after command ${step.number}`);
   }
 
@@ -252,6 +262,10 @@ class MachineCheck {
     });
     const name = this.#first.read(one) instanceof PlainStateBuilder ? "state" : "snapshot";
     throw this.#errorWithSeed(`${message}: ${differenceOf(name, a, b)}`);
+  }
+
+  #assertSameMessages(one: object | undefined, other: object | undefined, message: string): void {
+    if (!isDeepStrictEqual(one, other)) throw this.#errorWithSeed(`${message}: ${differenceOf("emitted", one, other)}`);
   }
 
   #describeStep({ number, command }: Step): string {

@@ -30,6 +30,25 @@ export function answerQuery(copy: MachineCopy, query: unknown): RecordedAnswer {
   }
 }
 
+/** By queue, what this command and later ones have emitted. Undefined if that is nothing. */
+export function emittedSince({ outbox }: MachineCopy, { context: { position } }: LoggedCommand): object | undefined {
+  const queues = outbox?.backlogs.flatMap(({ queue, messages }) => {
+    const since = messages.slice(messages.findLastIndex((message) => message.position < position) + 1);
+    const readable = since.map(({ value, options }) => ({ value: decodeIfPossible(value), ...JSON.parse(options) }));
+    return since.length > 0 ? [[queue, readable] as const] : [];
+  });
+  return queues?.length ? Object.fromEntries(queues) : undefined;
+}
+
+/** The bytes of a custom codec are compared as they are. */
+function decodeIfPossible(bytes: Uint8Array): unknown {
+  try {
+    return decodeMessagePack(bytes, 2);
+  } catch {
+    return bytes;
+  }
+}
+
 function answerOf({ reason, data }: Rejection): RecordedAnswer {
   return asStored({ rejected: reason, data });
 }

@@ -25,7 +25,14 @@ function backAgain(before: Support | undefined): CommandCompatibility {
   } as unknown as MemberConnections;
   const voters = [ADA, BOB].map((one) => memberId(one, store("any")));
   const raftNode = { voters, duties: { agreed: { ...OLD, commands: [] } } } as unknown as RaftNode;
-  return new CommandCompatibility({ own: NEW, selfId: ADA, connections: () => connections, raftNode: () => raftNode });
+  return new CommandCompatibility({
+    own: NEW,
+    selfId: ADA,
+    connections: () => connections,
+    raftNode: () => raftNode,
+    nowUs: () => 0,
+    warn: () => {},
+  });
 }
 
 describe("a member that is back, and has not said yet what it can apply", () => {

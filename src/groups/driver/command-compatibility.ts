@@ -10,6 +10,7 @@ import {
   FORMAT_OF_0_1_0,
   type Support,
   valueFormOf,
+  versionWithNewQueue,
 } from "../log/version-agreement.ts";
 import { UNSUPPORTED_MEMBERS_MAX } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
@@ -26,6 +27,8 @@ export interface CommandCompatibilityOptions {
   readonly connections: () => MemberConnections;
   /** Undefined while this member's store is free. */
   readonly raftNode: () => AgreedLog | undefined;
+  readonly nowUs: () => number;
+  readonly warn: (message: string) => void;
 }
 
 /** The agreement of a group on commands, and the voters that have to know them. */
@@ -48,6 +51,8 @@ interface PendingVersion {
 }
 
 const NONE: ReadonlySet<string> = new Set();
+/** How long a command waits for the peers that hold up a new queue. It is below the default timeout, because later calls of its node wait behind it. */
+const HELD_US = 5_000_000;
 
 /** A voter or learner, and the commands that it can apply. */
 interface MemberSupport {
@@ -68,6 +73,8 @@ export class CommandCompatibility {
   readonly #early = new Set<string>();
   /** Commands that reached this leader before the group agreed on them. They are resent, so each check clears the set. */
   readonly #wanted = new Set<string>();
+  /** The period in which commands have kept finding a new queue held up. */
+  #held = { sinceUs: 0, lastUs: Number.NEGATIVE_INFINITY };
 
   constructor(options: CommandCompatibilityOptions) {
     this.own = options.own;
@@ -108,7 +115,8 @@ export class CommandCompatibility {
   /**
    * Checks whether commands may be sent. It is enough that all members support them, because the leader proposes the agreement when a command arrives.
    *
-   * An absent member's last report still counts, so that a command can be used for the first time while a member is down.
+   * An absent member's last report still counts, so that a command can be used for the first time while a member is down. That does not
+   * apply while a new queue waits for its version, which the command needs so that it loses nothing that it emits.
    *
    * @param isLate - the deadline has passed, so a member that never reported support counts as lacking it
    */
@@ -122,6 +130,8 @@ export class CommandCompatibility {
     if (isLate) lacking.push(...unknown.filter(({ peer }) => !this.#supportedAllBefore(peer, names)));
     if (lacking.length > 0) return lacking.map(({ peer }) => peer).slice(0, UNSUPPORTED_MEMBERS_MAX);
     if (unknown.length > 0 || this.#emulatesLegacyMember) return "waiting";
+    const holders = this.#peersHoldingUpQueue(members);
+    if (holders.length > 0) return this.#recordHeld() >= HELD_US || isLate ? holders : "waiting";
     for (const name of names) if (!agreed.has(name)) this.#early.add(name);
     return "agreed";
   }
@@ -146,11 +156,26 @@ export class CommandCompatibility {
     if (members.some((other) => this.#isReportExpected(other))) return undefined;
     const known = members.map(({ support }) => support).filter((support) => support !== undefined);
     const areAllReachable = members.every(({ isReachable }) => isReachable);
+    const queueVersion = versionWithNewQueue(agreed, known);
+    if (queueVersion !== undefined && this.#peersBelow(queueVersion, members).length > 0) commands.clear();
+    // The first use of a command ends the delay for a new queue, so that a new command loses nothing that it emits.
+    const isFirstUse = (name: string): boolean =>
+      agreed?.commands.includes(name) === false && known.every((support) => support.commands.includes(name));
+    const firstUse = queueVersion === undefined ? undefined : [...commands].find(isFirstUse);
     const isSettled = (what: "format" | "version", value: number): boolean =>
       areAllReachable &&
       this.#observersBelow(what, value).length === 0 &&
-      (this.#emulatesLegacyMember || this.#options.connections().memberVersions.settlesInMs(what, value) === 0);
-    return decideVersion(agreed, known, { commands, isSettled });
+      (this.#emulatesLegacyMember ||
+        (what === "version" && firstUse !== undefined) ||
+        this.#options.connections().memberVersions.settlesInMs(what, value) === 0);
+    const next = decideVersion(agreed, known, { commands, isSettled });
+    if (firstUse !== undefined && next?.version === queueVersion) {
+      const reason = `it adds a queue to \`emits\`, and command \`${firstUse}\` was used for the first time`;
+      this.#options.warn(
+        `the group switches to version ${queueVersion} now, because ${reason}. The deploy can no longer be rolled back`,
+      );
+    }
+    return next;
   }
 
   /** Predicts when `next` will raise the version, if this member leads until then. */
@@ -161,10 +186,33 @@ export class CommandCompatibility {
     const newer = members.map(({ support }) => support?.version ?? 0).filter((version) => version > current);
     if (newer.length === 0) return undefined;
     const version = Math.min(...newer);
+    const waitsFor = this.#peersBelow(version, members);
+    const inMs = Math.ceil(this.#options.connections().memberVersions.settlesInMs("version", version));
+    return { version, waitsFor, inMs: waitsFor.length > 0 ? undefined : inMs };
+  }
+
+  /** The peers that lack this version, and the voters that are unreachable. */
+  #peersBelow(version: number, members: readonly MemberSupport[]): readonly PeerId[] {
     const behind = members.filter(({ support, isReachable }) => !isReachable || (support?.version ?? 0) < version);
     const peers = new Set([...behind, ...this.#observersBelow("version", version)].map(({ peer }) => peer));
-    const inMs = Math.ceil(this.#options.connections().memberVersions.settlesInMs("version", version));
-    return { version, waitsFor: [...peers].slice(0, UNSUPPORTED_MEMBERS_MAX), inMs: peers.size > 0 ? undefined : inMs };
+    return [...peers].slice(0, UNSUPPORTED_MEMBERS_MAX);
+  }
+
+  /** A member without a vote leaves this check to the leader, because it may not be connected to all voters. */
+  #peersHoldingUpQueue(members: readonly MemberSupport[]): readonly PeerId[] {
+    const version = versionWithNewQueue(
+      this.#agreed,
+      members.flatMap(({ support }) => support ?? []),
+    );
+    const isVoter = members.some(({ peer }) => peer === this.#options.selfId);
+    return version !== undefined && isVoter ? this.#peersBelow(version, members) : [];
+  }
+
+  /** @returns for how long commands have been held up, in microseconds */
+  #recordHeld(): number {
+    const lastUs = this.#options.nowUs();
+    this.#held = { sinceUs: lastUs - this.#held.lastUs > HELD_US ? lastUs : this.#held.sinceUs, lastUs };
+    return lastUs - this.#held.sinceUs;
   }
 
   /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */

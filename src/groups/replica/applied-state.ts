@@ -22,6 +22,12 @@ export class AppliedState {
   firstApplierTerm: Term | undefined;
 
   constructor(machine: MachineInstance) {
-    this.machine = machine;
+    this.machine = this.attach(machine);
+  }
+
+  /** Prepares a new value of `machine`. */
+  attach(machine: MachineInstance): MachineInstance {
+    if (machine.outbox !== undefined) machine.outbox.history = this;
+    return machine;
   }
 }

@@ -16,6 +16,6 @@ test("a `snapshot` generator is closed if the digest ends early", async () => {
   }
   const env = realEnv();
   const scope = new Scope(env, (cause) => fail(String(cause)));
-  const digest = await stateDigest({ env, scope }, { chunks } as unknown as Replica, () => false);
+  const digest = await stateDigest({ env, scope }, { chunks, machine: {} } as unknown as Replica, () => false);
   deepEqual({ digest, isOpen }, { digest: undefined, isOpen: false });
 });

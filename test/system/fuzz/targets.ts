@@ -29,6 +29,7 @@ import { groupTargets } from "./group-targets.ts";
 import { imageTargets } from "./image-targets.ts";
 import { inspectionTargets } from "./inspection-targets.ts";
 import { mdnsTargets } from "./mdns-targets.ts";
+import { outboxTargets } from "./outbox-targets.ts";
 import { quoteTargets } from "./quote-targets.ts";
 import { relayTargets } from "./relay-targets.ts";
 import { requestTargets } from "./request-targets.ts";
@@ -132,6 +133,7 @@ const wireTargets: readonly FuzzTarget[] = [
 export const TARGETS: readonly FuzzTarget[] = [
   ...wireTargets,
   ...groupTargets,
+  ...outboxTargets,
   ...storageTargets,
   ...fileTargets,
   ...discoveryTargets,

@@ -1,0 +1,61 @@
+import { badOption, checkFields, kindOf } from "../../env/index.ts";
+import { type ApplyContext, type Emitted, emitterOf } from "../../groups/index.ts";
+import { tagged, untagged } from "../../typed-json/index.ts";
+import type { Codec } from "../../wire/index.ts";
+import { type CollectionDefinition, isDefinition, remoteMethodsOf } from "../definition.ts";
+import { ELSEWHERE, JOB_FIELDS, newJobOf, textOf } from "../queue/options.ts";
+import type { JobOptions, Queue } from "../queue/types.ts";
+import { bytesOf, textOf as textOfBytes, textOfJobData, Values } from "../values.ts";
+import { checkMessageSize } from "./source.ts";
+
+/**
+ * Adds a job from inside a command, unless that command then throws. The value waits in the group's outbox until `deliverJobs` turns it into exactly
+ * one job. The queue's `codec` runs here, but its `schema` never does, because a stricter one would make old commands fail in a replay.
+ *
+ * @param options - as for `add`. `delayMs` counts from the delivery, so pass `at` for a deadline
+ * @returns false, and emits nothing, if the command is from before the `version` that added this queue to `emits`
+ * @throws `bad-option`, `not-encodable`; `too-large` beyond 512 KiB
+ */
+export function emit<V, Result, Progress, In>(
+  context: ApplyContext,
+  queue: CollectionDefinition<Queue<V, Result, Progress, In>>,
+  value: NoInfer<V>,
+  options: JobOptions = {},
+): boolean {
+  if (Array.isArray(context)) throw badOption("context", "must be that of one command: pass `context[i]`");
+  const emitter = emitterOf(context);
+  if (emitter?.drafts === undefined)
+    throw badOption("context", "must be that of a running command, in a state machine that lists the queue in `emits`");
+  const values = valuesOf(queue);
+  // An old command must not start to fail in a replay, so this comes before its arguments are validated.
+  if (!emitter.outbox.admit(queue.name, context)) return false;
+  if (value === undefined) throw badOption("value", "must not be undefined: use `null` for a job that needs no value");
+  // The copy keeps a waiting message from holding on to Node's buffer pool.
+  const [bytes, json] = [new Uint8Array(bytesOf(values.encode(value))), encodeOptions(options)];
+  checkMessageSize(value, bytes, json);
+  emitter.drafts.push({ queue: queue.name, value: bytes, options: json });
+  return true;
+}
+
+/** Returns what `emit` was called with. */
+export function decodeEmitted<V, Result, Progress, In>(
+  queue: CollectionDefinition<Queue<V, Result, Progress, In>>,
+  { value, options }: Emitted,
+): { value: V } & JobOptions {
+  return { value: valuesOf(queue).decode(textOfBytes(value)) as V, ...(untagged(JSON.parse(options)) as JobOptions) };
+}
+
+/** Rejects whatever the queue would reject, because that message would hold up the later ones. The order of the fields does not affect the result. */
+function encodeOptions(options: JobOptions): string {
+  checkFields(options, "options", JOB_FIELDS, ELSEWHERE);
+  newJobOf(options.id === undefined ? "" : textOf("id", options.id), "", options, () => 0);
+  const given = Object.entries(options).filter(([, option]) => option !== undefined);
+  return JSON.stringify(tagged(Object.fromEntries(given.sort(([a], [b]) => (a < b ? -1 : 1)))));
+}
+
+/** The queue's encoding without its schema. */
+function valuesOf(definition: CollectionDefinition<unknown>): Values<unknown, unknown> {
+  const queue = isDefinition(definition) ? remoteMethodsOf(definition).queue : undefined;
+  if (queue === undefined) throw badOption("queue", `must be the result of \`defineQueue\`, got ${kindOf(definition)}`);
+  return new Values(queue.name, undefined, queue.codec as Codec<unknown> | undefined, textOfJobData);
+}

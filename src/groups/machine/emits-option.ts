@@ -1,0 +1,82 @@
+/** The option `emits`, and how members compare it: each queue counts as a command name, and the list is part of the signature. */
+import { badOption, checkName, kindOf, LIMITS } from "../../env/index.ts";
+import type { MachineRuntime } from "./runtime.ts";
+import { abbreviate } from "./signature.ts";
+
+const NAME_PREFIX = "\0outbox ";
+const SIGNATURE_LIST_BYTES = 40;
+
+export interface EmitsOptions {
+  /**
+   * The queues that commands pass to `emit`. Increase `version` when you add one, and never remove one. Commands from before that version emit
+   * nothing to it.
+   */
+  readonly emits?: readonly { readonly name: string }[] | undefined;
+  /**
+   * While undelivered messages take this much memory, this member's commands fail with `group-full`. You can change it without a new `version`.
+   * Default: 16 MiB, at most 1 GiB.
+   */
+  readonly maxOutboxBytes?: number | undefined;
+}
+
+export interface Emits {
+  /** Sorted. */
+  readonly queues: readonly string[];
+  readonly bytesMax: number;
+}
+
+/** @returns undefined without queues @throws `bad-option` */
+export function checkEmits(options: EmitsOptions, { sync, commandNames }: MachineRuntime): Emits | undefined {
+  const { emits = [], maxOutboxBytes: bytesMax = LIMITS.outboxBytesDefault } = options;
+  if (!Array.isArray(emits)) throw badOption("emits", `must be an array of queues, got ${kindOf(emits)}`);
+  if (!Number.isInteger(bytesMax) || bytesMax < 1_024 || bytesMax > LIMITS.outboxBytesMax)
+    throw badOption(
+      "maxOutboxBytes",
+      `must be an integer from 1024 to ${LIMITS.outboxBytesMax}, got ${kindOf(bytesMax)}`,
+    );
+  if (emits.length === 0) return undefined;
+  if (sync !== undefined)
+    throw badOption("emits", "cannot be combined with a custom sync, which would not transfer undelivered messages");
+  for (const [at, queue] of emits.entries()) {
+    if (typeof queue?.name !== "string")
+      throw badOption(`emits[${at}]`, `must be the result of \`defineQueue\`, got ${kindOf(queue)}`);
+    checkName(`emits[${at}].name`, queue.name);
+  }
+  if (commandNames.some(isQueueName))
+    throw badOption("emits", `reserves the command names that start with ${JSON.stringify(NAME_PREFIX)}`);
+  const queues = [...new Set<string>(emits.map(({ name }) => name))].sort();
+  // Members exchange the signature as one more name.
+  const [count, max] = [queues.length + commandNames.length, LIMITS.machineHandlersMax - 1];
+  if (count > max) throw badOption("emits", `and the commands can have at most ${max} names together, got ${count}`);
+  return { queues, bytesMax };
+}
+
+/** The command name under which a group agrees on a queue. Its acknowledgements have that name too. */
+export function commandNameOf(queue: string): string {
+  return abbreviate(NAME_PREFIX + queue, LIMITS.handlerNameBytesMax);
+}
+
+export function isQueueName(commandName: string): boolean {
+  return commandName.startsWith(NAME_PREFIX);
+}
+
+/** A queue among these command names that a build does not list. */
+export function findUnlistedQueue(names: readonly string[], { commandNames }: MachineRuntime): string | undefined {
+  return names.find((name) => isQueueName(name) && !commandNames.includes(name))?.slice(NAME_PREFIX.length);
+}
+
+export function unlistedQueueText(queue: string): string {
+  return `an outbox for queue \`${queue}\`, which this build does not list: keep it in \`emits\`, even if no command emits to it`;
+}
+
+/** Logs store this text, so it must never change. */
+export function signatureWith({ queues }: Emits, signature = ""): string {
+  const list = abbreviate(JSON.stringify(queues), SIGNATURE_LIST_BYTES);
+  return abbreviate(`emits(${list})${signature}`, LIMITS.signatureTextBytesMax);
+}
+
+/** The fix for two signatures of one version, if they differ in `emits`. @param mismatch - a text that contains both */
+export function fixOfChangedEmits(mismatch: string): string | undefined {
+  const [one, other] = mismatch.match(/emits\(\[.*?\)/g) ?? [];
+  return one === other ? undefined : "increase `version`, because `emits` has changed";
+}

@@ -1,0 +1,96 @@
+import { type MosaikError, mosaikError } from "../../env/index.ts";
+import type { Index } from "../../raft/index.ts";
+import type { MemberContext } from "../driver/member-context.ts";
+import type { Outbox } from "../machine/outbox.ts";
+import type { QueueMessages } from "../machine/outbox-codec.ts";
+import type { Replica } from "../replica/replica.ts";
+
+/** A backlog is reported once a message has waited this long, or the outbox has reached this share of its limit. */
+const BACKLOG = { afterMs: 60_000, share: 1 / 4 } as const;
+const FIX = "call `deliverJobs` for it on every member, and check that the queue accepts jobs";
+
+export interface OutboxReporterOptions {
+  readonly context: MemberContext;
+  readonly replica: Replica;
+  readonly bytesMax: number;
+  readonly hasLeader: () => boolean;
+  /** The highest index in this member's stored log and in the logs of the connected members. */
+  readonly lastKnown: () => Index;
+}
+
+/** Reports messages that are not being delivered, and calls of `emit` that did nothing. Only a state machine with `emits` has one. */
+export class OutboxReporter {
+  readonly #options: OutboxReporterOptions;
+  /** By queue, the position of a pending message, and since when it has been watched. */
+  readonly #watched = new Map<string, { readonly position: number; readonly sinceMs: number }>();
+  readonly #warned = new Set<string>();
+  /** The end of the group's log when this member started. */
+  #replayEnd: Index | undefined;
+
+  constructor(options: OutboxReporterOptions) {
+    this.#options = options;
+  }
+
+  onCommitted(): void {
+    this.#replayEnd ??= this.#options.lastKnown();
+  }
+
+  tick(): void {
+    const { context, replica, bytesMax, hasLeader } = this.#options;
+    const replayEnd = this.#replayEnd ?? Number.POSITIVE_INFINITY;
+    // An outdated outbox says nothing about the deliveries.
+    if (replica.index < replayEnd || replica.failure !== undefined || !hasLeader()) return this.#watched.clear();
+    const outbox = replica.machine.outbox as Outbox;
+    const share = outbox.bytes / bytesMax;
+    const filling = share >= BACKLOG.share ? largestOf(outbox) : undefined;
+    for (const backlog of outbox.backlogs) {
+      const { queue, skippedIndex } = backlog;
+      if (skippedIndex > replayEnd) this.#warnOfSkippedEmit(queue);
+      if (this.#watchWaitMs(backlog) >= BACKLOG.afterMs || backlog === filling) {
+        const text = `group \`${context.name}\` has ${countText(backlog)}: ${FIX}`;
+        const limit = `Its outbox is at ${Math.floor(100 * share)}% of \`maxOutboxBytes\`, and all commands fail at 100%`;
+        context.problems.begin("outbox-backlog", queue, `${text}. ${limit}`);
+      } else context.problems.end("outbox-backlog", queue);
+    }
+  }
+
+  stop(): void {
+    const { problems, runtime } = this.#options.context;
+    for (const queue of runtime.emits?.queues ?? []) problems.withdraw("outbox-backlog", queue);
+  }
+
+  /** Watches the newest message until it is delivered, so that a slow delivery counts too. @returns how long it has waited */
+  #watchWaitMs({ queue, messages }: QueueMessages): number {
+    const nowMs = this.#options.context.env.clock.monotonicMs();
+    const [first, last, watched] = [messages[0], messages.at(-1), this.#watched.get(queue)];
+    if (first !== undefined && watched !== undefined && first.position <= watched.position)
+      return nowMs - watched.sinceMs;
+    if (last !== undefined) this.#watched.set(queue, { position: last.position, sinceMs: nowMs });
+    return 0;
+  }
+
+  #warnOfSkippedEmit(queue: string): void {
+    if (this.#warned.has(queue)) return;
+    this.#warned.add(queue);
+    const { logger, name } = this.#options.context;
+    const text = `\`emit\` added no job to queue \`${queue}\`, because the \`version\` that added it to \`emits\` had not taken effect`;
+    logger.warn({ group: name, queue }, `${text}: \`mosaik status\` shows when the group switches`);
+  }
+}
+
+export function outboxFull(group: string, outbox: Outbox, bytesMax: number, rejected: readonly unknown[]): MosaikError {
+  const text = `the outbox of group \`${group}\` is full, with ${countText(largestOf(outbox))}: ${FIX}`;
+  return mosaikError("group-full", `${text}. Or raise \`maxOutboxBytes\`, or call \`dropMessages\``, {
+    outcome: "not-applied",
+    details: { bytesMax },
+    hidden: { rejected },
+  });
+}
+
+function largestOf({ backlogs }: Outbox): QueueMessages {
+  return backlogs.reduce((largest, one) => (one.bytes > largest.bytes ? one : largest));
+}
+
+function countText({ queue, messages: { length } }: QueueMessages): string {
+  return `${length} undelivered ${length === 1 ? "message" : "messages"} for queue \`${queue}\``;
+}
