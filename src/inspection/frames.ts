@@ -120,6 +120,8 @@ export interface BackupRequest extends Pick<ReadRequest, "group" | "proof"> {
   readonly step: (typeof BACKUP_STEPS)[number];
   /** Only for the step `revision`: the interval of the backups. Since 0.8.0. */
   readonly intervalMs?: number | undefined;
+  /** Only for the step `start` of a state machine with `emits`: the client keeps it consistent with its queues. Since 0.9.0. */
+  readonly knowsEmits?: boolean | undefined;
   /** Only for the step `outbox`. */
   readonly outbox?: { readonly action: (typeof OUTBOX_ACTIONS)[number]; readonly id: string } | undefined;
 }
@@ -181,6 +183,7 @@ export function encodeQuestion({ id, topic, since, read, recovery, backup }: Que
   if (backup !== undefined) writer.id(backup.group).bytes(backup.proof).u8(BACKUP_STEPS.indexOf(backup.step));
   if (backup?.outbox !== undefined) writer.u8(OUTBOX_ACTIONS.indexOf(backup.outbox.action)).text(backup.outbox.id);
   if (backup?.intervalMs !== undefined) writer.varint(backup.intervalMs);
+  if (backup?.knowsEmits !== undefined) writer.bool(backup.knowsEmits);
   if (read === undefined) return writer.finish();
   const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
@@ -215,6 +218,7 @@ function readBackup(reader: ByteReader): BackupRequest {
   const step = BACKUP_STEPS[reader.u8()];
   if (step === undefined) throw new DecodeError("unknown step of a backup");
   if (step === "revision") return { group, proof, step, intervalMs: reader.varint() };
+  if (step === "start" && reader.remaining > 0) return { group, proof, step, knowsEmits: reader.bool() };
   if (step !== "outbox") return { group, proof, step };
   const action = OUTBOX_ACTIONS[reader.u8()];
   if (action === undefined) throw new DecodeError("unknown action for an outbox");

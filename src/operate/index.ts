@@ -13,6 +13,7 @@ export {
   type BackupSummary,
   backUp,
   backupGroupOf,
+  checkBackupClient,
   completeBackup,
   controlOutbox,
   controlOutboxRemotely,

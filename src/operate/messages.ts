@@ -46,6 +46,8 @@ export interface OperatorRequest {
   readonly outbox?: unknown;
   /** For `read-revision`: the interval of the backups. Since 0.8.0. */
   readonly intervalMs?: number;
+  /** For `backup`: see `checkBackupClient`. Since 0.9.0. */
+  readonly knowsEmits?: boolean;
 }
 
 /** What ends a task that waits for other nodes. */
@@ -74,7 +76,7 @@ export function encodeRequest(request: OperatorRequest): string {
 
 /** @throws OperatorError */
 export function decodeRequest(line: string): OperatorRequest {
-  const { version, task, group, node, isForced, timeoutMs, body, outbox, intervalMs } = fieldsOf(line);
+  const { version, task, group, node, isForced, timeoutMs, body, outbox, intervalMs, knowsEmits } = fieldsOf(line);
   const known = TASKS.find((one) => one === task);
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
@@ -91,6 +93,7 @@ export function decodeRequest(line: string): OperatorRequest {
     ...(typeof body === "string" && { body }),
     ...(outbox !== undefined && { outbox }),
     ...(Number.isSafeInteger(intervalMs) && { intervalMs: intervalMs as number }),
+    ...(knowsEmits === true && { knowsEmits }),
   };
 }
 

@@ -3,6 +3,7 @@ import type { UniqueId } from "../identity/index.ts";
 import {
   backUp,
   backupGroupOf,
+  checkBackupClient,
   completeBackup,
   controlOutbox,
   type DeliveryMarks,
@@ -32,9 +33,10 @@ export interface OperatedNode extends Voters {
 /** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
 export async function* performTask(
   node: OperatedNode,
-  { task, group, node: voter, isForced = false, timeoutMs = 0, body = "", outbox, intervalMs = 0 }: OperatorRequest,
+  request: OperatorRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, object, void> {
+  const { task, group, node: voter, isForced = false, timeoutMs = 0, body = "", outbox, intervalMs = 0 } = request;
   if (task === "find-for-restore") return findForRestore(node, group);
   if (task === "list-groups") return { network: node.networkName, groups: node.groups.members.map(backupGroupOf) };
   if (task === "plan-leave") return planLeave(node);
@@ -42,6 +44,7 @@ export async function* performTask(
   const joined = findGroup(node, group);
   switch (task) {
     case "backup":
+      checkBackupClient(joined, request.knowsEmits);
       return yield* backUp(joined, signal);
     case "complete-backup":
       completeBackup(node, joined);

@@ -28,7 +28,7 @@ tickets of an observer. GROUP saves one group, even without a quorum, to FILE or
 standard output. Backups are not encrypted. A database's is a SQLite file.
 
 \`--all FOLDER\` saves all groups into an empty folder, and needs a quorum to keep
-databases consistent with their outboxes' queues. With --every, --keep-days or
+each outbox consistent with the queues it feeds. With --every, --keep-days or
 \`s3://BUCKET/PREFIX\`, it adds to a series of daily full backups and increments.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,

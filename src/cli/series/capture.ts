@@ -7,7 +7,7 @@ import type { BackupGroup } from "../../operate/index.ts";
 import { writeAll } from "../atomic-file.ts";
 import { withGroupFailures } from "../backup/group-failure.ts";
 import { fileNameOf, type ManifestGroup } from "../backup/manifest.ts";
-import { saveGroups } from "../backup/save-groups.ts";
+import { maySend, saveGroups } from "../backup/save-groups.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { PageDigests, PageEncoder } from "./pages.ts";
 import type { StoredPages } from "./point.ts";
@@ -48,9 +48,9 @@ export async function captureGroups(options: CaptureOptions): Promise<readonly C
     revisions.get(name) !== undefined && revisions.get(name) === baselineOf(name)?.revision
       ? baselineOf(name)
       : undefined;
-  const databases = groups.filter(({ kind }) => kind === "database");
-  for (const { name } of databases) revisions.set(name, await readRevision(name));
-  const isIdle = databases.every(({ name }) => findUnchanged(name) !== undefined);
+  const senders = groups.filter(maySend);
+  for (const { name } of senders) revisions.set(name, await readRevision(name));
+  const isIdle = senders.every(({ name }) => findUnchanged(name) !== undefined);
   const names: string[] = [];
   for (const group of groups) names.push(fileNameOf(group, names));
   return saveGroups<CapturedGroup>({

@@ -15,6 +15,8 @@ export interface BackedUpNode extends Omit<ReadableNode, "read"> {
   /** The steps that the operator socket has too. Their results are plain JSON. */
   readonly backups: {
     describe(joined: JoinedMember): object;
+    /** @throws MosaikError */
+    checkClient(joined: JoinedMember, knowsEmits: boolean | undefined): void;
     /** @returns `marks` as a list of pairs, or an `error` @throws MosaikError */
     controlOutbox(
       joined: JoinedMember,
@@ -72,7 +74,7 @@ export class BackupSession {
 
   async #perform(
     joined: JoinedMember,
-    { step, outbox, intervalMs }: BackupRequest,
+    { step, outbox, intervalMs, knowsEmits }: BackupRequest,
     { link }: InspectorLink,
     signal: AbortSignal,
   ): Promise<object> {
@@ -86,6 +88,7 @@ export class BackupSession {
     if (step === "describe") return { ...backups.describe(joined), hasRevision: true };
     this.end();
     if (step === "start") {
+      backups.checkClient(joined, knowsEmits);
       logger.info({ group: joined.name, peer: link.remoteId }, "a client requested a backup over the network");
       this.#transfer = new BackupTransfer(joined, scope);
     } else if (step === "complete") {
