@@ -19,6 +19,17 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     });
   }
 
+  it("the auction's timer closes it", async () => {
+    const [saved, typed] = stepsOf("docs/guides/state.md", "Effects and timers");
+    ok(saved !== undefined && "file" in saved && typed !== undefined && "printed" in typed);
+    await using reader = await Reader.open();
+    // Saving a program strips its types, so it needs no tsx.
+    await reader.follow([
+      { ...saved, file: "auction.mjs" },
+      { ...typed, command: "node auction.mjs" },
+    ]);
+  });
+
   it("the quick start's server survives the loss of its quorum", async () => {
     const [saved, started] = stepsOf("docs/start/five-minutes.md");
     ok(saved !== undefined && "file" in saved && started !== undefined);
