@@ -1,8 +1,10 @@
 import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { gc } from "../../../test/support/gc.ts";
 import { realEnv } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import type { Entry } from "../../raft/index.ts";
@@ -36,6 +38,20 @@ async function withStore(
     rmSync(directory, { recursive: true, force: true });
   }
 }
+
+test("a store does not keep the segment that it read at startup in memory", async () => {
+  const bufferBytes = async (): Promise<number> => {
+    for (let round = 0; round < 2; round++) await setImmediate().then(() => gc());
+    return process.memoryUsage().arrayBuffers;
+  };
+  await withStore(async ({ factory, segment }) => {
+    const before = await bufferBytes();
+    const store = await factory.open(GROUP);
+    const kept = (await bufferBytes()) - before;
+    await store.close();
+    ok(kept < statSync(segment).size / 2, `the store keeps ${kept} bytes`);
+  });
+});
 
 test("a store that newer code wrote is refused as it is: not damaged, not touched", async () => {
   await withStore(async ({ factory, segment, groups }) => {

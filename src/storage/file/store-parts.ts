@@ -42,6 +42,11 @@ export async function closeParts({ log, kept, remover }: StoreParts): Promise<vo
   await snapshot?.close().catch(() => undefined);
 }
 
+/** A separate function, because a closure in `resumeParts` would keep the whole segment that was read in memory. */
+function segmentLogOf(place: StoreFolder, remover: FileRemover): SegmentLog {
+  return new SegmentLog({ ...place, remover, checkOwner: () => place.hold.checkOwner() });
+}
+
 /** Creates an empty store. */
 export async function createParts(place: StoreFolder): Promise<StoreParts> {
   const { env, files, folder, sizes } = place;
@@ -58,7 +63,7 @@ export async function createParts(place: StoreFolder): Promise<StoreParts> {
     openingCount: 1,
   };
   const remover = new FileRemover(files);
-  const log = new SegmentLog({ ...place, remover, checkOwner: () => place.hold.checkOwner() });
+  const log = segmentLogOf(place, remover);
   await closeUnless(log, () => beginSegment(log, marks, sizes.bytesMin));
   const segmentSpace = new SegmentWritePlanner(sizes, sizes.bytesMin, log.position);
   return partsOf(place, { remover, log, segmentSpace, view: new StoreView(marks), snapshot: undefined });
@@ -82,7 +87,7 @@ export async function resumeParts(
   const { sequences, tail, index, marks, snapshot } = recovered;
   // After a crash, the existing file names may not be durable yet.
   await files.syncDirectory(folder);
-  const log = new SegmentLog({ ...place, remover, checkOwner: () => place.hold.checkOwner() });
+  const log = segmentLogOf(place, remover);
   const view = new StoreView(marks, index, snapshot);
   const opening = { records: [{ type: "opening", id: drawOpeningId(env) } as const] };
   let bytes = tail.bytes.length;
