@@ -14,7 +14,7 @@ const COMMANDS = {
   fuzz: (args) => runCompiled("test/system/fuzz/main.ts", args),
   screenshot: () => runCompiled("test/system/tools/screenshot.ts", []),
   sim,
-  soak: (args) => runWithPackage("bench/soak.ts", args),
+  soak,
   "test:namespaces": (args) => runCompiled("test/system/namespaces/main.ts", args),
   "test:package": (args) => runTypeScript("test/compat/package/main.ts", args),
   "test:sql": testSql,
@@ -41,6 +41,11 @@ async function sim(args) {
   ensureDependencies();
   exitOnSignals();
   process.exit(await runMutations(args));
+}
+
+function soak(args) {
+  if (args.includes("--service")) return runTypeScript("test/system/soak/main.ts", args);
+  return runWithPackage("bench/soak.ts", args);
 }
 
 function testSql(args) {

@@ -1,0 +1,90 @@
+// One process of the service: examples/stock with a state machine, RPC, a stream, a gateway and a busy and a quiet group.
+import { createServer } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { defineMap, defineQueue, Network } from "mosaik";
+import { gateway } from "mosaik/gateway";
+import { openDatabase } from "mosaik/sqlite";
+import { buildApp } from "../../../../examples/stock/app.ts";
+import { openShop } from "../../../../examples/stock/shop.ts";
+import { Carts, Checkouts, Clicks, GATEWAY_TOKEN, Quotes, Settings, Views } from "./definitions.ts";
+import { addToSamples } from "./probe.ts";
+
+const ORDERS_KEPT = 200;
+/** Small enough to share a buffer with other log entries. */
+const REPORT = "r".repeat(3_900);
+const REPORT_INTERVAL_MS = 20;
+const CLEAN_UP_INTERVAL_MS = 2_000;
+
+interface InspectedGroup {
+  readonly name: string;
+  readonly raft?: Record<"base" | "last", { readonly index: number }>;
+}
+
+const network = await Network.fromEnv("shop");
+const shop = openShop(network, { ship: async () => {} });
+const app = await buildApp(network, shop, { cookieSecret: "soak".repeat(8), requestsPerMinute: 1e9 });
+
+const db = openDatabase(network, "stock");
+const shipments = network.collections.join("shop").collection(defineQueue("shipments"));
+const views = network.groups.join("views", { machine: Views });
+const carts = network.collections.join("carts");
+const settings = network.collections.join("settings").collection(Settings);
+const reports = network.collections.join("reports").collection(defineMap<number, string>("reports"));
+const quotes = network.services.connect(Quotes);
+const clicks = network.streams.produce(Clicks);
+const clicked = network.streams.consume(Clicks);
+network.services.serve(Quotes, (item) => item.length);
+
+app.get("/view", async ({ session: { customer = "" } }) => {
+  await views.execute({ add: customer });
+  return (await views.query({ count: customer })).result;
+});
+app.get("/quote", () => quotes.call("cocoa"));
+app.get("/click", ({ id }) => clicks.send(id, { timeoutMs: 10_000 }).then(() => "sent"));
+app.get("/setting", () => settings.set("changed", Date.now()).then(() => "set"));
+app.get("/step-down", async () => {
+  await Promise.all([db.group, views, carts].map((group) => group.isLeader && group.transferLeadership()));
+  return "done";
+});
+
+/** Keeps the live data constant. The shop itself keeps every order, and each done job for an hour. */
+async function cleanUp(): Promise<void> {
+  await db.batch([
+    ["DELETE FROM orders WHERE rowid <= (SELECT max(rowid) FROM orders) - ?", [ORDERS_KEPT]],
+    ["UPDATE stock SET count = ?", [100_000]],
+  ]);
+  await shipments.clear({ state: "done", olderThanMs: CLEAN_UP_INTERVAL_MS });
+}
+
+void views.whileLeader(async ({ signal }) => {
+  while (!signal.aborted) await Promise.all([cleanUp().catch(console.error), sleep(CLEAN_UP_INTERVAL_MS)]);
+});
+
+/** Keeps one group so busy that it compacts its log many times, even on a host that serves few requests. */
+async function report(): Promise<void> {
+  while (server.listening) await Promise.all([reports.set(0, REPORT).catch(console.error), sleep(REPORT_INTERVAL_MS)]);
+}
+
+addToSamples(() => {
+  const groups = network.inspect().groups as InspectedGroup[];
+  const sizes = network.metrics().matchAll(/^mosaik_(?:group_collections|database_used)_bytes\S* (\d+)/gm);
+  return {
+    logEntries: Object.fromEntries(
+      groups.map(({ name, raft }) => [name, raft ? raft.last.index - raft.base.index : 0]),
+    ),
+    dataBytes: [...sizes].reduce((sum, [, bytes]) => sum + Number(bytes), 0),
+  };
+});
+
+await network.when.ready();
+const server = createServer(gateway({ group: carts, collections: [Carts, Checkouts], token: GATEWAY_TOKEN }));
+server.listen(Number(process.env["GATEWAY_PORT"]), "127.0.0.1");
+await app.listen({ host: "127.0.0.1", port: Number(process.env["PORT"]) });
+process.once("SIGTERM", async () => {
+  server.close();
+  await app.close();
+  await network.close();
+});
+void report();
+process.send?.("ready");
+for await (const _ of clicked);

@@ -1,0 +1,25 @@
+// The schedule of a run.
+import { setTimeout as sleep } from "node:timers/promises";
+import { freePortRange } from "../../support/children.ts";
+import { install } from "./install.ts";
+import type { Sample } from "./sample.ts";
+import { PORTS, Service } from "./service.ts";
+
+export async function soak(folder: string, durationMs: number, onSample: (sample: Sample) => void): Promise<void> {
+  await using service = new Service(folder, await install(folder), await freePortRange(PORTS));
+  await service.start();
+  const startMs = performance.now();
+  const elapsedMs = (): number => performance.now() - startMs;
+
+  async function repeat(pauseMs: number, step: (round: number) => Promise<void>): Promise<void> {
+    for (let round = 0; elapsedMs() + pauseMs < durationMs; round++) await sleep(pauseMs).then(() => step(round));
+  }
+
+  // A short run has shorter pauses, so that each of its quarters has enough of everything.
+  const pauseMs = Math.min(15_000, durationMs / 60);
+  await Promise.all([
+    repeat(pauseMs, async () => onSample({ seconds: Math.round(elapsedMs() / 1_000), ...(await service.sample()) })),
+    repeat(2 * pauseMs, (round) => service.observe(round)),
+    repeat(8 * pauseMs, (round) => service.restart(round)),
+  ]);
+}
