@@ -9,8 +9,8 @@ export const GROWTH_MAX = {
   bufferBytes: 2 * MIB,
   /** V8's young generation grows to 48 MiB, both in the main thread and in that of the database. */
   rssBytes: 96 * MIB,
-  /** Two more segments for each log, or connections of the client. */
-  descriptors: 16,
+  /** The client's 32 connections move between the members, and each log gains a segment or two. */
+  descriptors: 32,
   /** The database's journal grows to 16 MiB, and logs grow by whole segments of up to 4 MiB. */
   diskBytes: 32 * MIB,
   files: 16,

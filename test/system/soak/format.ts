@@ -17,7 +17,7 @@ export function formatSample({ seconds, processes: { client, "member-0": member 
   ].join("; ");
 }
 
-export function formatVerdict({ comparisons, counts, problems }: Verdict): string {
+export function formatVerdict({ comparisons, counts, compactions, problems }: Verdict): string {
   const row = (title: string, cells: readonly string[]): string =>
     title.padEnd(24) + cells.map((cell) => cell.padStart(14)).join("");
   return [
@@ -30,6 +30,7 @@ export function formatVerdict({ comparisons, counts, problems }: Verdict): strin
     ),
     row("", ["ok", "failed"]),
     ...Object.entries(counts).map(([name, { ok, failed }]) => row(name, [`${ok}`, `${failed}`])),
+    ...(compactions < 2 ? ["warning: too few compactions to show that they free memory, so run for longer"] : []),
     ...problems,
     problems.length === 0 ? "passed" : "FAILED",
   ].join("\n");

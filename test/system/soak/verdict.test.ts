@@ -63,7 +63,7 @@ test("a compaction that frees no buffers fails", () => {
 });
 
 test("RSS, descriptors and files are bounded in every process", () => {
-  const perMinute = { rssBytes: 10 * MIB, descriptors: 2, diskBytes: 4 * MIB, files: 2 };
+  const perMinute = { rssBytes: 10 * MIB, descriptors: 4, diskBytes: 4 * MIB, files: 2 };
   for (const process of PROCESSES)
     for (const [measure, rate] of Object.entries(perMinute))
       deepEqual(

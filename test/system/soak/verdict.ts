@@ -26,6 +26,8 @@ export interface Verdict {
   readonly comparisons: readonly Comparison[];
   /** Requests and events of the whole run. */
   readonly counts: Readonly<Record<string, Counts>>;
+  /** How often the busiest log was shorter than in the previous sample. */
+  readonly compactions: number;
   /** Empty if the run has passed. */
   readonly problems: readonly string[];
 }
@@ -59,7 +61,9 @@ export function verdictOf(samples: readonly Sample[]): Verdict {
   const [halfway, counts] = [countsAfter(quarter(2)), countsAfter(samples)];
   for (const [name, { ok }] of Object.entries(counts))
     if (ok === halfway[name]?.ok) problems.push(`${name}: none succeeded in the second half`);
-  return { comparisons, counts, problems };
+  const lengths = samplesOf("member-0", samples).map(({ logEntries }) => logEntries?.["reports"] ?? 0);
+  const compactions = lengths.filter((length, at) => length < (lengths[at - 1] ?? 0)).length;
+  return { comparisons, counts, compactions, problems };
 }
 
 function compareTroughs(measure: Measure, early: readonly ProcessSample[], late: readonly ProcessSample[]) {
