@@ -12,6 +12,7 @@ import {
   valueFormOf,
   versionWithNewQueue,
 } from "../log/version-agreement.ts";
+import { isQueueName } from "../machine/emits-option.ts";
 import { UNSUPPORTED_MEMBERS_MAX } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberConnections } from "../peers/member-connections.ts";
@@ -128,10 +129,15 @@ export class CommandCompatibility {
     const lacking = members.filter(({ support }) => names.some((name) => support?.commands.includes(name) === false));
     const unknown = members.filter((other) => this.#isReportExpected(other));
     if (isLate) lacking.push(...unknown.filter(({ peer }) => !this.#supportedAllBefore(peer, names)));
-    if (lacking.length > 0) return lacking.map(({ peer }) => peer).slice(0, UNSUPPORTED_MEMBERS_MAX);
+    if (lacking.length > 0) {
+      const peers = lacking.map(({ peer }) => peer).slice(0, UNSUPPORTED_MEMBERS_MAX);
+      const addsQueue = this.own.commands.some((name) => isQueueName(name) && !agreed.has(name));
+      // The last voter of the deploy may be upgraded already, and about to reconnect.
+      return addsQueue && lacking.every(({ isReachable }) => !isReachable) ? this.#waitFor(peers, isLate) : peers;
+    }
     if (unknown.length > 0 || this.#emulatesLegacyMember) return "waiting";
     const holders = this.#peersHoldingUpQueue(members);
-    if (holders.length > 0) return this.#recordHeld() >= HELD_US || isLate ? holders : "waiting";
+    if (holders.length > 0) return this.#waitFor(holders, isLate);
     for (const name of names) if (!agreed.has(name)) this.#early.add(name);
     return "agreed";
   }
@@ -208,11 +214,11 @@ export class CommandCompatibility {
     return version !== undefined && isVoter ? this.#peersBelow(version, members) : [];
   }
 
-  /** @returns for how long commands have been held up, in microseconds */
-  #recordHeld(): number {
+  /** Lets commands wait for these peers for a while. Later ones fail immediately, so that retries do not keep blocking the other calls. */
+  #waitFor(peers: readonly PeerId[], isLate: boolean): CommandSupport {
     const lastUs = this.#options.nowUs();
     this.#held = { sinceUs: lastUs - this.#held.lastUs > HELD_US ? lastUs : this.#held.sinceUs, lastUs };
-    return lastUs - this.#held.sinceUs;
+    return isLate || lastUs - this.#held.sinceUs >= HELD_US ? peers : "waiting";
   }
 
   /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */

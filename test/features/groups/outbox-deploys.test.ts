@@ -1,6 +1,6 @@
 // Deploys that add a queue to `emits`, or change what a command emits.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { deliverJobs } from "../../../src/index.ts";
+import { defineMachine, deliverJobs } from "../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { told } from "../../support/groups/problem-kit.ts";
 import { loggersOf, Mails, NAMES, serviceOf, shop, workOn } from "./outbox-kit.ts";
@@ -77,6 +77,17 @@ for (const holder of ["cyd", "observer"])
       equal((await waiting).result, true);
     },
   );
+
+scenario("a new command waits for the last voter of the deploy, whose previous build lacked it", async (nodes) => {
+  const { startAll, deploy } = serviceOf(nodes, 3);
+  await startAll(defineMachine("shop", { state: () => ({ count: 0 }), commands: {} }));
+  const groups = [await deploy("ada", shop()), await deploy("bob", shop())];
+  await nodes.network("cyd").close();
+  await nodes.sleep(500);
+  const calls = Promise.all(groups.map(async (group) => (await group.execute({ mail: "first" })).result));
+  const [results] = await Promise.all([calls, nodes.sleep(500).then(() => deploy("cyd", shop()))]);
+  deepEqual(results, [true, true]);
+});
 
 scenario("a forgotten `version` and a removed queue are named, and a rollback undoes both", async (nodes) => {
   const { start, deploy } = serviceOf(nodes, 1);
