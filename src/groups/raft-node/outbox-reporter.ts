@@ -1,7 +1,7 @@
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
-import type { Outbox } from "../machine/outbox.ts";
+import type { MachineOutbox } from "../machine/outbox.ts";
 import type { QueueMessages } from "../machine/outbox-codec.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -40,7 +40,7 @@ export class OutboxReporter {
     const replayEnd = this.#replayEnd ?? Number.POSITIVE_INFINITY;
     // An outdated outbox says nothing about the deliveries.
     if (replica.index < replayEnd || replica.failure !== undefined || !hasLeader()) return this.#watched.clear();
-    const outbox = replica.machine.outbox as Outbox;
+    const outbox = replica.machine.outbox as MachineOutbox;
     const share = outbox.bytes / bytesMax;
     const filling = share >= BACKLOG.share ? largestOf(outbox) : undefined;
     for (const backlog of outbox.backlogs) {
@@ -78,7 +78,12 @@ export class OutboxReporter {
   }
 }
 
-export function outboxFull(group: string, outbox: Outbox, bytesMax: number, rejected: readonly unknown[]): MosaikError {
+export function outboxFull(
+  group: string,
+  outbox: MachineOutbox,
+  bytesMax: number,
+  rejected: readonly unknown[],
+): MosaikError {
   const text = `the outbox of group \`${group}\` is full, with ${countText(largestOf(outbox))}: ${FIX}`;
   return mosaikError("group-full", `${text}. Or raise \`maxOutboxBytes\`, or call \`dropMessages\``, {
     outcome: "not-applied",
@@ -87,7 +92,7 @@ export function outboxFull(group: string, outbox: Outbox, bytesMax: number, reje
   });
 }
 
-function largestOf({ backlogs }: Outbox): QueueMessages {
+function largestOf({ backlogs }: MachineOutbox): QueueMessages {
   return backlogs.reduce((largest, one) => (one.bytes > largest.bytes ? one : largest));
 }
 

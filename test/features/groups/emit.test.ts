@@ -2,7 +2,13 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { it } from "node:test";
 import { z } from "zod";
-import { acknowledgingCommand, type Outbox, Replica, restoreOutbox, runtimeOf } from "../../../src/groups/index.ts";
+import {
+  acknowledgingCommand,
+  type MachineOutbox,
+  Replica,
+  restoreOutbox,
+  runtimeOf,
+} from "../../../src/groups/index.ts";
 import { SessionTable } from "../../../src/groups/log/session-table.ts";
 import { SnapshotDecoder } from "../../../src/groups/replica/snapshot-format.ts";
 import {
@@ -196,7 +202,7 @@ it("a raw codec cannot produce an acknowledgement", () => {
 
 it("a snapshot lets commands continue before it encodes the state or any message, and its errors keep their path", () => {
   const replica = replicaOf(shop(), [Buffer.from(CHUNK, "hex")]);
-  const [outbox, state] = [replica.machine.outbox as Outbox, replica.machine.plainState?.() as object];
+  const [outbox, state] = [replica.machine.outbox as MachineOutbox, replica.machine.plainState?.() as object];
   for (let position = 6; position < 40; position++)
     outbox.add({ queue: "mails", value: new Uint8Array(1_000), options: "{}" }, {
       position,
