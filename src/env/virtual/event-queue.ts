@@ -18,6 +18,11 @@ export class EventQueue<E extends TimedEvent> {
     return this.#heap[0];
   }
 
+  /** In no particular order. */
+  get all(): readonly E[] {
+    return this.#heap;
+  }
+
   push(event: E): void {
     const heap = this.#heap;
     let at = heap.length;

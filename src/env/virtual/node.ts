@@ -28,6 +28,7 @@ export interface NodeJob {
 export interface NodeHost {
   readonly nowUs: number;
   schedule(delayUs: number, node: VirtualNode, label: string, run: () => void): Timer;
+  cancelEventsOf(node: VirtualNode): void;
   submit(job: NodeJob): void;
 }
 
@@ -84,6 +85,7 @@ export class VirtualNode {
   /** Kills the node's process: none of its timers and results arrives. Returns the environment of the next process. */
   crash(): Env {
     this.#processNumber++;
+    this.#host.cancelEventsOf(this);
     this.#isPaused = false;
     this.#held.length = 0;
     this.#env = this.#makeEnv();

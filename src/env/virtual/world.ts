@@ -166,6 +166,11 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     };
   }
 
+  /** The timers of a crashed process would otherwise keep it in memory until they are due. */
+  cancelEventsOf(node: VirtualNode): void {
+    for (const event of this.#queue.all) if (event.node === node) event.run = undefined;
+  }
+
   /** Takes a job of a node that leaves the main thread. */
   submit(job: Job): void {
     this.#jobs.push(job);

@@ -55,6 +55,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   #peer!: MemoryConnection;
   #incoming!: Pipe;
   #outgoing!: Pipe;
+  /** Dropped when this end is over. Otherwise the other end would keep this whole process in memory, and through it all earlier ones. */
   #handlers: ByteStreamHandlers | undefined;
   #isPaused = false;
   #hasPeerEnded = false;
@@ -129,6 +130,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     if (this.isOver) return;
     this.#state = "dead";
     this.#owner = heir;
+    this.#handlers = undefined;
     if (!isSilent) this.#sendResetOnce();
     this.#incoming.rearm();
     this.#onOver();
@@ -251,6 +253,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
       if (this.#state !== "closed") return;
       if (this.#handlers === undefined) this.#unreported = { cause };
       else this.#handlers.onClose(cause);
+      this.#handlers = undefined;
       this.#owner.onGone(this);
     });
     this.#onOver();

@@ -95,7 +95,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   }
 
   get localAddresses(): readonly Address[] {
-    return this.#listening === undefined || this.#isClosed ? [] : [this.#knownAddress];
+    return this.#listening === undefined ? [] : [this.#knownAddress];
   }
 
   async listen(protocols: readonly Protocol[], onConnection: (connection: Connection) => void): Promise<void> {
@@ -150,7 +150,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   }
 
   acceptCircuit(id: PeerId, circuit: Circuit): void {
-    if (this.#listening === undefined || this.#isClosed) return;
+    if (this.#listening === undefined) return;
     const onEnd = (end: MemoryConnection): void => void this.#admitConnection(end, id);
     this.#enterCircuit({ id, circuit }, onEnd, () => this.counters.handshakesFailed++);
   }
@@ -180,6 +180,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   /** Called when the node crashes. No handler is called any more. */
   die(): void {
     this.#isClosed = true;
+    this.#listening = undefined;
     this.#ends.clear();
     this.#dialling.clear();
     this.#accepted.clear();
@@ -188,6 +189,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   async #close(): Promise<void> {
     this.#isClosed = true;
+    this.#listening = undefined;
     this.#network.forget(this);
     const closed = transportClosed();
     for (const [end, dialling] of [...this.#dialling]) {
