@@ -5,7 +5,7 @@ import type { Deadline, Handle } from "./public-types.ts";
 import { onceAborted, orAborted } from "./waits/abort.ts";
 import { allowUnhandled } from "./waits/allow-unhandled.ts";
 import { limitWait } from "./waits/limit-wait.ts";
-import { whenClosed } from "./waits/when-closed.ts";
+import { whenSettled } from "./waits/when-settled.ts";
 
 /** A shutdown handler passes the time that it has left, which may be none. */
 export function closeTimeoutOf(timeoutMs: number | undefined): number | undefined {
@@ -70,7 +70,7 @@ export class Closer {
 
   /** Calls `callback` if a resource that the handle depends on closes first. That resource does not keep a closed handle in memory. */
   follow<Cause>(closed: Promise<Cause>, callback: (cause: Cause) => void): void {
-    void this.closed.then(whenClosed(closed, callback));
+    void this.closed.then(whenSettled(closed, callback));
   }
 
   async #wait(options: Deadline | undefined, closing: Promise<void>): Promise<void> {

@@ -1,3 +1,5 @@
+import { whenSettled } from "./when-settled.ts";
+
 /** The one event listener of a signal, with all callbacks that wait for its abort. */
 class AbortListener {
   readonly #signal: AbortSignal;
@@ -111,19 +113,25 @@ export async function withAnySignal<T>(
 }
 
 /**
- * Waits for the promise, or until the signal aborts. An abort does not stop the work behind the promise.
+ * Waits for the promise, or until the signal aborts. An abort does not stop the work behind the promise, which keeps nothing of this wait.
  *
  * @throws the reason of `signal`
  */
 export function orAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise<T>((resolve, reject) => {
-    if (signal.aborted) {
-      // An unhandled rejection would end the process.
-      promise.catch(() => undefined);
-      return reject(signal.reason);
-    }
-    const end = whenAborted(signal, reject);
-    promise.then(resolve, reject).finally(end);
+    const onValue = (value: T): void => {
+      stopListening();
+      resolve(value);
+    };
+    const onError = (cause: unknown): void => {
+      stopListening();
+      reject(cause);
+    };
+    const stopWaiting = whenSettled(promise, onValue, onError);
+    const stopListening = onceAborted(signal, (reason) => {
+      stopWaiting();
+      reject(reason);
+    });
   });
 }

@@ -1,11 +1,11 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
-import { whenClosed } from "./when-closed.ts";
+import { whenSettled } from "./when-settled.ts";
 
-test("`whenClosed` calls the callbacks that were not removed, in order, including one that is added afterwards", async () => {
+test("`whenSettled` calls the callbacks that were not removed, in order, including one that is added afterwards", async () => {
   const closed = Promise.resolve("cause");
   const calls: string[] = [];
-  const listen = (name: string): (() => void) => whenClosed(closed, (cause) => calls.push(`${name} ${cause}`));
+  const listen = (name: string): (() => void) => whenSettled(closed, (cause) => calls.push(`${name} ${cause}`));
   listen("first");
   listen("removed")();
   listen("second");
