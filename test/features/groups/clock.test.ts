@@ -29,16 +29,18 @@ scenario("a rolling deploy keeps the time of an idle group", (nodes) =>
   deployWhileIdle(nodes, (group) => group.execute("now")),
 );
 
-scenario("a rolling deploy keeps the time if the snapshot has a later term than the last command", (nodes) => {
-  const prepare = async (group: Stamps): Promise<void> => {
-    await group.execute("now");
-    for (let i = 0; i < 20; i++) {
-      await group.transferLeadership();
-      await nodes.sleep(100);
-    }
-  };
-  return deployWhileIdle(nodes, prepare, { snapshotEveryEntries: 8 });
-});
+for (const last of ["the last command", "the formation"]) {
+  scenario(`a rolling deploy keeps the time if the snapshot has a later term than ${last}`, (nodes) => {
+    const prepare = async (group: Stamps): Promise<void> => {
+      if (last === "the last command") await group.execute("now");
+      for (let i = 0; i < 20; i++) {
+        await group.transferLeadership();
+        await nodes.sleep(100);
+      }
+    };
+    return deployWhileIdle(nodes, prepare, { snapshotEveryEntries: 8 });
+  });
+}
 
 scenario("an observer's estimate of the time does not count", async (nodes) => {
   const voters = await new Voters(nodes).start(Pausing);
