@@ -19,6 +19,9 @@ import type { OutboxMessage, OutboxSource } from "./source.ts";
 
 type Message = OutboxMessage & { readonly emitted: Emitted };
 
+const CHANGED_BY_REPLAY =
+  "this build has emitted different messages for old commands (`history-changed`): roll back, or call `compact({ force: true })` to deliver them";
+
 /**
  * Turns what the commands of `from` emit to one queue into jobs in `to`, in order, until the handle or a group closes. Call it on every member that
  * may write, with the same `to`. Messages wait in `from` while no member delivers.
@@ -45,6 +48,9 @@ export function deliverJobs<M extends AnyMachine, V, Result, Progress, In>(
       (await read(({ messages: [first] }) => first && keyOf(first), { signal, consistency: "weak" })).result,
     read: async (count, bytes, signal) => {
       const { position, result } = await read((pending) => oldestOf(pending, count, bytes), { signal });
+      // A rollback can undo a changed state, but not a mail that was sent.
+      const changedUpTo = member.raftNode?.history.replayCheck?.changedOutboxPosition ?? 0;
+      if (result.messages.some((emitted) => emitted.position <= changedUpTo)) throw new Error(CHANGED_BY_REPLAY);
       const messages = result.messages.map((emitted) => messageOf(emitted, member.incarnation));
       return { position, messages, delivered: result.received };
     },

@@ -120,6 +120,30 @@ scenario("the replay check covers undelivered messages", async (nodes) => {
   await told(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);
 });
 
+for (const [way, expected] of [
+  ["a rollback", "ada"],
+  ["a forced compaction", "ada!"],
+]) {
+  scenario(`messages that a replay has changed wait for ${way}`, async (nodes) => {
+    const { deploy } = serviceOf(nodes, 1);
+    await (await deploy("ada", shop())).execute({ mail: "ada" });
+    const deliver = async (machine: ReturnType<typeof shop>) => {
+      const group = await deploy("ada", machine);
+      const { jobs, values } = workOn(nodes, "ada");
+      deliverJobs(group, jobs, Mails);
+      await nodes.sleep(15_000);
+      return { group, values };
+    };
+    let service = await deliver(shop({ suffix: "!" }));
+    deepEqual([...service.values], []);
+    await told(nodes, "ada", "outbox-stuck", /different messages for old commands.*roll back/);
+    if (way === "a rollback") service = await deliver(shop());
+    else await service.group.compact({ force: true });
+    await nodes.sleep(5_000);
+    deepEqual(service.values, [expected]);
+  });
+}
+
 scenario("the comparison of replicas repairs a member whose messages differ", async (nodes) => {
   const { startAll, deploy } = serviceOf(nodes, 3);
   await startAll(shop());
