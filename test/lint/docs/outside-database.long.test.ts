@@ -1,5 +1,6 @@
 // The ledger of "Coming from the Rust mosaik" runs as it is written, in a process that is killed under load.
-import { equal, ok } from "node:assert/strict";
+import { equal, match, ok } from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +17,7 @@ for (const deposit = { account: "ada", cents: 1 }; ; ) {
   await Promise.all([ledger.execute(deposit), ledger.executeMany([deposit, deposit])]);
 }`;
 
-test("the guide's ledger applies each deposit once, through kills", async (t) => {
+test("the guide's ledger applies each deposit once, through kills, and halts if its log is lost", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-ledger-"));
   t.after(() => rmSync(folder, { recursive: true }));
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
@@ -33,9 +34,10 @@ test("the guide's ledger applies each deposit once, through kills", async (t) =>
     alias: ENTRY_POINTS,
   });
 
+  const env = { DATA_DIR: folder, MOSAIK_EXPECT: "1", MOSAIK_LOG: "error" };
   let acknowledged = 0;
   for (let start = 1; start <= 4; start++) {
-    const child = spawnNode([outfile], { DATA_DIR: folder, MOSAIK_EXPECT: "1", MOSAIK_LOG: "error" });
+    const child = spawnNode([outfile], env);
     try {
       for await (const line of linesOf(child)) {
         const { position, result } = JSON.parse(line);
@@ -49,4 +51,8 @@ test("the guide's ledger applies each deposit once, through kills", async (t) =>
     }
     ok(acknowledged >= 60 * start, "the process ran until it was killed");
   }
+
+  rmSync(join(folder, "mosaik"), { recursive: true });
+  const { stderr } = spawnSync(process.execPath, [outfile], { env, encoding: "utf8", timeout: 120_000 });
+  match(stderr, /the database belongs to an earlier group/);
 });
