@@ -6,7 +6,7 @@ import type { LogStore, LogStoreEntry } from "mosaik/stores";
 export function sqliteLog(db: DatabaseSync, group: string): LogStore {
   const log = `log_${group}`;
   db.exec(`
-    PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON;
+    PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON;
     CREATE TABLE IF NOT EXISTS ${log} (id INTEGER PRIMARY KEY, term INTEGER, data BLOB);
     INSERT INTO ${log} SELECT 0, 0, NULL WHERE NOT EXISTS (SELECT 1 FROM ${log});
   `);
@@ -25,7 +25,12 @@ export function sqliteLog(db: DatabaseSync, group: string): LogStore {
     truncate: (from) => db.exec(`DELETE FROM ${log} WHERE id >= ${from}`),
     last,
     termAt: (index) => (index === 0 ? 0 : select("WHERE id = ?", index)[0]?.term),
-    prunePrefix: (upTo) => db.exec(`DELETE FROM ${log} WHERE id < ${upTo}`),
+    // Leaves no command in the base or in SQLite's journal, so that `group.compact()` erases data.
+    prunePrefix: (upTo) =>
+      db.exec(`
+        BEGIN; DELETE FROM ${log} WHERE id < ${upTo}; UPDATE ${log} SET data = NULL WHERE id = ${upTo}; COMMIT;
+        PRAGMA wal_checkpoint(TRUNCATE);
+      `),
     resetTo: ({ index, term }) =>
       db.exec(`BEGIN; DELETE FROM ${log}; INSERT INTO ${log} VALUES (${index}, ${term}, NULL); COMMIT`),
   };
