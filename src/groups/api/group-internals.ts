@@ -1,0 +1,17 @@
+// Separate from the handle, so that `import "mosaik"` does not load the code of a member.
+import type { Env, Logger } from "../../env/index.ts";
+import type { GroupMember } from "../member/group-member.ts";
+
+export interface GroupInternals {
+  readonly env: Env;
+  readonly member: GroupMember;
+  readonly logger: Logger;
+}
+
+// A handle may come from another copy of the package.
+export const INTERNALS = Symbol.for("mosaik.group-handle/1");
+
+/** Undefined if the value is not the handle of a group. */
+export function groupInternalsOf(group: unknown): GroupInternals | undefined {
+  return Object(group)[INTERNALS];
+}
