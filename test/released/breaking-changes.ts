@@ -11,7 +11,7 @@ const OPPOSITE = { input: "output", output: "input", names: "names" } as const;
 
 /** Only mosaik creates these, so they may get new members even though applications pass them as arguments. */
 const HANDLES =
-  /^(Network|Group|CollectionGroup|Queue|Lease|SimNode|SimMember|Machine|CollectionDefinition|StreamDefinition)$/;
+  /^(Network|Group|Database|CollectionGroup|Queue|Lease|SimNode|SimMember|Machine|CollectionDefinition|StreamDefinition)$/;
 const PRELUDE = `import type { IncomingMessage, ServerResponse } from "node:http";
 import type { StandardSchemaV1 } from "@standard-schema/spec";\n`;
 
