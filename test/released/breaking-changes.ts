@@ -11,7 +11,7 @@ const OPPOSITE = { input: "output", output: "input", names: "names" } as const;
 
 /** Only mosaik creates these, so they may get new members even though applications pass them as arguments. */
 const HANDLES =
-  /^(Network|Group|Database|CollectionGroup|Queue|Lease|SimNode|SimMember|Machine|CollectionDefinition|StreamDefinition)$/;
+  /^(Network|Group|Database|AdaptedDatabase|CollectionGroup|Queue|Lease|SimNode|SimMember|Machine|CollectionDefinition|StreamDefinition)$/;
 const PRELUDE = `import type { IncomingMessage, ServerResponse } from "node:http";
 import type { StandardSchemaV1 } from "@standard-schema/spec";\n`;
 
@@ -77,7 +77,10 @@ class Comparison {
   }
 
   #types(old: ts.Type, now: ts.Type, given: Direction): string | undefined {
-    const direction = given === "input" && HANDLES.test(old.getSymbol()?.name ?? "") ? "output" : given;
+    const direction =
+      given === "input" && [old.getSymbol(), old.aliasSymbol].some((symbol) => HANDLES.test(symbol?.name ?? ""))
+        ? "output"
+        : given;
     const byNew = this.#results.get(old) ?? new Map();
     const results = byNew.get(now) ?? {};
     this.#results.set(old, byNew.set(now, results));
