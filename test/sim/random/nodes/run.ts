@@ -162,9 +162,10 @@ class NodeRun {
     for (const name of founders) await this.#addNode(name);
     for (const node of this.#simulation.nodes) this.#join(node);
     if (!isStormyStart && divide === undefined) await this.#expectMeeting(FORM_MS);
-    // A dead address, a node behind NAT and the other side of a divide are silent.
-    const isAnySilent =
-      divide !== undefined || this.plan.reach.withDeadAddress.size > 0 || this.plan.nat.relays.length > 0;
+    // A dead address, a stale DNS record, a node behind NAT and the other side of a divide are silent.
+    const { reach, nat } = this.plan;
+    const hasDeadAddress = reach.withDeadAddress.size > 0 || (reach.bootstrap === "name" && reach.isStale);
+    const isAnySilent = divide !== undefined || hasDeadAddress || nat.relays.length > 0;
     const formMs = FORM_MS + (isAnySilent ? LIMITS.formingSilenceMs : 0);
     if (!isStormyStart) await this.#expect("all are online after the start", formMs, () => this.#cast.areAllOnline);
     for (const node of this.#simulation.nodes) this.#startClients(node);
