@@ -1,8 +1,8 @@
 import { type Env, type Logger, type Options, type ProblemReporter, Problems } from "../env/index.ts";
-import type { Identity, UniqueId } from "../identity/index.ts";
+import type { Identity, PeerId, UniqueId } from "../identity/index.ts";
 import type { Endpoint } from "../transport/index.ts";
 import type { NetworkGate, PeerVerdict } from "./admission/index.ts";
-import { type LocalContent, LocalEntry, type Ticket } from "./catalog/index.ts";
+import { type LocalContent, LocalEntry, type PeerEntry, type Ticket } from "./catalog/index.ts";
 import type { OpenRendezvous } from "./dialling/index.ts";
 import { type Discovery, PublicDiscovery } from "./discovery.ts";
 import { DiscoveryDriver } from "./driver.ts";
@@ -69,6 +69,10 @@ export interface DiscoveryService {
   readonly neighbourCount: number;
   /** The largest difference between the clocks of this node and any neighbour. */
   readonly clockOffsetMs: number;
+  /** The peers that have stopped responding, but are still in the directory. */
+  unreachablePeers(): readonly PeerEntry[];
+  /** Whether the peer has left the directory because it stopped responding, rather than by departing or being rejected. */
+  wasDroppedAsUnreachable(id: PeerId): boolean;
   /** Replaces the tickets of this node in one signed update. @throws `bad-option`, `too-large`. The tickets are unchanged then. */
   changeTickets(tickets: readonly Ticket[]): void;
   readonly admission: NetworkGate;
@@ -140,6 +144,8 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     get clockOffsetMs() {
       return driver.clockOffsetMs;
     },
+    unreachablePeers: () => driver.dialer.lostPeers().flatMap((id) => directory.get(id) ?? []),
+    wasDroppedAsUnreachable: (id) => driver.catalog.record(id)?.state === "silenced",
     changeTickets: (tickets) => driver.changeLocal({ tickets: checkTickets(tickets) }),
     admission: driver.admission,
     prepared: driver.admission.prepared,

@@ -29,6 +29,8 @@ const PENALTY_MS = 30_000;
 const FAILURES_MIN = 3;
 /** After this time without success, other neighbours are asked to look for a lost one. */
 const SUSPECT_AFTER_MS = 1_000;
+/** A lost peer that is alive is usually linked again within this time. */
+const RECONNECT_MS = 500;
 /** A suspicion makes each peer dial the lost one at least three times. In a larger network suspicions are ignored, and dead peers expire. */
 const SUSPECTED_PEERS_MAX = 1_024;
 
@@ -178,6 +180,14 @@ export class Dialer {
   forget(id: PeerId): void {
     this.#plans.get(id)?.timer?.cancel();
     this.#plans.delete(id);
+  }
+
+  /** The lost peers that this node is still looking for, except those that it has only just lost. */
+  lostPeers(): readonly PeerId[] {
+    const { nowMs, isLinked } = this.#init;
+    return [...this.#plans]
+      .filter(([id, { lostMs }]) => lostMs !== undefined && nowMs() - lostMs >= RECONNECT_MS && !isLinked(id))
+      .map(([id]) => id);
   }
 
   inspect(): readonly object[] {
