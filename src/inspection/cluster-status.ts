@@ -7,6 +7,7 @@ import type { GroupReport, NodeReport, ReportedProblem } from "./node-report-sch
 import { type AdmissionSummary, summarizeAdmissions } from "./summarize-admissions.ts";
 import { type CollectionsSummary, summarizeCollections } from "./summarize-collections.ts";
 import { type DatabaseSummary, summarizeDatabase } from "./summarize-database.ts";
+import { summarizeLostGroups } from "./summarize-lost-groups.ts";
 import { type RotationSummary, summarizeRotation } from "./summarize-secret-rotation.ts";
 import { type ServiceSummary, summarizeServices } from "./summarize-services.ts";
 import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
@@ -72,9 +73,11 @@ export interface ProblemSummary {
 }
 
 export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "votersConnected">, VersionSummary {
-  /** The short id if the group has its own secret. */
+  /** The short id if the group has its own secret, or if no node that answered knows its name. */
   readonly name: string;
   readonly takesWrites: boolean;
+  /** Only if all members are dead or frozen. `voters` is then 0, unless an observer answered. */
+  readonly isLost?: true;
   /** The group has no leader, and enough voters for one. It takes about a second. */
   readonly isElecting: boolean;
   /** The leader's name. Null if there is no leader, or if the group has its own secret. */
@@ -111,8 +114,18 @@ export interface NodeSummary {
   readonly diskFreeBytes: number | null;
   /** The version of mosaik. */
   readonly software: string | null;
+  /** Missing if the node did not answer, or is older than 0.9.0. */
+  readonly tags?: readonly string[];
   /** The groups that it is in, in the order of the picture's groups. */
-  readonly groups: readonly { readonly id: string; readonly role: RoleSummary }[];
+  readonly groups: readonly MembershipSummary[];
+}
+
+export interface MembershipSummary {
+  /** The id of the group. */
+  readonly id: string;
+  readonly role: RoleSummary;
+  /** Only with the role `follows`: true for an observer, false for a learner. Missing if the node is older than 0.9.0. */
+  readonly isObserver?: boolean;
 }
 
 /** A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the role is hidden because the group has its own secret. */
@@ -125,6 +138,9 @@ interface NodeProblem extends ReportedProblem {
 }
 
 const LEVELS_WORST_FIRST: readonly ProblemSummary["level"][] = ["down", "degraded", "advisory"];
+
+/** Overrides an observer's view, which counts voters as connected until discovery drops them. */
+const LOST = { isLost: true, isElecting: false, votersConnected: 0 } as const;
 
 /** Nodes notice one event at different times. */
 const SAME_EVENT_MS = 15_000;
@@ -155,9 +171,12 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     };
   }
   const names = new Names(survey);
-  const views = viewsOf(survey.reports).filter(([id]) => only === undefined || id === only.id);
-  const all = preferRestoringNode(reportedBy(survey)).filter(({ group }) => only === undefined || group === only.id);
-  const groups = views.map(([id, members]) => groupOf(id, members, names, only?.name));
+  const lostGroups = summarizeLostGroups(reportedBy(survey), survey.reports, only);
+  const views = viewsOf(survey.reports, lostGroups.ids).filter(([id]) => only === undefined || id === only.id);
+  const all = preferRestoringNode(lostGroups.problems).filter(({ group }) => only === undefined || group === only.id);
+  const groups = views
+    .map(([id, members]) => groupOf(id, members, names, only?.name))
+    .map((group): GroupSummary => (lostGroups.ids.includes(group.id) ? { ...group, ...LOST } : group));
   const lost = lostVoters(survey);
   const { problems, notes } = sortOut(
     all.filter(({ code, key }) => code !== "no-bootstrap" || !lost.addresses.has(key)),
@@ -166,6 +185,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
   );
   const pairs = groups.filter(({ takesWrites }, at) => takesWrites && mostCredible(views[at]?.[1] ?? [])?.view.isPair);
   notes.push(...pairs.map(({ name, voters }) => pairText(name, voters)));
+  notes.push(...lostGroups.partitioned.flatMap(({ id, from }) => partitionNote(id, from.map(names.of), groups)));
   const isDown = groups.some(({ takesWrites }) => !takesWrites);
   const verdict = isDown ? "down" : problems.some(({ level }) => level !== "advisory") ? "degraded" : "well";
   const members = new Set(
@@ -196,9 +216,12 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
 
 type View = { readonly by: ReceivedReport; readonly view: GroupReport };
 
-/** All members' views of each group, sorted by group name. Closed members are skipped. */
-function viewsOf(reports: readonly ReceivedReport[]): readonly (readonly [id: string, views: readonly View[]])[] {
-  const groups = new Map<string, View[]>();
+/** All members' views of each group, sorted by group name. Closed members are skipped. @param lost - listed even without a view */
+function viewsOf(
+  reports: readonly ReceivedReport[],
+  lost: readonly string[] = [],
+): readonly (readonly [id: string, views: readonly View[]])[] {
+  const groups = new Map<string, View[]>(lost.map((id) => [id, []]));
   for (const by of reports) {
     for (const view of by.groups) {
       if (view.state === "closed") continue;
@@ -260,7 +283,9 @@ function rolesOf(
 ): NodeSummary["groups"] {
   return groups.flatMap((group, at) => {
     const role = id === null ? undefined : roleOf(id, group, views[at]?.[1] ?? []);
-    return role === undefined ? [] : [{ id: group.id, role }];
+    if (role === undefined) return [];
+    const own = role === "follows" ? views[at]?.[1].find(({ by }) => by.id === id)?.view : undefined;
+    return [{ id: group.id, role, ...(own?.isObserver === undefined ? {} : { isObserver: own.isObserver }) }];
   });
 }
 
@@ -364,6 +389,12 @@ function messageOf(reported: NodeProblem, groups: readonly GroupSummary[], names
   return `${isShared(reported, groups[0]) ? "" : `${names.of(reported.by.id)}: `}${message}${same}`;
 }
 
+function partitionNote(id: string, from: readonly string[], groups: readonly GroupSummary[]): readonly string[] {
+  const group = groups.find((one) => one.id === id);
+  if (group?.takesWrites !== true) return [];
+  return [`group \`${group.name}\` is running, but ${listed([...from].sort())} cannot reach any of its members`];
+}
+
 function summaryOf(verdict: NetworkVerdict, groups: readonly GroupSummary[]): string {
   const stopped = groups.filter(({ takesWrites }) => !takesWrites).length;
   if (stopped > 0) return `${stopped} of ${groups.length} groups cannot accept writes`;
@@ -440,6 +471,7 @@ function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly Nod
     memoryBytes: report.memoryBytes ?? null,
     diskFreeBytes: report.diskFreeBytes ?? null,
     software: report.software,
+    ...(report.tags && { tags: report.tags }),
     groups: [],
   }));
   const silent = unasked

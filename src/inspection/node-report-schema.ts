@@ -103,6 +103,8 @@ const groupReport = object({
   isPair: optional(boolean),
   votersConnected: number,
   name: optional(text),
+  /** Since 0.9.0. */
+  isObserver: optional(boolean),
   term: optional(number),
   leader: optional(text),
   /** The ids of the voters. */
@@ -236,6 +238,8 @@ export const readReport = object({
   name: text,
   addresses: texts,
   isRelay: optional(boolean),
+  /** Since 0.9.0. */
+  tags: optional(texts),
   /** The version of mosaik. */
   software: text,
   isReady: boolean,

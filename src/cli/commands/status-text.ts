@@ -3,9 +3,11 @@ import type {
   ClusterStatus,
   DatabaseSummary,
   GroupSummary,
+  MembershipSummary,
   NodeSummary,
   QueueReport,
   ServiceSummary,
+  StreamSummary,
 } from "../../inspection/index.ts";
 import { oneLine } from "../output.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
@@ -14,14 +16,21 @@ import { admittedText, objectionTexts } from "./admission-text.ts";
 const WIDTH = 100;
 /** The latest events are shown. `--json` has all of them. */
 const EVENTS_MAX = 12;
-/** A service with more servers shows their number. `--json` has all names. */
-const SERVERS_MAX = 3;
+/** A cell with more nodes or groups shows their number. `--json` has all names. */
+const NAMES_MAX = 3;
+/** `--json` has all streams. */
+const STREAMS_MAX = 20;
 /** `--json` has all relayed links. */
 const RELAYED_LINKS_MAX = 10;
 /** `--json` has more of the nodes that a version waits for. */
 const AWAITED_MAX = 3;
 const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
+const STREAM_COLUMNS = ["STREAM", "PRODUCERS", "CONSUMERS", "SENT", "MISSED"];
+const NODE_COLUMNS = ["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE", "RELEASE", "ROLES"];
+/** The most important role comes first. */
+const ROLE_LABELS = ["unreachable", "leader", "voter", "learner", "observer", "non-voter", "member"] as const;
+type RoleLabel = (typeof ROLE_LABELS)[number];
 /** All states of a job. */
 export const JOB_COLUMNS = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
 const MARK: Readonly<Record<ClusterStatus["problems"][number]["level"], string>> = {
@@ -32,7 +41,17 @@ const MARK: Readonly<Record<ClusterStatus["problems"][number]["level"], string>>
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
 export function statusText(network: string, clusterStatus: ClusterStatus, atMs: number): string {
-  const { problems, notes, groups, services, nodes, relayedLinks = [], admissions = [], events } = clusterStatus;
+  const {
+    problems,
+    notes,
+    groups,
+    services,
+    streams,
+    nodes,
+    relayedLinks = [],
+    admissions = [],
+    events,
+  } = clusterStatus;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   const parts = [`${network}: ${verdictText(clusterStatus)}   ${answered} of ${nodes.length} nodes answered`];
   const lines = problems.map(({ level, message, sinceMs }) =>
@@ -50,9 +69,8 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   const { queues, unlisted } = queuesOf(groups);
   if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
   if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
-  if (nodes.length > 0) {
-    parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
-  }
+  if (streams.length > 0) parts.push(streamTable(streams));
+  if (nodes.length > 0) parts.push(nodeTable(clusterStatus, atMs));
   if (relayedLinks.length > 0) parts.push(relayedLinksText(relayedLinks));
   if (admissions.length > 0)
     parts.push(table([["NODE", "EXPIRES", "ADMITTED BY"], ...admissions.flatMap((one) => admissionRows(one, atMs))]));
@@ -68,17 +86,14 @@ export function verdictText({ verdict, summary, problems: { length } }: ClusterS
 }
 
 function groupRow(group: GroupSummary): readonly string[] {
-  const { name, takesWrites, leader, voters, votersConnected, missing, lag, perSecond } = group;
-  const without = missing.length === 0 ? "" : `, missing ${missing.join(", ")}`;
+  const { name, takesWrites, leader, lag, perSecond } = group;
   const rate = perSecond === null ? "" : perSecond.toFixed(0);
-  return [
-    name,
-    leader ?? (takesWrites ? "" : "none"),
-    `${votersConnected} of ${voters}${without}`,
-    `${lag ?? ""}`,
-    rate,
-    versionText(group),
-  ];
+  return [name, leader ?? (takesWrites ? "" : "none"), votersText(group), `${lag ?? ""}`, rate, versionText(group)];
+}
+
+export function votersText({ isLost, voters, votersConnected, missing }: GroupSummary): string {
+  if (isLost && voters === 0) return "all unreachable";
+  return `${votersConnected} of ${voters}${missing.length === 0 ? "" : `, missing ${missing.join(", ")}`}`;
 }
 
 function versionText({ version, pendingVersion }: GroupSummary): string {
@@ -122,8 +137,27 @@ export function queueTable(queues: readonly QueueReport[]): string {
 }
 
 function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: ServiceSummary): readonly string[] {
-  const names = servers.length > SERVERS_MAX ? `${servers.length} nodes` : servers.join(", ");
-  return [name, names || "none", ...[calls, failed, unanswered, inFlight, queued].map(String)];
+  return [name, namesText(servers, "nodes"), ...[calls, failed, unanswered, inFlight, queued].map(String)];
+}
+
+/** The streams that have missed the most values come first. */
+function streamTable(streams: readonly StreamSummary[]): string {
+  const rows = [...streams]
+    .sort((a, b) => b.missed - a.missed)
+    .slice(0, STREAMS_MAX)
+    .map(({ name, producers, consumers, sent, missed }) => [
+      name,
+      namesText(producers, "nodes"),
+      namesText(consumers, "nodes"),
+      `${sent}`,
+      `${missed}`,
+    ]);
+  const more = streams.length > rows.length ? [[`and ${streams.length - rows.length} more`]] : [];
+  return table([STREAM_COLUMNS, ...rows, ...more]);
+}
+
+function namesText(names: readonly string[], plural: string): string {
+  return names.length > NAMES_MAX ? `${names.length} ${plural}` : names.join(", ") || "none";
 }
 
 /** A node's address, with its part in relaying. */
@@ -137,8 +171,38 @@ function relayedLinksText(links: NonNullable<ClusterStatus["relayedLinks"]>): st
   return table([["RELAYED LINK", "RELAY"], ...rows, ...more]);
 }
 
-function nodeRow(node: NodeSummary, atMs: number): readonly string[] {
-  const { name, hasAnswered, reason, heardMs, upMs, memoryBytes, diskFreeBytes } = node;
+/** A node before 0.9.0 does not report whether it is a learner or an observer. */
+export function roleLabel({ role, isObserver }: MembershipSummary): RoleLabel {
+  const follows = isObserver === undefined ? "non-voter" : isObserver ? "observer" : "learner";
+  return ({ silent: "unreachable", leads: "leader", votes: "voter", follows, member: "member" } as const)[role];
+}
+
+/** A node's memberships by role. Each list has at least one. */
+export function membershipsByRole({ groups }: NodeSummary): (readonly [MembershipSummary, ...MembershipSummary[]])[] {
+  return ROLE_LABELS.flatMap((label) => {
+    const [first, ...others] = groups.filter((one) => roleLabel(one) === label);
+    return first === undefined ? [] : [[first, ...others] as const];
+  });
+}
+
+/** Such as `leader: book; observer: bus, prices`. */
+function rolesText(node: NodeSummary, groups: readonly GroupSummary[]): string {
+  const nameOf = ({ id }: MembershipSummary): string => groups.find((group) => group.id === id)?.name ?? id;
+  return membershipsByRole(node)
+    .map((same) => `${roleLabel(same[0])}: ${namesText(same.map(nameOf), "groups")}`)
+    .join("; ");
+}
+
+function nodeTable({ nodes, groups }: ClusterStatus, atMs: number): string {
+  const hasTags = nodes.some(({ tags = [] }) => tags.length > 0);
+  return table([
+    hasTags ? [...NODE_COLUMNS, "TAGS"] : NODE_COLUMNS,
+    ...nodes.map((node) => nodeRow(node, groups, atMs)),
+  ]);
+}
+
+function nodeRow(node: NodeSummary, groups: readonly GroupSummary[], atMs: number): readonly string[] {
+  const { name, hasAnswered, reason, heardMs, upMs, memoryBytes, diskFreeBytes, software, tags = [] } = node;
   const silence = heardMs === null ? (reason ?? "") : `unreachable for ${lengthOf(atMs - heardMs)}`;
   return [
     name,
@@ -146,6 +210,9 @@ function nodeRow(node: NodeSummary, atMs: number): readonly string[] {
     hasAnswered ? lengthOf(upMs ?? 0) : silence,
     sizeOf(memoryBytes),
     sizeOf(diskFreeBytes),
+    software ?? "",
+    hasAnswered ? rolesText(node, groups) : "",
+    tags.join(", "),
   ];
 }
 

@@ -63,7 +63,7 @@ export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
   const { clock, directory, groups, problems } = node;
   const members = groups.members;
   for (const { member } of members) member.updateProblems();
-  const { id, name, addresses, isRelay } = directory.self;
+  const { id, name, addresses, isRelay, tags } = directory.self;
   const reported = problems.keyed.map((problem) => {
     // The group may have gained its rule or secret after the problem started.
     const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
@@ -77,6 +77,7 @@ export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
     name,
     addresses,
     isRelay,
+    tags,
     software: VERSION,
     isReady: node.isReady(),
     upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
@@ -115,6 +116,7 @@ export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: 
   return {
     ...common,
     name,
+    isObserver: member.connections.isObserver,
     term: member.term,
     leader: member.leader,
     voterIds: raftNode?.voters.map(peerOf) ?? [],

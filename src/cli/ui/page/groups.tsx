@@ -1,4 +1,5 @@
 import type { GroupSummary } from "../../../inspection/index.ts";
+import { votersText } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import { byName, countOf, Sign, useFirst } from "./parts.tsx";
 
@@ -41,7 +42,8 @@ export function Groups({ groups }: DashboardData) {
   );
 }
 
-function GroupRow({ name, takesWrites, leader, voters, votersConnected, missing, lag, perSecond }: GroupSummary) {
+function GroupRow(group: GroupSummary) {
+  const { name, takesWrites, leader, voters, votersConnected, lag, perSecond } = group;
   const [level, state] = !takesWrites
     ? (["down", "cannot accept writes"] as const)
     : votersConnected < voters
@@ -55,8 +57,7 @@ function GroupRow({ name, takesWrites, leader, voters, votersConnected, missing,
       <td data-label="Leader">{leader ?? (takesWrites ? "–" : <b class="down">none</b>)}</td>
       <td data-label="Voters" class="voters">
         <span>
-          <Dots here={votersConnected} all={voters} /> {votersConnected} of {voters}
-          {missing.length > 0 && `, missing ${missing.join(", ")}`}
+          <Dots here={votersConnected} all={voters} /> {votersText(group)}
         </span>
       </td>
       <td data-label="Lag" class="number">

@@ -1,5 +1,5 @@
-import type { NodeSummary, RoleSummary } from "../../../inspection/index.ts";
-import { addressText, lengthOf, sizeOf } from "../../commands/status-text.ts";
+import type { MembershipSummary, NodeSummary } from "../../../inspection/index.ts";
+import { addressText, lengthOf, membershipsByRole, roleLabel, sizeOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import { byName, useFirst } from "./parts.tsx";
 
@@ -36,6 +36,9 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
             <th scope="col" class="number">
               Disk free
             </th>
+            <th scope="col" class="number">
+              Release
+            </th>
           </tr>
         </thead>
         <tbody>
@@ -43,12 +46,13 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
             <tr key={node.id ?? node.address}>
               <th scope="row">
                 {node.name} {node.address !== node.name && <span class="soft">{addressText(node)}</span>}
+                <Tags {...node} />
               </th>
               {columns?.map(({ id, name }) => {
-                const role = node.groups.find((one) => one.id === id)?.role;
+                const membership = node.groups.find((one) => one.id === id);
                 return (
-                  <td key={id} data-label={name} class={role === undefined ? "nothing" : ""}>
-                    {role !== undefined && <Role role={role} />}
+                  <td key={id} data-label={name} class={membership === undefined ? "nothing" : ""}>
+                    {membership !== undefined && <Role {...membership} />}
                   </td>
                 );
               }) ?? (
@@ -66,34 +70,25 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
   );
 }
 
-const ROLE_LABELS: Readonly<Record<RoleSummary, string>> = {
-  silent: "unreachable",
-  leads: "leader",
-  votes: "voter",
-  follows: "learner",
-  member: "member",
-};
+function Tags({ tags = [] }: NodeSummary) {
+  return tags.length === 0 ? null : <div class="soft">tags: {tags.join(", ")}</div>;
+}
 
-function Role({ role, count }: { readonly role: RoleSummary; readonly count?: number }) {
+function Role({ count, ...membership }: MembershipSummary & { readonly count?: number }) {
   return (
-    <span class={`role ${role}`}>
-      <i class={role} /> {ROLE_LABELS[role]}
+    <span class={`role ${membership.role}`}>
+      <i class={membership.role} /> {roleLabel(membership)}
       {count !== undefined && ` in ${count}`}
     </span>
   );
 }
 
-const ROLES: readonly RoleSummary[] = ["silent", "leads", "votes", "follows", "member"];
-
-function Roles({ groups }: NodeSummary) {
-  const counts = ROLES.map((role) => ({ role, count: groups.filter((one) => one.role === role).length }));
+function Roles(node: NodeSummary) {
   return (
     <span>
-      {counts
-        .filter(({ count }) => count > 0)
-        .map((one) => (
-          <Role key={one.role} {...one} />
-        ))}
+      {membershipsByRole(node).map((same) => (
+        <Role key={roleLabel(same[0])} {...same[0]} count={same.length} />
+      ))}
     </span>
   );
 }
@@ -105,11 +100,12 @@ function Life({
   upMs,
   memoryBytes,
   diskFreeBytes,
+  software,
   atMs,
 }: NodeSummary & { readonly atMs: number }) {
   if (!hasAnswered) {
     return (
-      <td colSpan={3} class="reason">
+      <td colSpan={4} class="reason">
         {heardMs === null ? reason : `unreachable for ${lengthOf(atMs - heardMs)}`}
       </td>
     );
@@ -124,6 +120,9 @@ function Life({
       </td>
       <td data-label="Disk free" class={`number ${diskFreeBytes === null ? "nothing" : ""}`}>
         {sizeOf(diskFreeBytes)}
+      </td>
+      <td data-label="Release" class="number">
+        {software}
       </td>
     </>
   );

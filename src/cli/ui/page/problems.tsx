@@ -24,7 +24,8 @@ export function Problems({ problems, notes, atMs, statusOptions }: DashboardData
                 <Sentence text={message} /> <span class="soft">(for {lengthOf(atMs - sinceMs)})</span>
               </p>
               <Commands
-                names={groups.slice(0, COMMANDS_MAX)}
+                // A lost group is usually known only by its id, which no command accepts.
+                names={code === "group-lost" ? [] : groups.slice(0, COMMANDS_MAX)}
                 statusOptions={statusOptions}
                 isLost={code === "no-quorum" && level === "down"}
               />
