@@ -105,6 +105,7 @@ function report(chance: FuzzRandom): object {
     id: id(chance),
     name: text(chance, 9),
     addresses: texts(chance),
+    tags: chance.pick([undefined, texts(chance)]),
     software: text(chance, 9),
     isReady: chance.isOneIn(2),
     upMs: chance.number(),
