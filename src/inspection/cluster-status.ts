@@ -36,13 +36,13 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeSummary[];
   /** Undefined if no link between these nodes is relayed. */
   readonly relayedLinks?: readonly RelayedLinkSummary[] | undefined;
-  /** Who is admitted by what. Undefined if no node has `require`, or if the picture is of one group. */
+  /** Who is admitted by what. Undefined if no node has `require`, or if the status covers one group. */
   readonly admissions?: readonly AdmissionSummary[] | undefined;
   /** Undefined unless the secret is being rotated. Its message is the first of the notes. */
   readonly rotation?: RotationSummary | undefined;
-  /** Streams that any node produces or consumes, by their names. Empty if the picture is of one group. */
+  /** Streams that any node produces or consumes, by their names. Empty if the status covers one group. */
   readonly streams: readonly StreamSummary[];
-  /** Services that any node serves or calls, by their names. Empty if the picture is of one group. */
+  /** Services that any node serves or calls, by their names. Empty if the status covers one group. */
   readonly services: readonly ServiceSummary[];
   /** What happened, the oldest first. Empty unless nodes were asked for it. */
   readonly events: readonly EventSummary[];
@@ -116,7 +116,7 @@ export interface NodeSummary {
   readonly software: string | null;
   /** Missing if the node did not answer, or is older than 0.9.0. */
   readonly tags?: readonly string[];
-  /** The groups that it is in, in the order of the picture's groups. */
+  /** The groups that it is in, in the order of `ClusterStatus.groups`. */
   readonly groups: readonly MembershipSummary[];
 }
 
@@ -147,13 +147,13 @@ const SAME_EVENT_MS = 15_000;
 const SAME_CHECK_MS = 100;
 const EVENTS_MAX = 256;
 
-/** Clocks that differ by less are taken as equal, so that a time stays the same in each picture. */
+/** Clocks that differ by less are taken as equal, so that a time stays the same in each status. */
 const CLOCK_SLACK_MS = 2_000;
 
 /**
- * Merges the reports of all nodes into one picture. Pure.
+ * Merges the reports of all nodes into one status. Pure.
  *
- * @param only - restricts the picture to this group and its nodes
+ * @param only - restricts the status to this group and its nodes
  */
 export function clusterStatusOf(survey: Survey, only?: { readonly id: string; readonly name: string }): ClusterStatus {
   if (survey.reports.length === 0) {
@@ -563,7 +563,7 @@ function relayIds(reports: readonly NodeReport[]): ReadonlySet<string> {
   return new Set(all.filter(({ isRelay }) => isRelay === true).map(({ id }) => id));
 }
 
-/** Merges the relayed links that both ends report. @param isShown - whether a node is in the picture */
+/** Merges the relayed links that both ends report. @param isShown - whether a node is in the status */
 function summarizeRelayedLinks(
   reports: readonly NodeReport[],
   nameOf: (id: string) => string,

@@ -94,7 +94,7 @@ function pointsAt(points: readonly Point[], times: readonly number[]): readonly 
   });
 }
 
-/** Three digits are more than a chart shows, and keep the picture small. */
+/** Three digits are more than a chart shows, and keep the status small. */
 function rounded(value: number): number {
   return Number(value.toPrecision(3));
 }

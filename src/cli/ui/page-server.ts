@@ -36,7 +36,7 @@ export class PageServer {
   readonly #token = randomBytes(24).toString("base64url");
   readonly #readers = new Set<ServerResponse>();
   #onReader: () => void = () => {};
-  /** The last picture. Cleared when there are no readers, because it would be stale for the next one. */
+  /** The last status. Cleared when there are no readers, because it would be stale for the next one. */
   #line: string | undefined;
 
   private constructor(page: string, signsEveryMs: number) {
@@ -100,7 +100,7 @@ export class PageServer {
     });
   }
 
-  /** A page that has not taken the last picture yet gets a later one. */
+  /** A page that has not taken the last status yet gets a later one. */
   #sendStatus(clusterStatus: DashboardData): void {
     if (this.#readers.size === 0) return;
     this.#line = `${jsonText(clusterStatus)}\n`;
@@ -133,7 +133,7 @@ export class PageServer {
     }
     if (method !== "GET") return { code: 405, reason: "The dashboard is read-only." };
     if (url === "/") return undefined;
-    if (url !== "/pictures") return { code: 404, reason: "Page not found." };
+    if (url !== "/statuses") return { code: 404, reason: "Page not found." };
     if (!isEqual(authorization, `Bearer ${this.#token}`)) {
       return { code: 401, reason: "Open the URL that `mosaik ui` printed." };
     }

@@ -235,7 +235,7 @@ check("a group with `require` is hidden, and read only with a member's ticket", 
   await waiting;
 });
 
-check("the picture and the metrics tell of revoked peers, and of tickets that end", async (nodes, guests, issuer) => {
+check("the status and the metrics show revoked peers, and tickets that expire", async (nodes, guests, issuer) => {
   const [ada, bob, cyd] = await startAll(nodes, () => issuer.member());
   const guest = await guests.come({ tickets: (id) => issuer.ticket(id) });
   issuer.revoked.add(cyd.peerId);

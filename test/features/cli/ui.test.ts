@@ -30,10 +30,10 @@ async function textOf(answer: IncomingMessage): Promise<string> {
   return (await answer.setEncoding("utf8").toArray()).join("");
 }
 
-/** The pictures that an open page gets. */
-async function* picturesOf(url: string): AsyncGenerator<DashboardData, void, void> {
+/** The statuses that an open page gets. */
+async function* statusesOf(url: string): AsyncGenerator<DashboardData, void, void> {
   let rest = "";
-  for await (const text of (await ask(url, "/pictures")).setEncoding("utf8")) {
+  for await (const text of (await ask(url, "/statuses")).setEncoding("utf8")) {
     const lines = `${rest}${text}`.split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) if (line !== "") yield JSON.parse(line);
@@ -49,15 +49,15 @@ describe("the page's server", () => {
 
   const refused: readonly (readonly [what: string, code: number, path: string, headers: Headers, method?: string])[] = [
     ["another name that leads here", 403, "/", { host: "evil.example" }],
-    ["another name that begins like ours", 403, "/pictures", { host: "127.0.0.1.evil.example:80" }],
-    ["another site's page", 403, "/pictures", { origin: "https://evil.example" }],
-    ["a page on another port", 403, "/pictures", { origin: "http://127.0.0.1:3000" }],
-    ["a file's page", 403, "/pictures", { origin: "null" }],
+    ["another name that begins like ours", 403, "/statuses", { host: "127.0.0.1.evil.example:80" }],
+    ["another site's page", 403, "/statuses", { origin: "https://evil.example" }],
+    ["a page on another port", 403, "/statuses", { origin: "http://127.0.0.1:3000" }],
+    ["a file's page", 403, "/statuses", { origin: "null" }],
     ["another site's image or frame", 403, "/", { "sec-fetch-site": "cross-site" }],
     ["another port's image or frame", 403, "/", { "sec-fetch-site": "same-site" }],
-    ["no token", 401, "/pictures", { authorization: "" }],
-    ["a wrong token", 401, "/pictures", { authorization: `Bearer ${"x".repeat(32)}` }],
-    ["a change", 405, "/pictures", {}, "POST"],
+    ["no token", 401, "/statuses", { authorization: "" }],
+    ["a wrong token", 401, "/statuses", { authorization: `Bearer ${"x".repeat(32)}` }],
+    ["a change", 405, "/statuses", {}, "POST"],
     ["another path", 404, "/../../etc/passwd", {}],
   ];
   for (const [what, code, path, headers, method] of refused) {
@@ -99,7 +99,7 @@ describe("pages that are open", () => {
     const looks: ((clusterStatus: DashboardData) => void)[] = [];
     const look = (): Promise<DashboardData> => new Promise((resolve) => looks.push(resolve));
     const following = server.follow(look, 0, ended.signal);
-    const pages = Array.from({ length: 5 }, () => picturesOf(server.url));
+    const pages = Array.from({ length: 5 }, () => statusesOf(server.url));
     let next: Promise<IteratorResult<DashboardData, void>>[] = [];
     try {
       await ask(server.url, "/").then(textOf);
@@ -165,7 +165,7 @@ describe("mosaik ui", () => {
       const { version, url } = JSON.parse(line);
       equal(version, 1);
       match(await textOf(await ask(url, "/")), /^<!doctype html>/);
-      for await (const { verdict, nodes, statusOptions } of picturesOf(url)) {
+      for await (const { verdict, nodes, statusOptions } of statusesOf(url)) {
         deepEqual([verdict, nodes.map(({ name }) => name)], ["well", ["ada"]]);
         equal(statusOptions, ` --at ${at}`);
         break;

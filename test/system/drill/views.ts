@@ -25,7 +25,7 @@ export class Views {
     this.#ui = new Child("mosaik ui", process.execPath, [COMMAND, "ui"], { env: this.#env, output: "lines" });
     const line = await this.#ui.firstLine("the page's URL", START_MS);
     const { origin, hash } = new URL(line.trim());
-    const response = await fetch(`${origin}/pictures`, { headers: { authorization: `Bearer ${hash.slice(1)}` } });
+    const response = await fetch(`${origin}/statuses`, { headers: { authorization: `Bearer ${hash.slice(1)}` } });
     if (response.body === null) throw new Error(`the page answered ${response.status}`);
     void this.#follow(response.body);
   }
@@ -49,10 +49,10 @@ export class Views {
     return stdout;
   }
 
-  async #follow(pictures: ReadableStream<Uint8Array>): Promise<void> {
+  async #follow(statuses: ReadableStream<Uint8Array>): Promise<void> {
     let text = "";
     try {
-      for await (const bytes of pictures.pipeThrough(new TextDecoderStream())) {
+      for await (const bytes of statuses.pipeThrough(new TextDecoderStream())) {
         const lines = (text + bytes).split("\n");
         text = lines.pop() ?? "";
         const line = lines.filter((one) => one !== "").at(-1);

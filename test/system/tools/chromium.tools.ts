@@ -290,7 +290,7 @@ describe("the page of a large network", () => {
   }
 });
 
-/** A picture of 40 nodes. Each group has three voters, and all others follow. All nodes read three streams, and each tenth one is slow. */
+/** The status of 40 nodes. Each group has three voters, and all others follow. All nodes read three streams, and each tenth one is slow. */
 function largeClusterStatus(groupCount: number, nameLength: number): DashboardData {
   const atMs = 1_800_000_000_000;
   const nameOf = (kind: string, at: number): string => `${kind.repeat(nameLength)}-${at}`;

@@ -54,7 +54,7 @@ export function Collections({ groups }: DashboardData) {
   );
 }
 
-/** The largest ones come first, in steps of twice the size. A finer order would move them with each picture. */
+/** The largest ones come first, in steps of twice the size. A finer order would move them with each status. */
 function Entries({ name: group, count, listed }: CollectionsSummary & { readonly name: string }) {
   const size = ({ entries }: { readonly entries: number }) => Math.floor(Math.log2(entries + 1));
   const [shown, more] = useFirst(

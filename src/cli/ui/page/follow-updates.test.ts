@@ -26,7 +26,7 @@ describe("the updates of an open page", () => {
   let requests: AbortSignal[];
   const isOpen = ({ aborted }: AbortSignal): boolean => !aborted;
   let tell: (news: PageState) => void = () => {};
-  /** What the page is told next. Several pictures may come at once, so a later look could miss it. */
+  /** What the page is told next. Several statuses may come at once, so a later look could miss it. */
   const next = (): Promise<PageState> =>
     new Promise((resolve) => {
       tell = resolve;

@@ -3,13 +3,13 @@ import type { DashboardData } from "../dashboard-data.ts";
 
 /** What the page shows. */
 export interface PageState {
-  /** The last picture. Undefined until the first one comes. */
+  /** The last status. Undefined until the first one comes. */
   readonly clusterStatus?: DashboardData | undefined;
-  /** Why the picture is old, or why there is none. */
+  /** Why the status is old, or why there is none. */
   readonly problem?: string | undefined;
 }
 
-/** After this long without a picture, the last one is stale. After this long without any line, the connection is dead. */
+/** After this long without a status, the last one is stale. After this long without any line, the connection is dead. */
 const SILENCE_MS = 15_000;
 const RETRY_MS = 1_000;
 const TOKEN = "mosaik-token";
@@ -25,7 +25,7 @@ export function takeToken(): void {
 }
 
 /**
- * Calls `tell` with each picture, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load on the nodes.
+ * Calls `tell` with each status, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load on the nodes.
  *
  * @returns a function that ends it
  */
@@ -41,7 +41,7 @@ export function follow(emit: (news: PageState) => void): () => void {
       clusterStatus = news.clusterStatus ?? clusterStatus;
       emit({ ...news, clusterStatus });
     };
-    // Shown until the next picture arrives, so that a returning user sees it.
+    // Shown until the next status arrives, so that a returning user sees it.
     if (document.hidden) emitUpdate({ problem: "Updates were paused while this tab was hidden." });
     else void followUntil(signal, emitUpdate);
   };
@@ -58,11 +58,11 @@ async function followUntil(ended: AbortSignal, emit: (news: PageState) => void):
   while (!ended.aborted) {
     const silence = new AbortController();
     let timer = setTimeout(() => silence.abort(), SILENCE_MS);
-    /** When the last picture arrived. Undefined if no node had answered for it, because such a picture does not go stale. */
+    /** When the last status arrived. Undefined if no node had answered for it, because such a status does not go stale. */
     let clusterStatusMs: number | undefined;
     try {
       const headers = { authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` };
-      const response = await fetch("/pictures", { headers, signal: AbortSignal.any([ended, silence.signal]) });
+      const response = await fetch("/statuses", { headers, signal: AbortSignal.any([ended, silence.signal]) });
       if (!response.ok || response.body === null) failed(await response.text());
       else {
         await readLines(response.body, (line) => {

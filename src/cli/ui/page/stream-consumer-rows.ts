@@ -15,7 +15,7 @@ export interface Consumption {
   readonly queued: number;
 }
 
-/** Consumers by how much they miss, in steps of a tenth. A finer order would move the rows with each picture. */
+/** Consumers by how much they miss, in steps of a tenth. A finer order would move the rows with each status. */
 export function consumptionsOf(streams: readonly StreamSummary[]): readonly Consumption[] {
   const tenths = ({ share = 1 }: Consumption) => Math.floor(share * 10);
   return streams
@@ -42,7 +42,7 @@ function compare(a = "", b = ""): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Weights links by their total traffic, because the picture has no rates. */
+/** Weights links by their total traffic, because the status has no rates. */
 function shareOf(links: readonly StreamLinkSummary[]): number | undefined {
   let all = 0;
   let got = 0;

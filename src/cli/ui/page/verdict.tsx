@@ -5,7 +5,7 @@ import { Command, type Level, Sentence, Sign } from "./parts.tsx";
 
 /** The headline, which shows whether the network needs attention. */
 export function Verdict({ clusterStatus, problem }: PageState) {
-  // A stale picture does not reflect the current state.
+  // A stale status does not reflect the current state.
   const level = problem !== undefined ? "unknown" : clusterStatus && levelOf(clusterStatus);
   return (
     <section class={`verdict ${level ?? ""}`} aria-label="Network status">
