@@ -171,8 +171,15 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       const code = MosaikError.is(result) ? result.code : "aborted";
       counters.callErrors.set(code, (counters.callErrors.get(code) ?? 0) + 1);
       const isAborted = options?.signal?.aborted === true;
-      const isUnserved = isAborted ? isTimeout(options?.signal?.reason) && pending !== undefined : UNSERVED.has(code);
-      if (isUnserved && !this.#scope.isClosed) counters.callsUnserved++;
+      // A request that this node's own schema rejects is the caller's mistake, and is never sent.
+      const isMismatch = code === "schema-rejected" && pending !== undefined;
+      const isUnserved = isAborted
+        ? isTimeout(options?.signal?.reason) && pending !== undefined
+        : isMismatch || UNSERVED.has(code);
+      if (isUnserved && !this.#scope.isClosed) {
+        counters.callsUnserved++;
+        counters.wasSchemaMismatch = isMismatch;
+      }
       // A call that the application itself ended, or that hit a limit, is no unhandled rejection. Commands differ: see `allowUnhandled`.
       const isEnded = isAborted || this.#scope.isClosed || isClosedOrAborted(result, undefined);
       if (isEnded || MosaikError.is(result, "overloaded")) promise.catch(() => {});

@@ -27,8 +27,10 @@ export interface ServiceCounters {
   /** Calls of this node's clients that have ended, and those among them that ended with an error. */
   calls: number;
   callsFailed: number;
-  /** Calls that the service let down: the handler failed, or no answer came in time. Not a `Rejection`, a bad request, or the caller's own abort. */
+  /** Calls whose handler failed, whose schemas differ, or that got no answer in time. Not a `Rejection`, a bad request, or the caller's own abort. */
   callsUnserved: number;
+  /** The last of those failed because the two sides have different schemas. */
+  wasSchemaMismatch: boolean;
   /** `callsFailed` by error code, or `aborted`. */
   readonly callErrors: Map<string, number>;
   /** Leaves out the calls that the client rejected immediately. */
@@ -53,6 +55,7 @@ export function newServiceCounters({ clock }: Env): ServiceCounters {
     calls: 0,
     callsFailed: 0,
     callsUnserved: 0,
+    wasSchemaMismatch: false,
     callsRepeated: 0,
     handled: 0,
     handledRejected: 0,

@@ -42,8 +42,11 @@ export class ServiceProblems {
     if (lacksServer) this.#calls.forget();
     this.isFailing = this.#handlers.update(handled, handledFailed, nowMs) || doCallsFail;
     if (!this.isFailing) return problems.end("service-failing", name);
+    const cause = counters.wasSchemaMismatch
+      ? "fail with `schema-rejected`: give its clients and servers compatible schemas"
+      : "fail or time out: check the logs and the load of its servers";
     const message = doCallsFail
-      ? `most calls to service \`${name}\` fail or time out: check the logs and the load of its servers`
+      ? `most calls to service \`${name}\` ${cause}`
       : `the handler of service \`${name}\` fails most calls on ${describePeer(directory.selfId, directory.self)}: that node's log has the errors`;
     problems.begin("service-failing", name, message);
   }

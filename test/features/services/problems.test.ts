@@ -1,6 +1,7 @@
-import { deepEqual, match } from "node:assert/strict";
+import { deepEqual, match, rejects } from "node:assert/strict";
 import { it } from "node:test";
-import { Rejection } from "../../../src/index.ts";
+import { z } from "zod";
+import { defineService, Rejection } from "../../../src/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { over, told } from "../../support/groups/problem-kit.ts";
@@ -63,3 +64,24 @@ scenario("both problems name the service and the fix", async (started) => {
   await told(started, "ada", "service-failing", /most calls to service `work` fail or time out: check the logs/);
   await over(started, "ada", "service-failing", 62_000);
 });
+
+for (const part of ["request", "reply"]) {
+  scenario(
+    `\`service-failing\` counts a ${part} that only one side's schema accepts, but not the caller's own bad input`,
+    async (started) => {
+      const [ada, bob] = [await started.start("ada"), await started.start("bob")];
+      ada.services.serve(
+        defineService("risk", { request: part === "request" ? z.never() : z.any(), reply: z.string() }),
+        () => "high",
+      );
+      const client = bob.services.connect(defineService("risk", { request: z.number(), reply: z.number() }));
+      await client.when.online();
+      for (let left = 10; left > 0; left--) await rejects(client.call("1" as never), { code: "schema-rejected" });
+      await started.sleep(3_000);
+      deepEqual(bob.status().problems, []);
+      for (let left = 5; left > 0; left--) await rejects(client.call(1), { code: "schema-rejected" });
+      await told(started, "bob", "service-failing", /`risk` fail with `schema-rejected`/);
+    },
+    [1],
+  );
+}
