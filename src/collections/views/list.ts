@@ -144,7 +144,7 @@ export function defineList<V, In = V>(
     },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
-    followed: { name, lengthMax: parts.lengthMax, codec: options.codec },
+    followed: { name, codec: options.codec },
     view: (access) => new ListView(access, parts),
   });
 }
@@ -236,11 +236,12 @@ class ListView<V, In> implements ReplicatedList<V, In> {
       const { name, values: codec, lengthMax } = this.#parts;
       const operation = spliceItems(
         name,
-        lengthMax,
+        values.length > 0 ? lengthMax : 0,
         wholeIndex("start", start),
         Math.max(0, wholeIndex("deleteCount", deleteCount)),
         values.map((value) => codec.encode(value)),
       );
+      if (values.length > 0) this.#access.queues.onInsert(name, lengthMax);
       return {
         operation,
         isTake: operation.deleteCount > 0,
@@ -266,7 +267,9 @@ class ListView<V, In> implements ReplicatedList<V, In> {
 
   #makePushOperation(value: In): Push {
     const { name, lengthMax, values } = this.#parts;
-    return pushItem(name, lengthMax, values.encode(value));
+    const operation = pushItem(name, lengthMax, values.encode(value));
+    this.#access.queues.onInsert(name, lengthMax);
+    return operation;
   }
 
   #popFirstOrLast(isFirst: boolean, options: LeaseOptions): Written<V | undefined> {
