@@ -120,6 +120,10 @@ const ROWS = [
         query: `max by (${SCOPE}, group, queue) (mosaik_queue_oldest_waiting_seconds{${GROUP}})`,
         legend: "{{group}}/{{queue}}",
       }),
+      lines("Lag", "Items of followed lists that are not yet jobs.", "short", {
+        query: `max by (${SCOPE}, group, queue) (mosaik_queue_lag_items{${GROUP}})`,
+        legend: "{{group}}/{{queue}}",
+      }),
       lines("Attempts per second", "By result.", "ops", {
         query: `sum by (${SCOPE}, group, queue, result) (${rate("mosaik_queue_attempts_total", GROUP)})`,
         legend: "{{group}}/{{queue}} {{result}}",

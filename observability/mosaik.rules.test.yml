@@ -557,6 +557,26 @@ tests:
               description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
       - { eval_time: 5m, alertname: MosaikQueueHasNoWorker, exp_alerts: [] }
 
+  - name: a queue without a worker whose list has items left
+    interval: 1m
+    input_series:
+      - series: 'mosaik_queue_jobs{network="shop",group="orders",queue="billing",instance="a",state="waiting"}'
+        values: "0x6"
+      - series: 'mosaik_queue_lag_items{network="shop",group="orders",queue="billing",instance="a"}'
+        values: "40x6"
+      - series: 'mosaik_queue_workers{network="shop",group="orders",queue="billing",instance="a"}'
+        values: "0x6"
+      - series: 'mosaik_queue_paused{network="shop",group="orders",queue="billing",instance="a"}'
+        values: "0x6"
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MosaikQueueHasNoWorker
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: billing, severity: warning }
+            exp_annotations:
+              summary: "Queue billing of orders has 40 waiting jobs and no worker"
+              description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
+
   - name: the advisory problems of queues
     interval: 1m
     input_series:

@@ -71,7 +71,7 @@ export async function readContent(
     ...contentOf(state, collection, key, 0),
     items: queue === undefined ? [] : jobsOf(queue, key, page),
     ...(page?.state === SCHEDULES && scheduleItems(queue, page, ITEMS_MAX)),
-    queue: queueNumbers(collection, queue, env.clock.wallMs()),
+    queue: queueNumbers(state, collection, env.clock.wallMs()),
     history,
     opened,
   };

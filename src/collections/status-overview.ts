@@ -83,13 +83,13 @@ export function overviewOf(
   };
 }
 
-function firstQueues({ queues }: CollectionsState, max: number, wallMs: number): readonly QueueNumbers[] {
+function firstQueues(state: CollectionsState, max: number, wallMs: number): readonly QueueNumbers[] {
   const ranking = new Ranking<QueueCollection>(
     max,
-    (a, b) => Number(lacksWorker(b)) - Number(lacksWorker(a)) || b.size - a.size,
+    (a, b) => Number(lacksWorker(state, b)) - Number(lacksWorker(state, a)) || b.size - a.size,
   );
-  for (const queue of queues.values()) ranking.add(queue);
-  return ranking.first.map((queue) => queueNumbers(queue.name, queue, wallMs));
+  for (const queue of state.queues.values()) ranking.add(queue);
+  return ranking.first.map((queue) => queueNumbers(state, queue.name, wallMs));
 }
 
 /** The most contended locks of one collection. They are ranked first, because computing statistics for every lock would take far longer. */

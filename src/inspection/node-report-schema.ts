@@ -52,6 +52,8 @@ export const queueReport = object({
   isPaused: boolean,
   /** How long ago the oldest waiting job first became due. Undefined if no job is waiting. */
   oldestWaitingMs: optional(number),
+  /** The items of followed lists that are not yet jobs. Undefined if it follows none, or the node is older than 0.9.0. */
+  lag: optional(number),
 });
 
 /** Statistics of a collection group, without entries. */

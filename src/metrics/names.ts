@@ -224,6 +224,11 @@ export const METRICS = {
     "group, queue",
     "Time since the oldest waiting job first became due. 0 if no job is waiting.",
   ),
+  queueLag: gauge(
+    "queue_lag_items",
+    "group, queue",
+    "Items of followed lists that the queue has not yet turned into jobs.",
+  ),
   queueWorkers: gauge("queue_workers", "group, queue", "Workers of the queue on all nodes."),
   queuePaused: gauge("queue_paused", "group, queue", "1 while the queue is paused."),
   queueProblem: gauge(

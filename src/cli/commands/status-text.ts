@@ -127,13 +127,16 @@ export function queuesOf(groups: readonly GroupSummary[]): {
 }
 
 export function queueTable(queues: readonly QueueReport[]): string {
-  const rows = queues.map(({ name, counts, workers, isPaused, oldestWaitingMs }) => [
+  const hasLag = queues.some(({ lag }) => lag !== undefined);
+  const rows = queues.map(({ name, counts, workers, isPaused, oldestWaitingMs, lag }) => [
     name,
     `${workers === 0 ? "none" : workers}${isPaused ? ", paused" : ""}`,
     oldestWaitingMs === undefined ? "" : lengthOf(oldestWaitingMs),
     ...JOB_COLUMNS.map((state) => String(counts[state])),
+    ...(hasLag ? [String(lag ?? "")] : []),
   ]);
-  return table([["QUEUE", "WORKERS", "OLDEST", ...JOB_COLUMNS.map((state) => state.toUpperCase())], ...rows]);
+  const titles = ["QUEUE", "WORKERS", "OLDEST", ...JOB_COLUMNS.map((state) => state.toUpperCase())];
+  return table([hasLag ? [...titles, "LAG"] : titles, ...rows]);
 }
 
 function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: ServiceSummary): readonly string[] {

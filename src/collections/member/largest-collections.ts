@@ -1,4 +1,4 @@
-import type { Collection, CollectionsState } from "../state/index.ts";
+import { type Collection, type CollectionsState, ListCollection } from "../state/index.ts";
 import { QueueCollection } from "../state/queue/index.ts";
 
 const NAMED_MAX = 3;
@@ -18,9 +18,21 @@ export function describeLargest(state: CollectionsState | undefined, nowMs: numb
     .sort((a, b) => b.bytes - a.bytes)
     .slice(0, NAMED_MAX)
     .map(({ name, bytes }) => `\`${name}\` (about ${Math.ceil(bytes / 1024)} KiB)`);
-  const text = names.length === 0 ? "" : `; largest collections: ${names.join(", ")}`;
+  const text = names.length === 0 ? "" : `; largest collections: ${names.join(", ")}${describeLags(state)}`;
   latest.set(state, { atMs: nowMs, text });
   return text;
+}
+
+/** Names the queues that make lists keep the most items. The group's rejection cannot, because all releases must store the same result. */
+function describeLags(state: CollectionsState): string {
+  return [...state.all]
+    .filter((collection) => collection instanceof ListCollection)
+    .flatMap((list) => Array.from(list.cursors.keys(), (queue) => ({ list: list.name, queue, lag: list.lagOf(queue) })))
+    .filter(({ lag }) => lag > 0)
+    .sort((a, b) => b.lag - a.lag)
+    .slice(0, NAMED_MAX)
+    .map(({ list, queue, lag }) => `; queue \`${queue}\` has not taken ${lag} of the items in \`${list}\``)
+    .join("");
 }
 
 /** Extrapolates from the first items, because only queues count their bytes, and visiting every item would block the member. */

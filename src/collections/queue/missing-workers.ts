@@ -1,5 +1,6 @@
 import type { Clock, ProblemReporter } from "../../env/index.ts";
-import type { QueueCollection } from "../state/queue/index.ts";
+import type { CollectionsState } from "../state/index.ts";
+import { lagOf, type QueueCollection } from "../state/queue/index.ts";
 import { lacksWorker } from "./queue-stats.ts";
 
 /** Long enough for a deploy that replaces all workers. */
@@ -29,27 +30,32 @@ export class MissingWorkers {
   }
 
   /** Called once per second while the member is online. */
-  check(queues: ReadonlyMap<string, QueueCollection>): void {
+  check(state: CollectionsState): void {
+    const { queues } = state;
     if (queues.size === 0 && this.#sinceUs.size === 0) return;
     for (const name of this.#sinceUs.keys()) {
       const queue = queues.get(name);
-      if (queue !== undefined && lacksWorker(queue)) continue;
+      if (queue !== undefined && lacksWorker(state, queue)) continue;
       this.#sinceUs.delete(name);
       this.#problems.end("no-worker", name);
     }
     const nowUs = this.#clock.monotonicUs();
     for (const [name, queue] of queues)
-      if (lacksWorker(queue) && !this.#sinceUs.has(name)) this.#sinceUs.set(name, nowUs);
+      if (lacksWorker(state, queue) && !this.#sinceUs.has(name)) this.#sinceUs.set(name, nowUs);
     let count = 0;
     // The oldest come first.
     for (const [name, sinceUs] of this.#sinceUs) {
       if (nowUs - sinceUs < GRACE_US || ++count > REPORTED_MAX) return;
       const text = `jobs have been waiting for over a minute in queue \`${name}\` of group \`${this.#group}\`, which has no worker`;
-      this.#problems.begin("no-worker", name, `${text}: start a process that calls \`work\` on it, or pause the queue`);
+      const fix = lagOf(state, queues.get(name) as QueueCollection)
+        ? "start a process that calls `follow` and `work` on it, or `clear()` the queue if it is no longer used"
+        : "start a process that calls `work` on it, or pause the queue";
+      this.#problems.begin("no-worker", name, `${text}: ${fix}`);
     }
   }
 
   stop(): void {
-    this.check(new Map());
+    for (const name of this.#sinceUs.keys()) this.#problems.end("no-worker", name);
+    this.#sinceUs.clear();
   }
 }

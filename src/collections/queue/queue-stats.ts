@@ -1,5 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
-import { JOB_STATES, type JobState, type QueueCollection } from "../state/queue/index.ts";
+import type { CollectionsState } from "../state/index.ts";
+import { JOB_STATES, type JobState, lagOf, type QueueCollection } from "../state/queue/index.ts";
 import { QUEUE_PROBLEMS, type QueueProblem, type QueueProblems } from "./queue-problems.ts";
 
 /** Statistics about a job queue, as plain JSON. */
@@ -10,10 +11,14 @@ export interface QueueNumbers {
   readonly isPaused: boolean;
   /** How long ago the oldest waiting job first became due. Undefined if no job is waiting. */
   readonly oldestWaitingMs: number | undefined;
+  /** The items of followed lists that are not yet jobs. Missing if the queue follows no list. */
+  readonly lag?: number;
 }
 
-/** @param queue - undefined if it is empty @param wallMs - the current time */
-export function queueNumbers(name: string, queue: QueueCollection | undefined, wallMs: number): QueueNumbers {
+/** @param wallMs - the current time */
+export function queueNumbers(group: CollectionsState, name: string, wallMs: number): QueueNumbers {
+  const queue = group.queues.get(name);
+  const lag = queue && lagOf(group, queue);
   const counts = Object.fromEntries(JOB_STATES.map((state) => [state, queue?.indexes[state].size ?? 0]));
   const oldest = queue?.indexes.waiting.first;
   return {
@@ -23,12 +28,14 @@ export function queueNumbers(name: string, queue: QueueCollection | undefined, w
     isPaused: queue?.isPaused ?? false,
     // A job with `at` in the past has only waited since it was added.
     oldestWaitingMs: oldest && Math.max(0, Math.floor(wallMs) - Math.max(oldest.addedAtMs, oldest.dueAtMs)),
+    ...(lag !== undefined && { lag }),
   };
 }
 
-/** True if jobs could start, but there is no worker to take them. */
-export function lacksWorker({ indexes, isPaused }: QueueCollection): boolean {
-  return indexes.workers.size === 0 && indexes.waiting.size > 0 && !isPaused;
+/** True if jobs or the items of a followed list are waiting, but there is no worker to take them. */
+export function lacksWorker(state: CollectionsState, queue: QueueCollection): boolean {
+  const { indexes, isPaused } = queue;
+  return indexes.workers.size === 0 && !isPaused && (indexes.waiting.size > 0 || (lagOf(state, queue) ?? 0) > 0);
 }
 
 /** The metrics of one queue label. */
@@ -59,15 +66,12 @@ export class QueueMeter {
     this.#assignLabel(queue)[result]++;
   }
 
-  read(
-    queues: ReadonlyMap<string, QueueCollection>,
-    problems: Pick<QueueProblems, "has">,
-    wallMs: number,
-  ): readonly QueueStats[] {
+  read(state: CollectionsState, problems: Pick<QueueProblems, "has">, wallMs: number): readonly QueueStats[] {
+    const { queues } = state;
     for (const name of this.#labeled.keys()) if (!queues.has(name)) this.#labeled.delete(name);
     for (const name of queues.keys()) this.#assignLabel(name);
     const statsOf = (name: string, attempts: Attempts): QueueStats => ({
-      ...queueNumbers(name, queues.get(name), wallMs),
+      ...queueNumbers(state, name, wallMs),
       attempts,
       problems: byProblem((code) => Number(problems.has(code, name))),
     });
@@ -98,6 +102,7 @@ function sumOf(a: QueueStats, b: QueueStats): QueueStats {
     workers: a.workers + b.workers,
     isPaused: a.isPaused || b.isPaused,
     oldestWaitingMs: Math.max(a.oldestWaitingMs ?? 0, b.oldestWaitingMs ?? 0),
+    lag: (a.lag ?? 0) + (b.lag ?? 0),
     attempts: a.attempts,
     problems: byProblem((code) => Math.max(a.problems[code], b.problems[code])),
   };

@@ -70,6 +70,11 @@ export class ListCollection implements Collection {
     return count;
   }
 
+  /** The number of items that a following queue has not taken. */
+  lagOf(queue: string): number {
+    return this.size - (this.cursors.get(queue)?.taken ?? this.size);
+  }
+
   setCursor(queue: string, cursor: ListCursor | undefined): void {
     const cursors = new Map(this.cursors);
     if (cursor === undefined) cursors.delete(queue);

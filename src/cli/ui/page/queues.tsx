@@ -18,13 +18,14 @@ export function Queues({ groups }: DashboardData) {
   const { queues, unlisted } = queuesOf(groups);
   const rows = queues.map((queue) => ({
     ...queue,
-    isStuck: queue.workers === 0 && queue.counts.waiting > 0 && !queue.isPaused,
+    isStuck: queue.workers === 0 && queue.counts.waiting + (queue.lag ?? 0) > 0 && !queue.isPaused,
   }));
   const [shown, more] = useFirst(
     rows.sort((a, b) => Number(b.isStuck) - Number(a.isStuck) || byName(a, b)),
     SHOWN,
   );
   if (rows.length === 0) return null;
+  const hasLag = rows.some(({ lag }) => lag !== undefined);
   return (
     <section aria-labelledby="queues">
       <h2 id="queues">Queues</h2>
@@ -32,15 +33,17 @@ export function Queues({ groups }: DashboardData) {
         <thead>
           <tr>
             <th scope="col">Queue</th>
-            {["Workers", "Oldest waiting", ...COUNTS.map(([title]) => title)].map((title) => (
-              <th key={title} scope="col" class="number">
-                {title}
-              </th>
-            ))}
+            {["Workers", "Oldest waiting", ...(hasLag ? ["Lag"] : []), ...COUNTS.map(([title]) => title)].map(
+              (title) => (
+                <th key={title} scope="col" class="number">
+                  {title}
+                </th>
+              ),
+            )}
           </tr>
         </thead>
         <tbody>
-          {shown.map(({ name, counts, workers, isPaused, isStuck, oldestWaitingMs }) => (
+          {shown.map(({ name, counts, workers, isPaused, isStuck, oldestWaitingMs, lag }) => (
             <tr key={name}>
               <th scope="row">
                 {name} {isPaused && <span class="soft">paused</span>}
@@ -51,6 +54,11 @@ export function Queues({ groups }: DashboardData) {
               <td data-label="Oldest waiting" class="number">
                 {oldestWaitingMs === undefined ? "–" : lengthOf(oldestWaitingMs)}
               </td>
+              {hasLag && (
+                <td data-label="Lag" class="number">
+                  {lag === undefined ? "–" : countOf(lag)}
+                </td>
+              )}
               {COUNTS.map(([title, state]) => (
                 <td
                   key={title}

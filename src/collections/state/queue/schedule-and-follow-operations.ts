@@ -114,6 +114,19 @@ export function scheduleMarks(queue: QueueCollection | undefined): readonly Mark
   return queue?.indexes.marks.leading(({ isList }) => !isList) ?? [];
 }
 
+/** How many items of the lists that a queue follows are not yet jobs. Undefined if it follows none. */
+export function lagOf(store: Store, queue: QueueCollection): number | undefined {
+  let lag: number | undefined;
+  for (const { name } of queue.indexes.marks.range(
+    ({ isList }) => !isList,
+    () => true,
+  )) {
+    const list = listIn(store, name);
+    lag = (lag ?? 0) + (list?.lagOf(queue.name) ?? 0);
+  }
+  return lag;
+}
+
 export function removeMark(edit: QueueEdit, mark: MarkRecord): void {
   const { store, queue } = edit;
   edit.put(mark, undefined);
