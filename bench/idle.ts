@@ -62,7 +62,7 @@ export async function* idle(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
       const shape = { counts, layout, hasRoles, folder };
       const ours = await startBuild(hosts, shape);
       const other = plan.otherBuild && (await startBuild(plan.otherBuild.hosts, shape));
-      if (!plan.isQuick) await Promise.all(ours.fleets.map(untilSpread));
+      if (!plan.isQuick) await Promise.all([...ours.fleets, ...(other?.fleets ?? [])].map(untilSpread));
       yield* compare(plan, shape, ours, other, etcd);
     } finally {
       await Promise.all([hosts.stop(), plan.otherBuild?.hosts.stop(), etcd?.stop()]);
