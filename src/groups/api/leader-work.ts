@@ -10,6 +10,7 @@ import {
   whenAborted,
   withAnySignal,
 } from "../../env/index.ts";
+import type { MemberOptions } from "../driver/member-context.ts";
 import { watchUse } from "./detect-signal-use.ts";
 import type { Group } from "./types.ts";
 
@@ -40,6 +41,14 @@ export function checkLeaderWork(work: LeaderWork, { onError }: LeaderWorkOptions
   if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
   if (onError !== undefined && typeof onError !== "function")
     throw badOption("onError", `must be a function, got ${kindOf(onError)}`);
+}
+
+/** This is not an error, because other nodes may run the same code with a different `leadership`. */
+export function warnIfNeverLeader({ name, isObserver, timing, logger }: MemberOptions): void {
+  if (!isObserver && timing.neverLeads !== true) return;
+  const reason = `it joined group \`${name}\` with \`leadership: "${isObserver ? "observer" : "never"}"\``;
+  const fix = "unless the members that may lead run the same work, use a group that only this program joins";
+  logger.warn({ group: name }, `\`whileLeader\` never runs its callback on this node, because ${reason}: ${fix}`);
 }
 
 /** The loop of `whileLeader`. Resolves when the group closes. */

@@ -111,3 +111,17 @@ scenario("a normal voter wins a new group's first election, without an election 
     equal(await nodes.within(9_000, Promise.race(elected)), normal.length > 0 ? "normal" : "reluctant");
   }
 });
+
+scenario("`whileLeader` warns on a member that can never lead", async (nodes) => {
+  for (const leadership of ["normal", "reluctant", "never", "observer"] as const) {
+    const { collections } = await nodes.start(leadership);
+    const group = collections.join("bus", leadership === "observer" ? { leadership } : { leadership, expect: 3 });
+    void group.whileLeader(() => {});
+  }
+  const warnings = nodes.log.filter(({ level, message }) => level === "warn" && message.includes("`whileLeader`"));
+  deepEqual(
+    warnings.map(({ node }) => node),
+    ["never", "observer"],
+  );
+  for (const { node, message } of warnings) ok(message.includes(`group \`bus\` with \`leadership: "${node}"\``));
+});
