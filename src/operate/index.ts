@@ -31,3 +31,4 @@ export { isPendingBackup, RESTORE_FOLDER, RestoreFolder, readPieces } from "./re
 export { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse, serveSqlTo } from "./sql-endpoint.ts";
 export { checkFinished, UNFINISHED } from "./unfinished-command.ts";
 export type { VoterReport } from "./voter-lookup.ts";
+export { reportUnusedBackups } from "./unused-backups.ts";

@@ -1,4 +1,4 @@
-import { equal, match, notEqual, ok } from "node:assert/strict";
+import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,6 +29,17 @@ describe("the name of a group as the name of a file", () => {
 describe("a folder with backups", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mosaik-restore-"));
   after(() => rmSync(dataDir, { recursive: true }));
+
+  it("lists the pending backups of other groups by name", async () => {
+    const folder = new RestoreFolder(realFileSystem(), mkdtempSync(join(dataDir, "list-")));
+    deepEqual(await folder.listExcept([]), []);
+    await realFileSystem().makeDirectory(folder.path);
+    const long = "é".repeat(128);
+    for (const group of ["Bücher/eu", long]) writeFileSync(folder.pathOf(group), "");
+    writeFileSync(`${folder.pathOf("bus")}.refused`, "");
+    deepEqual(await folder.listExcept([long]), [{ group: "Bücher/eu", path: folder.pathOf("Bücher/eu") }]);
+    deepEqual(await folder.listExcept(["Bücher/eu"]), [{ group: fileNameOf(long), path: folder.pathOf(long) }]);
+  });
 
   it("keeps each until it is removed or quarantined, and reports when one is replaced", async () => {
     const folder = new RestoreFolder(realFileSystem(), dataDir);

@@ -32,6 +32,15 @@ export class RestoreFolder implements PendingRestores {
     return `${this.path}/${fileNameOf(group)}`;
   }
 
+  async listExcept(groups: readonly string[]): ReturnType<PendingRestores["listExcept"]> {
+    const excluded = new Set(groups.map(fileNameOf));
+    // Most nodes have no such folder. If it is unreadable, each group reports that when it starts.
+    const names = await this.#files.list(this.path).catch(() => []);
+    return names
+      .filter((name) => isPendingBackup(name) && !excluded.has(name))
+      .map((name) => ({ group: groupNameOf(name), path: `${this.path}/${name}` }));
+  }
+
   async find(group: string): Promise<PendingRestore | undefined> {
     const path = this.pathOf(group);
     const files = this.#files;
@@ -110,4 +119,13 @@ export function fileNameOf(group: string): string {
   const name = characters.join("");
   // No other name has this character after its `%`.
   return name.length <= NAME_LENGTH_MAX ? name : `%-${hash(group)}`;
+}
+
+/** Reverses `fileNameOf`, except for a hash. */
+function groupNameOf(fileName: string): string {
+  try {
+    return decodeURIComponent(fileName);
+  } catch {
+    return fileName;
+  }
 }

@@ -14,8 +14,8 @@ nothing, and lists the group's directories. With \`--yes GROUP\` it moves them t
 \`aside/\`, and deletes nothing. Run it as the service's user, while the node is stopped.
 If other nodes still have the group, this one joins it again as a new member.
 
-\`mosaik discard --all --yes NETWORK\` moves all groups. Run it on every node except the
-one on which you ran \`mosaik restore --all\`. If it is interrupted, run it again.
+\`mosaik discard --all --yes NETWORK\` moves all groups. After \`mosaik restore --all\`, run
+it on every other node of the same program. If it is interrupted, run it again.
 
 Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--yes\`.`,
   example: "mosaik discard orders --data-dir data",

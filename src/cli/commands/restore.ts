@@ -12,9 +12,9 @@ export const restore = defineCommand({
   details: `
 Run it on one stopped node, as the service's user. \`--all SOURCE\` checks a
 backup in a folder, \`s3://BUCKET/PREFIX\`, a tar file or \`-\`, and --yes restores
-it. Then run \`mosaik discard --all\` on all other nodes. \`GROUP FILE\` restores
-one group, which you must first discard on all nodes. In both cases, start
-exactly \`expect\` nodes afterwards, including this one.
+it. Then run \`mosaik discard --all\` on this program's other nodes. \`GROUP FILE\`
+restores one group, which you must first discard on all nodes. In both cases,
+start exactly \`expect\` nodes afterwards, including this one.
 
 Exit codes: 0 done, 1 rejected, 2 --yes is needed and there is no terminal.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",

@@ -25,6 +25,8 @@ import { type BackupInput, type StagedBackup, stageAll, verifyAll } from "./veri
 
 type Call = Pick<CliCall, "output" | "settings" | "signals">;
 
+const SHARED_WARNING = "a group that other programs share rolls back for all of them";
+
 /** @param confirmed - the value of `--yes`. @returns the exit code */
 export async function restoreAll(
   call: Call,
@@ -69,7 +71,7 @@ export async function restoreAll(
       const aside = await whileUnfinished(dataDir, "restore", swap, ifEmpty ? IF_EMPTY_MARKER : "");
       const next = ifEmpty
         ? "the service restores these groups when it starts"
-        : "run `mosaik discard --all` on every other node, and then start the service to restore these groups";
+        : describeNextSteps(staged.manifest);
       output.print({ ...staged.manifest, aside, notInBackup }, `${describeBackup(staged.manifest, source)}\n${next}`);
     } finally {
       await files.rm(staging, { recursive: true, force: true });
@@ -91,12 +93,22 @@ async function dryRun(call: Call, input: BackupInput): Promise<number> {
   const needed = manifest.groups.reduce((sum, { bytes, kind }) => sum + spaceFor(bytes, kind === "database"), 0);
   await checkFreeSpace(dataDir, needed);
   const notInBackup = warnOfOtherGroups(call, dataDir, manifest);
-  const plan = `the backup is complete, and would replace all groups in ${dataDir}`;
+  const plan = `the backup is complete, and would replace all groups in ${dataDir}\n${SHARED_WARNING}`;
   output.print({ ...manifest, notInBackup }, `${describeBackup(manifest, input.source)}\n${plan}`);
   const option = `--yes ${shellWord(manifest.network) ?? "NETWORK"}`;
   if (!output.isJson) output.note(`mosaik: nothing was changed, because \`${option}\` is missing`);
   // A script that omits the option must not mistake the check for a restore.
   return process.stdin.isTTY ? EXIT.done : EXIT.usage;
+}
+
+/** `discard --all` on a different program's node would also discard that program's own groups, which the backup lacks. */
+function describeNextSteps({ groups }: Manifest): string {
+  const names = groups.map(({ name }) => `\`${name}\``).join(", ");
+  return [
+    "run `mosaik discard --all` on every other node of this program, and then start the service to restore these groups",
+    `${SHARED_WARNING}: stop their nodes too, but do not use \`--all\` there`,
+    `on those nodes, run \`mosaik discard GROUP\` for each of these that they join: ${names}`,
+  ].join("\n");
 }
 
 async function putInPlace(dataDir: string, { moves }: StagedBackup): Promise<void> {

@@ -2,6 +2,8 @@
 export interface PendingRestores {
   /** Returns the backup for the group of this name. Undefined if there is none. */
   find(group: string): Promise<PendingRestore | undefined>;
+  /** Lists the backups of all groups except these. A name that is too long for a file is replaced by its hash. */
+  listExcept(groups: readonly string[]): Promise<readonly { readonly group: string; readonly path: string }[]>;
 }
 
 export interface PendingRestore {

@@ -125,6 +125,25 @@ scenario(
   SEEDS,
 );
 
+for (const fix of ["the node joins its group", "it is deleted"]) {
+  scenario(
+    `an unused backup is reported until ${fix}`,
+    async (nodes) => {
+      const backups = new Folder();
+      backups.bytes = await backupOf5(nodes);
+      const network = await nodes.start("ada", { bootstrap: [], backups });
+      await nodes.sleep(5_000);
+      deepEqual(network.status().problems, [], "the application may still be starting");
+      await told(nodes, "ada", "backup-unused", /group `counter` was not restored.*delete \/data\/restore\/counter$/);
+      ok(network.status().ready);
+      if (fix === "it is deleted") backups.bytes = undefined;
+      else network.groups.join("counter", { expect: 2, machine: Counter });
+      await over(nodes, "ada", "backup-unused");
+    },
+    SEEDS,
+  );
+}
+
 scenario(
   "a build that is older than the backup advises the newer build, and not deleting the backup",
   async (nodes) => {

@@ -9,6 +9,11 @@ export class Folder implements PendingRestores {
   /** Called before the bytes are read. */
   onRead = async (): Promise<void> => {};
 
+  async listExcept(groups: readonly string[]): ReturnType<PendingRestores["listExcept"]> {
+    const isListed = this.bytes !== undefined && !groups.includes("counter");
+    return isListed ? [{ group: "counter", path: "/data/restore/counter" }] : [];
+  }
+
   async find(): Promise<PendingRestore | undefined> {
     const { bytes } = this;
     if (bytes === undefined) return undefined;
