@@ -65,12 +65,14 @@ export class NetworkHealth {
     if (outranked.length > 0) return outranked.map(({ group }) => `group ${group} has its data on other nodes`);
     this.#trackReadiness();
     if (this.#hasPassed(wanted))
-      return groups.filter(({ name, state }) => wanted.includes(name) && state !== "online").map(inWords);
+      return groups
+        .filter(({ name, state }) => wanted.includes(name) && state !== "online")
+        .map((group) => this.#describe(group));
     const undeployed = this.#undeployedBesides(wanted);
     const isReady = undeployed.length > 0 && internalsOf(this.#network).isReadyWithout(undeployed);
     const isObstacle = ({ name, state }: GroupStatus): boolean =>
       isReady ? wanted.includes(name) && state !== "online" : !undeployed.includes(name);
-    const obstacles = groups.filter(isObstacle).map(inWords);
+    const obstacles = groups.filter(isObstacle).map((group) => this.#describe(group));
     return !isReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
   }
 
@@ -102,7 +104,7 @@ export class NetworkHealth {
     return this.#network
       .status()
       .groups.filter(({ state }) => state !== "online")
-      .map(inWords);
+      .map((group) => this.#describe(group));
   }
 
   /** Records whether the node is ready. Until it is, this also waits for readiness, which may come and go between two requests. */
@@ -120,8 +122,9 @@ export class NetworkHealth {
     };
     this.#network.when.ready().then(check, check);
   }
-}
 
-function inWords({ name, state }: GroupStatus): string {
-  return `group ${name} ${WORDS[state]}`;
+  #describe({ name, state }: GroupStatus): string {
+    const isOutdated = state !== "online" && internalsOf(this.#network).isOutdatedIn(name);
+    return `group ${name} ${isOutdated ? "rejects this node as too old" : WORDS[state]}`;
+  }
 }

@@ -30,5 +30,5 @@ export { checkBackup, checkKind, checkRoomFor, type FoundGroup } from "./restore
 export { isPendingBackup, RESTORE_FOLDER, RestoreFolder, readPieces } from "./restore-folder.ts";
 export { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse, serveSqlTo } from "./sql-endpoint.ts";
 export { checkFinished, UNFINISHED } from "./unfinished-command.ts";
-export type { VoterReport } from "./voter-lookup.ts";
 export { reportUnusedBackups } from "./unused-backups.ts";
+export type { VoterReport } from "./voter-lookup.ts";

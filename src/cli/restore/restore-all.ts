@@ -69,9 +69,7 @@ export async function restoreAll(
         return moveAllAside(dataDir);
       };
       const aside = await whileUnfinished(dataDir, "restore", swap, ifEmpty ? IF_EMPTY_MARKER : "");
-      const next = ifEmpty
-        ? "the service restores these groups when it starts"
-        : describeNextSteps(staged.manifest);
+      const next = ifEmpty ? "the service restores these groups when it starts" : describeNextSteps(staged.manifest);
       output.print({ ...staged.manifest, aside, notInBackup }, `${describeBackup(staged.manifest, source)}\n${next}`);
     } finally {
       await files.rm(staging, { recursive: true, force: true });

@@ -1,3 +1,4 @@
+import { VERSION } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
@@ -14,8 +15,10 @@ import {
 } from "../log/version-agreement.ts";
 import { isQueueName } from "../machine/emits-option.ts";
 import { UNSUPPORTED_MEMBERS_MAX } from "../peers/frames.ts";
+import { tooOldReason } from "../peers/handshake.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberConnections } from "../peers/member-connections.ts";
+import type { ObserverLevel } from "../peers/member-status-codec.ts";
 
 /*
  * Members and peers of older releases may run next to newer ones, which must stay compatible with them. In identifiers, "released" means 0.1.0.
@@ -24,6 +27,8 @@ import type { MemberConnections } from "../peers/member-connections.ts";
 
 export interface CommandCompatibilityOptions {
   readonly own: Support;
+  /** The state machine is part of mosaik, so its version depends on the release. */
+  readonly isBuiltIn?: boolean;
   readonly selfId: PeerId;
   readonly connections: () => MemberConnections;
   /** Undefined while this member's store is free. */
@@ -197,10 +202,38 @@ export class CommandCompatibility {
     return { version, waitsFor, inMs: waitsFor.length > 0 ? undefined : inMs };
   }
 
+  /** The version that all members have but the group does not use yet, and the known observers that lack it. */
+  get deployedVersion(): { readonly version: number; readonly observers: readonly PeerId[] } | undefined {
+    const current = this.#options.raftNode()?.replica.agreed?.version;
+    if (current === undefined || current >= this.own.version) return undefined;
+    const version = Math.min(this.own.version, ...this.#members().flatMap(({ support }) => support?.version ?? []));
+    return version > current ? { version, observers: this.#observersBelow("version", version) } : undefined;
+  }
+
+  /**
+   * What this member reports about the observers behind it, if any is older than itself. Reports travel only toward the voters, because one that
+   * went in a circle would outlive its observer. Voters and learners are all connected to the leader, so they do not repeat each other's reports.
+   *
+   * @param distance - this member's distance from a voter
+   */
+  oldestObserver(distance: number): ObserverLevel | undefined {
+    const { all, isObserver } = this.#options.connections();
+    let oldest: ObserverLevel | undefined;
+    for (const connection of all) {
+      const { peer, status, machine } = connection;
+      if (status.canVote) continue;
+      if (machine !== undefined && isOlder(machine, oldest ?? this.own) && this.canApplyLog(connection))
+        oldest = lowestOf(oldest, { peer, format: machine.format, version: machine.version });
+      const reported = !isObserver || status.distance > distance ? status.oldestObserver : undefined;
+      if (reported !== undefined && isOlder(reported, this.own)) oldest = lowestOf(oldest, reported);
+    }
+    return oldest;
+  }
+
   /** The peers that lack this version, and the voters that are unreachable. */
   #peersBelow(version: number, members: readonly MemberSupport[]): readonly PeerId[] {
     const behind = members.filter(({ support, isReachable }) => !isReachable || (support?.version ?? 0) < version);
-    const peers = new Set([...behind, ...this.#observersBelow("version", version)].map(({ peer }) => peer));
+    const peers = new Set([...behind.map(({ peer }) => peer), ...this.#observersBelow("version", version)]);
     return [...peers].slice(0, UNSUPPORTED_MEMBERS_MAX);
   }
 
@@ -239,7 +272,8 @@ export class CommandCompatibility {
     const agreed = this.#requiredSupport;
     if (agreed === undefined || version >= agreed.version) return undefined;
     if (raftNode?.voters.some((voter) => peerOf(voter) === peer) === true) return undefined;
-    return `the group runs version ${agreed.version} of its state machine; version ${version} is too old`;
+    const needed = this.#options.isBuiltIn ? `mosaik ${VERSION}` : `a build with version ${agreed.version}`;
+    return tooOldReason(agreed.version, version, needed);
   }
 
   /** What a member must support: the agreement, or until a restored group has one, the version of its state. */
@@ -283,11 +317,16 @@ export class CommandCompatibility {
     return support === undefined && (isReachable || !this.#options.connections().memberVersions.hasChecked);
   }
 
-  /** An observer stays connected to the leader while it writes or reads strongly. If it is too old already, it does not delay an agreement. */
-  #observersBelow(what: "format" | "version", value: number): readonly MemberConnection[] {
-    return this.#options
-      .connections()
-      .all.filter((one) => !one.status.canVote && (one.machine?.[what] ?? value) < value && this.canApplyLog(one));
+  /** The observers that are connected to this member, or that others report. One that is too old already does not delay an agreement. */
+  #observersBelow(what: "format" | "version", value: number): readonly PeerId[] {
+    const peers = new Set<PeerId>();
+    for (const connection of this.#options.connections().all) {
+      const { canVote, oldestObserver } = connection.status;
+      if (!canVote && (connection.machine?.[what] ?? value) < value && this.canApplyLog(connection))
+        peers.add(connection.peer);
+      if (oldestObserver !== undefined && oldestObserver[what] < value) peers.add(oldestObserver.peer);
+    }
+    return [...peers];
   }
 
   /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */
@@ -311,4 +350,12 @@ export class CommandCompatibility {
     }
     return members;
   }
+}
+
+function isOlder(a: Support | ObserverLevel, b: Support | ObserverLevel): boolean {
+  return a.format < b.format || a.version < b.version;
+}
+
+function lowestOf(a: ObserverLevel | undefined, b: ObserverLevel): ObserverLevel {
+  return a === undefined ? b : { ...(b.version < a.version ? b : a), format: Math.min(a.format, b.format) };
 }

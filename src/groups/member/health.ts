@@ -8,6 +8,7 @@ import type { GroupFormation } from "../formation/group-formation.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
+import { DelayedVersion } from "./delayed-version.ts";
 import { FileProblems } from "./file-problems.ts";
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
@@ -22,7 +23,9 @@ const WAITING_QUIET_MS = 10_000;
 /** A dead voter is replaced within this time. */
 const VOTE_QUIET_MS = 60_000;
 
-export interface HealthOptions extends MemberOptions, Pick<MemberContext, "connections" | "roles" | "diskSpace"> {
+export interface HealthOptions
+  extends MemberOptions,
+    Pick<MemberContext, "compatibility" | "connections" | "roles" | "diskSpace"> {
   readonly group: string;
   readonly member: OwningMember;
   readonly formation: Pick<
@@ -59,6 +62,7 @@ export class Health {
   readonly #roleProblems: RoleProblems;
   readonly #fileProblems: FileProblems;
   readonly #pair: TwoVoterWarning;
+  readonly #delayedVersion: DelayedVersion;
   #leader: PeerId | undefined;
   /** The group's state machine version when this member was last online. */
   #version: number | undefined;
@@ -71,6 +75,7 @@ export class Health {
     this.lastVoters = new LastVoters(options);
     this.lagging = new LaggingVoters(options);
     this.#pair = new TwoVoterWarning(options);
+    this.#delayedVersion = new DelayedVersion(options, describe);
     this.#voters = new VoterHealth({ ...options, describe, lastVoters: this.lastVoters });
     const sources = {
       roleProblems: this.#roleProblems,
@@ -151,6 +156,8 @@ export class Health {
     }
     if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
     if (code === "restore-failed") problems.begin("restore-failed", "", text);
+    if (code === "observer-outdated") problems.begin("observer-outdated", this.#options.selfId, text);
+    else problems.end("observer-outdated", this.#options.selfId);
     const lostText = code === "store-lost" ? text : isOffline ? this.#diagnosis.lostWithoutQuorumText : undefined;
     if (lostText === undefined) problems.end("store-lost", "");
     else problems.begin("store-lost", "", lostText, { quietMs: RESTART_QUIET_MS });
@@ -162,6 +169,7 @@ export class Health {
     this.#pair.refresh(isOffline || state === undefined ? undefined : this.#options.member.raftNode);
     // A member that is not online may be replaying an earlier switch from its log.
     if (state === "online") this.#logVersionSwitch();
+    if (!this.#options.isObserver) this.#delayedVersion.refresh();
     this.#reportSplitBrain();
     this.#reportDiskProblem();
     this.#fileProblems.refresh(text);

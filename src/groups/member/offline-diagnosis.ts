@@ -1,9 +1,11 @@
+import { describePeer } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { restoresBefore, type Seen, servingElsewhere, startsWithState } from "../formation/formation-rules.ts";
 import { isYielding } from "../formation/successors.ts";
 import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
+import { isTooOld, outdatedObserverText } from "../peers/handshake.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
 import type { FileProblems } from "./file-problems.ts";
 import {
@@ -40,9 +42,21 @@ export class OfflineDiagnosis {
 
   get reason(): OfflineReason {
     const { formation, directory, groupId } = this.#options;
-    const reason = this.#offlineCause;
+    const reason = this.#outdatedReason ?? this.#offlineCause;
     const mayBeDeploy = formation.isUnformed && directory.peers().length > directory.inGroup(groupId).length;
     return mayBeDeploy && reason.code === "waiting" ? { ...reason, text: reason.text + NEW_GROUP_ADVICE } : reason;
+  }
+
+  /** Set if this member is an observer that the group rejects as too old. */
+  get #outdatedReason(): OfflineReason | undefined {
+    const { isObserver, connections, selfId, directory, group } = this.#options;
+    if (!isObserver) return undefined;
+    const reason = connections.keptApart.map(({ mismatch = "" }) => mismatch).find(isTooOld);
+    if (reason === undefined) return undefined;
+    return {
+      code: "observer-outdated",
+      text: outdatedObserverText(describePeer(selfId, directory.self), group, reason),
+    };
   }
 
   get #offlineCause(): OfflineReason {

@@ -261,6 +261,21 @@ function status(chance: FuzzRandom): MemberStatus {
     isUnfit: chance.isOneIn(4),
     rules: chance.below(8),
     reachesVoters: chance.isOneIn(2),
+    ...(chance.isOneIn(2) && appendedStatus(chance)),
+  };
+}
+
+/** The fields that later versions have appended. Each is written only after those before it. */
+function appendedStatus(chance: FuzzRandom): Partial<MemberStatus> {
+  const flags = { isAgeExact: chance.isOneIn(2), hasAnswered: chance.isOneIn(2), isYielding: chance.isOneIn(2) };
+  return {
+    isClosing: chance.isOneIn(2),
+    work: chance.pick(["none", "running", "draining"]),
+    expect: chance.below(8),
+    votersExpect: chance.below(8),
+    precedence: { ...flags, ageMs: chance.below(100_000), senior: undefined, gaveWay: undefined },
+    ordinal: chance.isOneIn(2) ? "none" : chance.number(),
+    oldestObserver: { peer: id(chance) as PeerId, format: chance.number(), version: chance.number() },
   };
 }
 
