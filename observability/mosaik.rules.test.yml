@@ -640,6 +640,33 @@ tests:
               summary: "a no longer runs the leader's work of cron"
               description: "The callback of `whileLeader` threw. Restart the node, and pass `onError` so that it tries again."
 
+  - name: an unused backup, and an outdated observer
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="backup-unused",level="advisory"}'
+        values: "1x6"
+      - series: 'mosaik_problems{network="shop",group="bus",instance="a",code="version-delayed",level="advisory"}'
+        values: "1x2 stale"
+      - series: 'mosaik_problems{network="shop",group="bus",instance="b",code="observer-outdated",level="advisory"}'
+        values: "_x3 1x3"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikBackupUnused, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikBackupUnused
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a has not restored the backup of a group"
+              description: "The node has not joined that group, so it may have started empty elsewhere. `mosaik status` names the group and the file."
+      - { eval_time: 4m, alertname: MosaikObserverOutdated, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikObserverOutdated
+        exp_alerts:
+          - exp_labels: { network: shop, group: bus, severity: warning }
+            exp_annotations:
+              summary: "An observer of bus needs an upgrade"
+              description: "It delays a version switch, or gets no more changes. `mosaik status` names the observer to upgrade."
+
   - name: an outbox that fills up
     interval: 1m
     input_series:

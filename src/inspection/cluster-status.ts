@@ -4,6 +4,7 @@ import { UniqueId } from "../identity/index.ts";
 import type { ReportedEvent } from "./event-schema.ts";
 import { nodeNames, withDisplayNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report-schema.ts";
+import { mergeOutdatedObservers } from "./outdated-observers.ts";
 import { type AdmissionSummary, summarizeAdmissions } from "./summarize-admissions.ts";
 import { type CollectionsSummary, summarizeCollections } from "./summarize-collections.ts";
 import { type DatabaseSummary, summarizeDatabase } from "./summarize-database.ts";
@@ -171,7 +172,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     };
   }
   const names = new Names(survey);
-  const lostGroups = summarizeLostGroups(reportedBy(survey), survey.reports, only);
+  const lostGroups = summarizeLostGroups(mergeOutdatedObservers(reportedBy(survey)), survey.reports, only);
   const views = viewsOf(survey.reports, lostGroups.ids).filter(([id]) => only === undefined || id === only.id);
   const all = preferRestoringNode(lostGroups.problems).filter(({ group }) => only === undefined || group === only.id);
   const groups = views

@@ -24,6 +24,8 @@ export interface NodeInternals {
   addPart(part: NodePart): () => void;
   /** The groups that can come online only once more nodes run a release that joins them: they have never formed, or most voters run without them. */
   undeployedGroups(): readonly string[];
+  /** Whether the node is an observer that this group rejects as too old. */
+  isOutdatedIn(group: string): boolean;
   /** Whether the node would be ready if it had not joined these groups. */
   isReadyWithout(groups: readonly string[]): boolean;
   /** Counts a call that a database rejected, or a transaction that runs again after a conflict, for the metrics. */

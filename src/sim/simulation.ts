@@ -489,7 +489,10 @@ export class SimulatedNode {
       storage: this.#isDurable ? this.#disk.storage(env) : memoryStorageFactory(env),
       hasLastingIdentity: true,
       defaultExpect: () => this.expect,
-      backups: { find: async (group) => this.backups?.backupsOf(env).find(group) },
+      backups: {
+        find: async (group) => this.backups?.backupsOf(env).find(group),
+        listExcept: async (groups) => this.backups?.backupsOf(env).listExcept(groups) ?? [],
+      },
       logger: this.#makeLogger(),
       groupCode: this.#simulation.groupCode,
       onTickets: (change) => {
