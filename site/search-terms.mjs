@@ -7,7 +7,7 @@ const REDIS_TABLE = "guides/instead-of#redis";
 /** By page of docs/, or by section. Write terms in lower case and with at most three words. Plurals and -ing forms match too. */
 const TERMS = {
   "../README#install": "install, installation",
-  "../README#guarantees": "guarantee, network partition, cap theorem",
+  "start/guarantees": "guarantee, network partition, cap theorem",
   "../SECURITY": "security, encryption, encrypted",
   "start/five-minutes": "getting started, quickstart, tutorial, hello world",
   "start/concepts": "raft, consensus, architecture, glossary",

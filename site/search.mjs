@@ -2,7 +2,7 @@
 // for those that only run while it builds the index.
 import { termsBySection } from "./search-terms.mjs";
 
-const FOR_CONTRIBUTORS = /^(docs\/internals|src|test|bench|scripts)\/|^CONTRIBUTING/;
+const FOR_CONTRIBUTORS = /^(docs\/internals|src|test|bench|scripts)\/|^(ARCHITECTURE|CONTRIBUTING)/;
 
 /**
  * Splits a field into the terms of the index, or a query if there is no `field`. A word becomes its stem. A known term becomes `=` and its

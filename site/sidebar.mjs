@@ -8,6 +8,7 @@ const MANUAL = {
     "start/five-minutes",
     "start/from-redis",
     "start/concepts",
+    "start/guarantees",
     "start/development",
     "start/service",
     "guides/web-application",
@@ -93,7 +94,12 @@ export function manualSidebar() {
 export function internalsSidebar() {
   const pages = listPages().filter(isInternal);
   const linked = [...read(INTERNALS_INDEX).matchAll(/\]\(([^):]+\.md)\)/g)].map(([, to]) => posix.join(INTERNALS, to));
-  const ordered = new Set([INTERNALS_INDEX, ...linked, ...pages].filter((path) => pages.includes(path)));
+  const ordered = new Set([
+    INTERNALS_INDEX,
+    "ARCHITECTURE.md",
+    ...linked.filter((path) => pages.includes(path)),
+    ...pages,
+  ]);
   return [{ text: "For contributors", items: [...ordered].map(itemOf) }];
 }
 

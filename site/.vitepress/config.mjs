@@ -58,6 +58,7 @@ export default defineConfig({
         },
       ],
       "/docs/internals/": internalsSidebar(),
+      "/ARCHITECTURE": internalsSidebar(),
       "/": manualSidebar(),
     },
     outline: [2, 3],

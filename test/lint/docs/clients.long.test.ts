@@ -13,8 +13,8 @@ function blocksOf(language: string, page: string, heading?: string): readonly st
 }
 
 /** Types the page's first `sh` block, and waits for the server's URL. */
-function serve(page: string, heading?: string): readonly Step[] {
-  const [token = "", server = ""] = blocksOf("sh", page, heading)[0]?.split("\n") ?? [];
+function serve(page: string): readonly Step[] {
+  const [token = "", server = ""] = blocksOf("sh", page)[0]?.split("\n") ?? [];
   ok(server.endsWith(" &"));
   const { options, path } = program("src/cli/index.ts");
   const cli = [process.execPath, ...options, path].map((word) => JSON.stringify(word)).join(" ");
@@ -27,16 +27,6 @@ function serve(page: string, heading?: string): readonly Step[] {
     },
   ];
 }
-
-it("the README's client", async () => {
-  const heading = "Scripts, serverless functions and other languages";
-  await using reader = await Reader.open();
-  await reader.follow([
-    ...serve("README.md", heading),
-    { file: "client.mjs", program: blocksOf("js", "README.md", heading).join("") },
-    { command: "node client.mjs || echo failed", printed: ["3"] },
-  ]);
-});
 
 it("the guide's script and serverless function", async () => {
   const handler = blocksOf("ts", GUIDE, "Serverless functions").join("");

@@ -2,13 +2,14 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { ROOT } from "../../support/root.ts";
 
-/** The README, CONTRIBUTING, the changelog, the security policy and all pages under `docs/`: their paths within the repository, and their texts. */
+/** The pages at the root and under `docs/`: their paths within the repository, and their texts. */
 export function readPages(): ReadonlyMap<string, string> {
   const inner = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).filter((path) =>
     path.endsWith(".md"),
   );
   const paths = [
     "README.md",
+    "ARCHITECTURE.md",
     "CONTRIBUTING.md",
     "CHANGELOG.md",
     "SECURITY.md",

@@ -1,7 +1,13 @@
 // The programs of these pages run as they are typed, and print what the page says.
-import { ok } from "node:assert/strict";
+import { match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Reader, stepsOf } from "./programs.ts";
+import { Reader, stepsOf, textOf } from "./programs.ts";
+
+function firstExampleOf(page: string, heading?: string): string {
+  const program = /^```ts\n(.*?)^```$/ms.exec(textOf(page, heading))?.[1];
+  ok(program !== undefined, `${page} has no example`);
+  return program;
+}
 
 describe("programs print what their page says", { concurrency: 1 }, () => {
   for (const page of [
@@ -16,6 +22,31 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     it(page, async () => {
       await using reader = await Reader.open();
       await reader.follow(stepsOf(page));
+    });
+  }
+
+  it("the README's class can replace its first definition", async () => {
+    const [saved, typed] = stepsOf("README.md");
+    ok(saved !== undefined && "file" in saved && typed !== undefined && "printed" in typed);
+    const definition = firstExampleOf("README.md", "The same counter as a class");
+    const program = saved.program.replace(/^const Counter = .*?^\}\);$/ms, definition);
+    ok(program.includes("defineClassMachine"));
+    await using reader = await Reader.open();
+    await reader.follow([
+      { file: "visits.mjs", program },
+      { ...typed, command: typed.command.replaceAll("--import tsx visits.mts", "visits.mjs") },
+    ]);
+  });
+
+  for (const [page, output] of [
+    ["docs/guides/locks.md", /^true \d+$/],
+    ["docs/guides/sqlite.md", /^\[ \{ item: 'tea' \} \]$/],
+  ] as const) {
+    it(`the first example of ${page}`, async () => {
+      await using reader = await Reader.open();
+      await reader.save("first.mjs", firstExampleOf(page));
+      const [line = ""] = await reader.type({ command: "node first.mjs || echo failed", printed: [output.source] });
+      match(line, output);
     });
   }
 

@@ -107,7 +107,7 @@ test("finds a circle of files through every import that runs, and through no era
     deepEqual(circlesWith(text), [], text);
 });
 
-/** The folders of `src/groups`, in the order of the code map in docs/internals/code-map.md. */
+/** The folders of `src/groups`, in the order of the header of its `index.ts`. */
 const GROUP_FOLDERS = "machine log replica peers catch-up driver leader raft-node formation member api".split(" ");
 
 test("each folder of src/groups imports only from earlier ones", () => {
