@@ -81,6 +81,17 @@ scenario("an observer names a lost group, but does not count as its member", asy
   match(statusText("test", found, 0), /^✗ group `book` has no reachable member/m);
 });
 
+scenario("a group is down if only its observers are left in the network", async (nodes) => {
+  const { gateway, observe, status } = await startFleet(nodes, ["ada"]);
+  await observe("ticker");
+  await gateway.groups.join("book", { machine: Counter, leadership: "observer" }).when.online();
+  nodes.kill("ada", { silent: true });
+  await nodes.sleep(NOTICED_MS);
+  equal((await status()).verdict, "down");
+  await nodes.sleep(60_000);
+  deepEqual(outline(await status()), ["down", "no-quorum down book"]);
+});
+
 scenario("no group is lost in a deploy, a partial crash, a shutdown or an observer's crash", async (nodes) => {
   const { join, observe, assertNoneLostFor } = await startFleet(nodes);
   await observe("ticker");

@@ -323,7 +323,8 @@ function largeClusterStatus(groupCount: number, nameLength: number): DashboardDa
   const nodes = Array.from({ length: 40 }, (_, at) => ({
     ...{ id: `${at}`, name: nameOf("node", at), address: `10.0.0.${at}:7000`, hasAnswered: true, reason: null },
     ...{ heardMs: atMs, upMs: 86_400_000, memoryBytes: 2 ** 31, diskFreeBytes: 2 ** 36, software: "0.1.0" },
-    groups: groups.map(({ id }, group) => ({ id, role: roleOf(at, group) })),
+    tags: at % 2 === 0 ? ["eu-west", nameOf("tag", at)] : [],
+    groups: groups.map(({ id }, group) => ({ id, role: roleOf(at, group), isObserver: at % 2 === 0 })),
   }));
   const streams = Array.from({ length: 3 }, (_, at) => ({
     ...{ name: nameOf("stream", at), sent: 1_000_000, missed: 0 },
