@@ -19,7 +19,7 @@ interface LostGroup {
 /**
  * Reports `group-lost` for each group whose last member became unreachable without a departure, because no member is left to report that outage.
  *
- * Discovery has only the ids of groups. A node that knows the name is a member or an observer, and reports `no-quorum` instead.
+ * Discovery has only the ids of groups. A node that knows the name is a member or an observer, and has its own problem for the outage.
  */
 export class LostGroups {
   readonly #clock: Clock;

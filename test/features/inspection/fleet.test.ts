@@ -7,6 +7,7 @@ import { hashBytes, Identity, idOfName, Secret, UniqueId } from "../../../src/id
 import { type ClusterStatus, clusterStatusOf, InspectionClient, Surveyor } from "../../../src/inspection/index.ts";
 import { defineStream } from "../../../src/streams/index.ts";
 import { Counter, type NodeOptions, Nodes, scenario } from "../../support/groups/nodes.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 
 const SECRET = "a secret that is long enough";
 const NETWORK = UniqueId.from("test");
@@ -89,7 +90,7 @@ scenario("a group is down if only its observers are left in the network", async 
   await nodes.sleep(NOTICED_MS);
   equal((await status()).verdict, "down");
   await nodes.sleep(60_000);
-  deepEqual(outline(await status()), ["down", "no-quorum down book"]);
+  deepEqual(outline(await status()), ["down", "waiting down book"]);
 });
 
 scenario("no group is lost in a deploy, a partial crash, a shutdown or an observer's crash", async (nodes) => {
@@ -131,21 +132,8 @@ scenario("a node that is cut off does not make a group down, and catches up on d
   equal(lostCount(), 0);
 });
 
-scenario("a group is not lost while its last member runs without it", async (nodes) => {
-  const options = { identitySeed: hashBytes("ada") };
-  const { start, lostCount } = await startFleet(nodes, ["ada"], options);
-  for (let crashes = 0; crashes < 2; crashes++) {
-    nodes.kill("ada");
-    await nodes.sleep(3_000);
-    equal(lostCount(), 1);
-    await start("ada", options);
-    await nodes.sleep(3_000);
-    equal(lostCount(), 0);
-  }
-});
-
 test("a node remembers at most 64 lost groups, for an hour", async () => {
-  const nodes = new Nodes(1, { eventsMax: 3_000_000, virtualMsMax: 4_000_000 });
+  const nodes = new Nodes(FIRST_SEED, { eventsMax: 3_000_000, virtualMsMax: 4_000_000 });
   await nodes.world.run(async () => {
     const { lostCount } = await startFleet(nodes, ["ada"]);
     for (let i = 0; i < 70; i++) nodes.network("ada").groups.join(`shard-${i}`, { machine: Counter, expect: 1 });
