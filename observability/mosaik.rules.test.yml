@@ -724,6 +724,21 @@ tests:
       - { eval_time: 5m, alertname: MosaikServiceFailing, exp_alerts: [] }
       - { eval_time: 5m, alertname: MosaikServiceHasNoServer, exp_alerts: [] }
 
+  - name: a producer without a consumer
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="no-consumer",level="advisory"}'
+        values: "1x4"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikStreamHasNoConsumer, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikStreamHasNoConsumer
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "A producer on a is waiting for a consumer"
+              description: "It cannot send. `mosaik status` names the stream. Start a process that calls `consume` for it, or check `require` on both sides."
+
   - name: a ServiceMonitor scrapes one pod through two Services, and each of its failing services has one alert
     interval: 1m
     input_series:

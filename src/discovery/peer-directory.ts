@@ -1,7 +1,7 @@
 import { type Clock, LIMITS, mosaikError } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { RuleWatch, RuleWatchOptions } from "./admission/index.ts";
-import type { DirectoryChange, LocalEntry, PeerEntry } from "./catalog/index.ts";
+import type { ConsumerCount, DirectoryChange, LocalEntry, PeerEntry } from "./catalog/index.ts";
 import type { BootstrapInquiry } from "./dialling/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
@@ -27,6 +27,8 @@ export interface PeerDirectory {
   inGroup(group: UniqueId): readonly PeerEntry[];
   /** The other peers that advertise this stream, by id. */
   producing(stream: UniqueId): readonly PeerEntry[];
+  /** The number of consumers of this stream that each peer advertises, including this node. Peers that are too far are left out. */
+  consuming(stream: UniqueId): ReadonlyMap<PeerId, number>;
   /** The other peers that announce this service, by id. */
   serving(service: UniqueId): readonly PeerEntry[];
   /** Calls the listener after each change of another peer's entry or round trip, in the same tick. The returned function unsubscribes. */
@@ -45,6 +47,8 @@ export interface PeerDirectory {
    */
   advertiseStream(stream: UniqueId): void;
   withdrawStream(stream: UniqueId): void;
+  /** Replaces the consumers in this node's entry. It lists the first `LIMITS.entryStreamsMax` streams, or none if the entry has no space for them. */
+  advertiseConsumers(consumers: readonly ConsumerCount[]): void;
   /** As `advertiseStream`, with `LIMITS.entryServicesMax`. */
   advertiseService(service: UniqueId): void;
   withdrawService(service: UniqueId): void;
@@ -174,6 +178,15 @@ export class Directory implements PeerDirectory {
     return this.#admittedEntries().filter((entry) => entry.streams.includes(stream));
   }
 
+  consuming(stream: UniqueId): ReadonlyMap<PeerId, number> {
+    const counts = new Map<PeerId, number>();
+    for (const { id, consumers } of [this.self, ...this.#admittedEntries()]) {
+      const count = consumers?.find((consumed) => consumed.stream === stream)?.count;
+      if (count !== undefined && !this.isTooFar(id)) counts.set(id, count);
+    }
+    return counts;
+  }
+
   serving(service: UniqueId): readonly PeerEntry[] {
     return this.#admittedEntries().filter((entry) => entry.services?.includes(service));
   }
@@ -209,6 +222,14 @@ export class Directory implements PeerDirectory {
 
   withdrawStream(stream: UniqueId): void {
     this.#withdraw("streams", stream);
+  }
+
+  advertiseConsumers(all: readonly ConsumerCount[]): void {
+    const consumers = all.slice(0, LIMITS.entryStreamsMax);
+    const before = new Map(this.self.consumers?.map(({ stream, count }) => [stream, count]));
+    const isSame =
+      before.size === consumers.length && consumers.every(({ stream, count }) => before.get(stream) === count);
+    if (!isSame && !this.#driver().isClosed) this.#driver().changeLocal({ consumers });
   }
 
   advertiseService(service: UniqueId): void {

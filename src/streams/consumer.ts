@@ -3,13 +3,16 @@ import { LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { type Dial, type DialClose, DialingSide, OnlineState, type PeerLink } from "../matching/index.ts";
 import { LinkRefused } from "../transport/index.ts";
-import { CLOSE, DecodeError, tryValidate, type Validated } from "../wire/index.ts";
+import { type ByteReader, CLOSE, DecodeError, tryValidate, type Validated } from "../wire/index.ts";
 import type { StreamContext } from "./context.ts";
 import { type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
 import { Inbox, InvalidValue, SavedProgress, StreamDecoder } from "./delivery/index.ts";
-import { decodeAbilities, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
+import { type ConsumerHello, decodeAbilities, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 import type { CheckedConsumerOptions } from "./options.ts";
 import type { Channel } from "./types.ts";
+
+/** Stands for a value that the codec could not decode. */
+const UNDECODABLE = Symbol("undecodable");
 
 /** A producer that this consumer dials or is linked to. */
 interface ProducerLink extends Dial {
@@ -44,6 +47,8 @@ export class LocalConsumer {
   readonly #dialer: DialingSide<ProducerLink>;
   /** How far the consumer has read the producers that it has no link with now. */
   readonly #progress = new SavedProgress();
+  /** Since when it wants the values of any new producer: since it was opened or, with `maxProducers`, since a slot became free. */
+  #waitingSinceMs: number;
   #hasWarned = false;
   /** How many values the schema rejected in this tick. They use no inbox space, so they need a separate limit. */
   #refused = 0;
@@ -54,6 +59,7 @@ export class LocalConsumer {
     const { env, directory } = context;
     this.#options = options;
     this.#context = context;
+    this.#waitingSinceMs = env.clock.monotonicMs();
     this.#scope = new Scope(env, context.onBug);
     const measure = (): (() => void) => directory.measure(({ streams }) => streams.includes(options.stream));
     this.#dialer = new DialingSide({
@@ -108,6 +114,11 @@ export class LocalConsumer {
     return [...this.#acceptedProducers()].length;
   }
 
+  get #freeSlots(): number {
+    const { maxProducers } = this.#options.options;
+    return maxProducers === undefined ? Number.POSITIVE_INFINITY : maxProducers - this.producerCount;
+  }
+
   inspect(): object {
     return {
       stream: this.#options.stream,
@@ -153,14 +164,14 @@ export class LocalConsumer {
   }
 
   #withDecoder(dial: Dial): ProducerLink {
-    const { runtime, options } = this.#options;
+    const { options } = this.#options;
     const { id } = dial;
     return {
       ...dial,
       sinceUs: undefined,
       decoder: new StreamDecoder({
         from: id,
-        read: (reader, bytes) => readValue(runtime, reader, bytes),
+        read: (reader, bytes) => this.#readValue(reader, bytes),
         validate: (value) => this.#validateValue(value),
         onInvalid: options.onInvalid,
         before: this.#progress.of(id, this.#dialer.nowMs),
@@ -168,30 +179,53 @@ export class LocalConsumer {
     };
   }
 
-  /** Logs the first value that does not match the schema. If none matches, the application would otherwise just wait. */
+  /** Skips a value that the codec rejects, because the next ones may be readable. @throws if the value does not lie within its frame */
+  #readValue(reader: ByteReader, bytes: number): unknown {
+    const end = reader.position + bytes;
+    try {
+      return readValue(this.#options.runtime, reader, bytes);
+    } catch (cause) {
+      if (reader.position > end) throw cause;
+      reader.skip(end - reader.position);
+      this.#warnOfInvalidValue({ cause }, "a received value cannot be decoded by the stream's codec");
+      return UNDECODABLE;
+    }
+  }
+
   #validateValue(value: unknown): Validated<unknown> {
-    const { runtime } = this.#options;
-    const checked = tryValidate(runtime.schema, value);
-    if (!checked.ok && !this.#hasWarned) {
-      this.#hasWarned = true;
-      const [issue] = checked.issues;
-      this.#context.logger.warn(
-        { stream: runtime.name, issue: issue?.message },
+    if (value === UNDECODABLE) return { ok: false, issues: [] };
+    const checked = tryValidate(this.#options.runtime.schema, value);
+    if (!checked.ok)
+      this.#warnOfInvalidValue(
+        { issue: checked.issues[0]?.message },
         "a received value does not match the stream's schema",
       );
-    }
     return checked;
+  }
+
+  /** Logs only the first one. If no value is valid, the application would otherwise just wait. */
+  #warnOfInvalidValue(fields: object, problem: string): void {
+    if (!this.#hasWarned) this.#context.logger.warn({ stream: this.name, ...fields }, problem);
+    this.#hasWarned = true;
   }
 
   async #dialProducer(id: PeerId, signal: AbortSignal): Promise<PeerLink> {
     const { endpoint, directory, dialLocal, connectionCap } = this.#context;
     const { stream, runtime, criteria } = this.#options;
     const opening = { stream, codec: runtime.codec.name, criteria: criteria?.bytes, criteriaForm: criteria?.form ?? 1 };
-    if (id === directory.selfId) return dialLocal(opening);
-    const { payload, sections } = encodeConsumerHello(opening);
+    const withHistory = (): ConsumerHello => {
+      const { nowMs } = this.#dialer;
+      const substream = this.#progress.of(id, nowMs)?.substream ?? "";
+      return {
+        ...opening,
+        history: { waitedMs: this.#freeSlots <= 0 ? 0 : Math.floor(nowMs - this.#waitingSinceMs), substream },
+      };
+    };
+    if (id === directory.selfId) return dialLocal(withHistory());
+    const { payload } = encodeConsumerHello(opening);
     const link = await connectionCap.run(id, signal, () => {
       const addresses = directory.get(id)?.addresses ?? [];
-      const hello = { payload: () => payload, sections: () => sections };
+      const hello = { payload: () => payload, sections: () => encodeConsumerHello(withHistory()).sections };
       return endpoint.dial({ id, addresses }, STREAM_PROTOCOL, { signal, ...hello });
     });
     const isUnderstood = criteria?.form !== 2 || decodeAbilities(link.remoteSections).valueForm >= 2;
@@ -301,8 +335,9 @@ export class LocalConsumer {
     }
   }
 
-  #onEnded({ id, decoder }: ProducerLink, close: DialClose | undefined): void {
+  #onEnded({ id, decoder, sinceUs }: ProducerLink, close: DialClose | undefined): void {
     if (decoder.progress !== undefined) this.#progress.keep(id, decoder.progress, this.#dialer.nowMs);
+    if (sinceUs !== undefined && this.#freeSlots === 1) this.#waitingSinceMs = this.#dialer.nowMs;
     if (close === undefined) return;
     const fields = { peer: UniqueId.short(id), stream: this.#options.runtime.name, ...close };
     this.#context.logger.debug(fields, "a link to a producer ended");

@@ -1,5 +1,5 @@
 import type { PeerDirectory } from "../discovery/index.ts";
-import type { Env, Logger } from "../env/index.ts";
+import type { Env, Logger, ProblemReporter } from "../env/index.ts";
 import type { ConnectionCap, PeerLink } from "../matching/index.ts";
 import type { Endpoint } from "../transport/index.ts";
 import type { ConsumerHello } from "./messages.ts";
@@ -8,6 +8,7 @@ import type { ConsumerHello } from "./messages.ts";
 export interface StreamContext {
   readonly env: Env;
   readonly logger: Logger;
+  readonly problems: ProblemReporter;
   readonly endpoint: Endpoint;
   readonly directory: PeerDirectory;
   /** The counters of the stream that this producer or consumer belongs to. */

@@ -264,7 +264,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   protected closedError(): MosaikError {
-    return mosaikError("closed", "the producer is closed", { outcome: "not-applied" });
+    return mosaikError("closed", `the producer of \`${this.#node.name}\` is closed`, { outcome: "not-applied" });
   }
 
   /** Returns undefined if the value was queued immediately. */
@@ -336,7 +336,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   }
 
   protected closedError(): MosaikError {
-    return mosaikError("closed", "the consumer is closed");
+    return mosaikError("closed", `the consumer of \`${this.#node.name}\` is closed`);
   }
 
   #makeIterator<T>(

@@ -10,6 +10,7 @@
  * 1. `ProducerHandle`: is this handle open? Holds a value that has to wait.
  * 2. `LocalProducer`: checks the schema, and keeps the order of the values that wait.
  * 3. `Fanout`: finds the consumers by `matches`, and encodes the value once into the chunk of each `Substream`.
+ *    `EarlyValues` keeps the first values for as long as `FirstConsumers` expects more consumers.
  * 4. `ConsumerQueue`: the queue of one consumer. When it is full, `lagging` decides.
  * 5. The link, or a local link on the same node.
  * 6. `LocalConsumer`: reads a link only while there is room.

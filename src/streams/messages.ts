@@ -29,6 +29,8 @@ const SECTION = {
   abilities: 16,
   /** The criteria of a consumer, in form 2 of values. The payload of the hello has no criteria then. */
   criteria: 17,
+  /** Since 0.9.0. A `ConsumerHistory`: the wait (varint) and the token (bytes). Later versions may append fields. */
+  history: 18,
 } as const;
 
 /** What a peer can do that 0.1.0 cannot. A 0.1.0 hello does not have this section. */
@@ -68,6 +70,16 @@ export interface ConsumerHello {
    * Default: 1.
    */
   readonly criteriaForm?: ValueForm;
+  /** It travels in a section. Missing before 0.9.0. */
+  readonly history?: ConsumerHistory;
+}
+
+/** Shows a new producer whether it owes its first values to a consumer. */
+export interface ConsumerHistory {
+  /** How long the consumer has been open and had a slot for this producer. */
+  readonly waitedMs: number;
+  /** The token of the last `Accept` that the consumer got from this peer. Empty if there was none. */
+  readonly substream: string;
 }
 
 /** Encodes a consumer's hello, which has a payload and sections. */
@@ -75,16 +87,29 @@ export function encodeConsumerHello(opening: ConsumerHello): {
   readonly payload: Uint8Array;
   readonly sections: HelloSections;
 } {
-  const { criteria, criteriaForm } = opening;
-  if (criteria === undefined || criteriaForm !== 2)
-    return { payload: encodeHelloPayload(opening), sections: OUR_SECTIONS };
-  const payload = encodeHelloPayload({ ...opening, criteria: undefined });
-  return { payload, sections: new Map([...OUR_SECTIONS, [SECTION.criteria, criteria]]) };
+  const { criteria, criteriaForm, history } = opening;
+  const sections = new Map(OUR_SECTIONS);
+  const isInSection = criteria !== undefined && criteriaForm === 2;
+  if (isInSection) sections.set(SECTION.criteria, criteria);
+  if (history !== undefined) sections.set(SECTION.history, encodeHistory(history));
+  return { payload: encodeHelloPayload(isInSection ? { ...opening, criteria: undefined } : opening), sections };
+}
+
+function encodeHistory({ waitedMs, substream }: ConsumerHistory): Uint8Array {
+  return new ByteWriter(32).varint(waitedMs).bytes(Buffer.from(substream, "hex")).finish();
+}
+
+function decodeHistory(section: Uint8Array | undefined): Pick<ConsumerHello, "history"> {
+  if (section === undefined) return {};
+  const reader = new ByteReader(section);
+  return {
+    history: { waitedMs: reader.varint(), substream: Buffer.from(reader.bytes(SUBSTREAM_BYTES)).toString("hex") },
+  };
 }
 
 /** @throws DecodeError */
 export function decodeConsumerHello(payload: Uint8Array, sections: HelloSections): ConsumerHello {
-  const opening = decodeHelloPayload(payload);
+  const opening = { ...decodeHelloPayload(payload), ...decodeHistory(sections.get(SECTION.history)) };
   const criteria = sections.get(SECTION.criteria);
   if (criteria === undefined) return opening;
   if (opening.criteria !== undefined) throw new DecodeError("the criteria were sent twice");

@@ -10,6 +10,8 @@ export interface CheckedProducerOptions {
   readonly maxQueuedBytes: number;
   readonly lagging: Lagging;
   readonly onlineWhen: PeerCount;
+  /** True without `onlineWhen`. */
+  readonly keepsFirstValues: boolean;
   readonly undelivered: ((value: unknown) => void) | undefined;
 }
 
@@ -51,6 +53,7 @@ export function checkProducerOptions<In>(options: ProducerOptions<In>): CheckedP
     maxQueuedBytes: checkCount("maxQueuedBytes", options.maxQueuedBytes, LIMITS.streamQueuedBytesMax, 2 ** 31),
     lagging,
     onlineWhen: checkPeerCount(options.onlineWhen, { minimumOf: 1 }),
+    keepsFirstValues: options.onlineWhen === undefined,
     undelivered: undelivered as CheckedProducerOptions["undelivered"],
   };
 }

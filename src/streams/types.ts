@@ -29,7 +29,10 @@ export type ProducerOptions<In> = Options<{
   maxQueuedBytes: number;
   /** What to do when a consumer's queue is full. Default `disconnect`. */
   lagging: Lagging;
-  /** How many consumers must be connected for the producer to be online. Until then `send` waits. Default: one. */
+  /**
+   * How many consumers must be connected for the producer to be online. Until then `send` waits. Default: one, and the
+   * producer keeps its first values for up to 5 seconds for the other consumers that were already waiting.
+   */
   onlineWhen: PeerCount;
   /**
    * Called with each value that no consumer wanted, or that was sent while there was none. It is not called for values
@@ -58,7 +61,7 @@ export type ConsumerOptions<Criteria> = Options<{
    */
   maxQueued: number;
   /**
-   * What to do with a value that fails the schema: skip and count it (the default), or disconnect from that producer.
+   * What to do with a value that cannot be decoded or fails the schema: skip it and count it as missed (the default), or disconnect from that producer.
    */
   onInvalid: "skip" | "disconnect";
   /** How many producers must be connected for the consumer to be online. Default: none, so it is online immediately. */
@@ -101,7 +104,7 @@ export type Channel = Readonly<{
   bytes: number;
   /** Values that this consumer wanted and did not get. */
   missed: number;
-  /** Received values that failed the schema. */
+  /** Received values that could not be decoded or failed the schema. They also count as missed. */
   invalid: number;
   uptimeMs: number;
 }>;
@@ -208,8 +211,9 @@ export type Message<Out> = Readonly<{
    */
   sequence: number;
   /**
-   * The number of values that this consumer missed just before this one. Values from before the producer admitted the
-   * consumer do not count. Neither do those that were sent after a minute without any consumer for these criteria.
+   * The number of values that this consumer missed just before this one, including invalid ones. Values from before the
+   * producer admitted the consumer do not count, unless the consumer was already waiting for a new producer. Neither do
+   * those that were sent after a minute without any consumer for these criteria.
    */
   missed: number;
 }>;

@@ -40,7 +40,9 @@ Exit code 1: the stream has no consumers. 4: a slow consumer may miss values.`,
     const values = isStandardInput(text) ? linesOf(process.stdin, typed, read) : [parseValue("the value", text, typed)];
     return asPeer(call, {}, async (network) => {
       const { defineStream } = await import("../../index.ts");
-      const producer = network.streams.produce(defineStream<unknown>(name), { lagging: "wait" });
+      // Without `onlineWhen`, closing would wait for a dead consumer, which `closeOrFail` would mistake for a slow one.
+      const options = { lagging: "wait", onlineWhen: { minimumOf: 1 } } as const;
+      const producer = network.streams.produce(defineStream<unknown>(name), options);
       await network.clock.sleep(waitMs, { signal: call.signals.asked });
       if (producer.consumers.length === 0) {
         throw new CliFailure(EXIT.no, "no-consumer", "this stream has no consumers");

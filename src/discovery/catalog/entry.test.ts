@@ -205,6 +205,28 @@ test("relays are in sections 3 and 4, which 0.2.0 skips, and an entry without th
   assert.deepEqual(local.signed.bytes, withSections([]));
 });
 
+test("consumers are in section 5, and an entry without them keeps its bytes", () => {
+  const entry = entryOf(1, { consumers: [{ stream: id("fills"), count: 2 }] });
+  const section = (more: string): Uint8Array => withSections([[5, Buffer.from(`01${id("fills")}02${more}`, "hex")]]);
+  assert.deepEqual(encodeEntry(entry), section(""));
+  for (const more of ["", "0707"]) assert.deepEqual(decodeEntry(section(more), NETWORK), entry);
+
+  const content = { addresses: entry.addresses, consumers: [] };
+  const local = new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1_000, content });
+  assert.deepEqual(local.signed.bytes, withSections([]));
+});
+
+test("consumers are dropped from an entry that needs their space", () => {
+  const streams = Array.from({ length: LIMITS.entryStreamsMax }, (_, i) => id(`stream ${i}`));
+  const consumers = streams.map((stream) => ({ stream, count: 1 }));
+  const local = new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1_000, content: { consumers } });
+  assert.equal(local.entry.consumers?.length, streams.length);
+  for (const change of [{ streams }, { consumers }]) {
+    const { entry } = local.change(2_000, change);
+    assert.deepEqual([entry.streams.length, entry.consumers], [streams.length, undefined]);
+  }
+});
+
 test("a departure holds for its network, peer and start only", () => {
   const departure = signDeparture(NETWORK, 1_000, identityOf(1));
   assert.deepEqual(checkDeparture(departure), departure);

@@ -33,6 +33,8 @@ const MULTIPLEXES_SERVICES = 1;
 const SECTION_IS_RELAY = 3;
 /** Since 0.3.0. The section with the ids of the node's relays. Later versions may append fields to the list. */
 const SECTION_RELAYS = 4;
+/** Since 0.9.0. The section with the ids of the streams that the node consumes, then the number of consumers of each. Later versions may append fields. */
+const SECTION_CONSUMERS = 5;
 
 /** Signs this node's own entry. */
 export function signEntry(entry: PeerEntry, identity: Identity): SignedEntry {
@@ -119,6 +121,11 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
   }
   if (entry.isRelay === true) sections.push([SECTION_IS_RELAY, new ByteWriter()]);
   if (entry.relays !== undefined) sections.push([SECTION_RELAYS, sectionOfIds(entry.relays)]);
+  if (entry.consumers !== undefined) {
+    const section = sectionOfIds(entry.consumers.map(({ stream }) => stream));
+    for (const { count } of entry.consumers) section.varint(count);
+    sections.push([SECTION_CONSUMERS, section]);
+  }
   writeList(writer, sections, ([number, section]) => writer.varint(number).bytes(section.finish()));
   return writer.finish();
 }
@@ -153,6 +160,7 @@ export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
     ...readServices(sections.get(SECTION_SERVICES)),
     ...(sections.has(SECTION_IS_RELAY) ? { isRelay: true } : {}),
     ...readRelays(sections.get(SECTION_RELAYS)),
+    ...readConsumers(sections.get(SECTION_CONSUMERS)),
   };
 }
 
@@ -243,6 +251,12 @@ function readServices(section: Uint8Array | undefined): Pick<PeerEntry, "service
 
 function readRelays(section: Uint8Array | undefined): Pick<PeerEntry, "relays"> {
   return section === undefined ? {} : { relays: readIds(new ByteReader(section), LIMITS.entryRelaysMax) as PeerId[] };
+}
+
+function readConsumers(section: Uint8Array | undefined): Pick<PeerEntry, "consumers"> {
+  if (section === undefined) return {};
+  const reader = new ByteReader(section);
+  return { consumers: readIds(reader, LIMITS.entryStreamsMax).map((stream) => ({ stream, count: reader.varint() })) };
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {

@@ -18,5 +18,13 @@ export {
 } from "./entry.ts";
 export { isSameContent, type LocalContent, LocalEntry, sortedTickets } from "./local-entry.ts";
 export { type SignatureCache, signatureCacheOf } from "./signature-cache.ts";
-export type { Departure, DirectoryChange, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
+export type {
+  ConsumerCount,
+  Departure,
+  DirectoryChange,
+  EntryVersion,
+  PeerEntry,
+  SignedEntry,
+  Ticket,
+} from "./types.ts";
 export { compareVersions, isNewer } from "./version.ts";

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { LIMITS, mosaikError } from "../../env/index.ts";
 import { type Identity, type PeerId, SIGNATURE_BYTES, type UniqueId } from "../../identity/index.ts";
 import { compareTickets, encodeEntry, signEntry } from "./entry.ts";
-import type { EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
+import type { ConsumerCount, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 import { isNewer, nextVersion } from "./version.ts";
 
 /** The part of the local entry that a node may change. The order of addresses is kept. All else is sorted, and duplicates are dropped. */
@@ -14,6 +14,7 @@ export interface LocalContent {
   readonly attributes: Readonly<Record<string, string>>;
   readonly groups: readonly UniqueId[];
   readonly streams: readonly UniqueId[];
+  readonly consumers?: readonly ConsumerCount[];
   readonly services?: readonly UniqueId[];
   readonly multiplexesServices?: boolean;
   readonly isRelay?: boolean;
@@ -104,6 +105,9 @@ export class LocalEntry {
   #signWithinSizeLimit(entry: PeerEntry): SignedEntry {
     const signed = signEntry(Object.freeze(entry), this.#identity);
     if (signed.bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) {
+      // Consumers are advertised only if there is space, so they never make a change fail.
+      const { consumers, ...required } = entry;
+      if (consumers !== undefined) return this.#signWithinSizeLimit(required);
       throw mosaikError(
         "too-large",
         "this node's catalog entry is too large; use fewer or smaller tags, attributes or tickets",
@@ -124,6 +128,7 @@ export function isSameContent(a: PeerEntry, b: PeerEntry): boolean {
 function canonical(content: LocalContent): LocalContent {
   const keys = Object.keys(content.attributes).sort();
   const services = sortedSet(content.services ?? []);
+  const consumers = [...(content.consumers ?? [])].sort((a, b) => (a.stream < b.stream ? -1 : 1));
   const relays = sortedSet(content.relays ?? []);
   return {
     name: content.name,
@@ -132,6 +137,7 @@ function canonical(content: LocalContent): LocalContent {
     attributes: Object.freeze(Object.fromEntries(keys.map((key) => [key, content.attributes[key] ?? ""]))),
     groups: sortedSet(content.groups),
     streams: sortedSet(content.streams),
+    ...(consumers.length === 0 ? {} : { consumers }),
     ...(services.length === 0 ? {} : { services, multiplexesServices: true }),
     ...(content.isRelay === true ? { isRelay: true } : {}),
     ...(relays.length === 0 ? {} : { relays }),

@@ -18,6 +18,12 @@ export interface Ticket {
   readonly expires?: Date | undefined;
 }
 
+/** How many consumers of a stream a peer has open. */
+export interface ConsumerCount {
+  readonly stream: UniqueId;
+  readonly count: number;
+}
+
 /** What a peer advertises about itself. */
 export interface PeerEntry {
   readonly network: UniqueId;
@@ -35,6 +41,8 @@ export interface PeerEntry {
   readonly groups: readonly UniqueId[];
   /** The streams that the peer produces, sorted. */
   readonly streams: readonly UniqueId[];
+  /** The streams that the peer consumes, sorted. The list may be outdated or incomplete, and is missing if it is empty. */
+  readonly consumers?: readonly ConsumerCount[];
   /** The services that the peer serves, sorted. Missing if there are none. */
   readonly services?: readonly UniqueId[];
   /** Set if the peer accepts the links of its services on one multiplexed connection. */

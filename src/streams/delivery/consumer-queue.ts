@@ -1,3 +1,4 @@
+import { LIMITS } from "../../env/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { Lagging } from "../types.ts";
 import type { BatchBufferPool } from "./batch-buffer-pool.ts";
@@ -48,6 +49,10 @@ interface Leaving {
 export class ConsumerQueue {
   readonly #port: OutgoingLink;
   readonly #options: ConsumerQueueOptions;
+  /** The first values of the producer, which go before `#chunks` and are not part of `queued`. */
+  #backlog: ValueBatch[] = [];
+  /** The bytes that may still join the backlog. This only shrinks, so a slow consumer reaches the normal bounds. */
+  #backlogRoomBytes = 0;
   #chunks: ValueBatch[] = [];
   /** Oldest first. */
   #leaving: Leaving[] = [];
@@ -92,6 +97,13 @@ export class ConsumerQueue {
     this.#hasLeftOut = true;
   }
 
+  /** Starts with the values that were sent while the consumer was connecting. That does not make it slow, so the bounds do not apply to them. */
+  catchUp(chunks: readonly ValueBatch[]): void {
+    this.#backlog = [...chunks];
+    this.#backlogRoomBytes = this.#options.lagging === "wait" ? 0 : LIMITS.topicQueuedBytesMax;
+    this.drained();
+  }
+
   push(chunk: ValueBatch): void {
     if (this.#isOver) {
       this.missed += chunk.count;
@@ -100,6 +112,10 @@ export class ConsumerQueue {
     this.releaseLeft();
     if (this.#isReady) return this.#sendChunk(chunk);
     const bytes = bytesOf(chunk);
+    if (this.#backlog.length > 0 && this.#backlogRoomBytes > 0) {
+      this.#backlogRoomBytes -= chunk.frame.buffer.byteLength;
+      return void this.#backlog.push(chunk);
+    }
     // An empty queue takes one value of any size.
     const fits = chunk.count <= this.room && (bytes <= this.roomBytes || (this.queued === 0 && chunk.count === 1));
     if (fits || this.#options.lagging === "wait") this.#enqueueChunk(chunk);
@@ -117,6 +133,7 @@ export class ConsumerQueue {
   drained(): boolean {
     this.#isReady = true;
     this.releaseLeft();
+    while (this.#isReady && this.#backlog.length > 0) this.#sendChunk(this.#backlog.shift() as ValueBatch);
     let hasMoved = false;
     while (this.#isReady && this.#chunks.length > 0) {
       const chunk = this.#chunks.shift() as ValueBatch;
@@ -149,6 +166,7 @@ export class ConsumerQueue {
   end(): void {
     this.#isOver = true;
     this.missed += this.queued;
+    for (const { count } of this.#backlog.splice(0)) this.missed += count;
     for (const chunk of this.#chunks) this.#options.buffers.release(chunk);
     this.#chunks = [];
     // The link may still read these buffers, and does not report when it is done, so they are not reused.

@@ -2,6 +2,7 @@ import { assert } from "../../env/index.ts";
 import type { ByteWriter } from "../../wire/index.ts";
 import { BatchBufferPool } from "./batch-buffer-pool.ts";
 import { ConsumerQueue, type OutgoingLink, type QueueLimits } from "./consumer-queue.ts";
+import type { EarlyValues } from "./early-values.ts";
 import { type Substream, Substreams } from "./substreams.ts";
 
 /** The application's functions for the values that it sends. */
@@ -62,8 +63,13 @@ export class Fanout<In> {
   /** Tasks that wait until the current value is written. */
   readonly #due: (() => void)[] = [];
   #isProblemReported = false;
+  #early: EarlyValues<In> | undefined;
+  /** All values taken so far. */
+  #total = 0;
 
-  constructor(options: FanoutOptions) {
+  /** @param early - keeps the first values until `releaseEarlyValues` */
+  constructor(options: FanoutOptions, early?: EarlyValues<In>) {
+    this.#early = early;
     this.#options = options;
     this.#substreams = new Substreams(options.drawToken, this.#buffers);
   }
@@ -102,6 +108,36 @@ export class Fanout<In> {
     return substream && { substream, queue: outlet };
   }
 
+  /**
+   * Must follow `enter`. Numbers a new substream as if it had existed from the start, as far as its values are still known.
+   * @param then - runs before any task that the application's `matches` causes
+   */
+  countEarlierValues({ substream }: Subscriber, then: () => void): void {
+    this.#isOffering = true;
+    try {
+      if (substream.isNew) {
+        substream.isNew = false;
+        const kept = this.#early?.match(substream) ?? 0;
+        substream.batch.skip(substream.isAll ? this.#total : kept);
+      }
+      then();
+    } finally {
+      this.#endOffer();
+    }
+  }
+
+  /** Sends the first values to a consumer that was accepted at sequence 1. Those that were not kept are a gap. */
+  catchUp({ substream, queue }: Subscriber): void {
+    queue.catchUp(this.#early?.deliver(substream) ?? []);
+  }
+
+  /** Drops the first values, and reports those that no consumer came for. */
+  releaseEarlyValues(): void {
+    const undelivered = this.#early?.undelivered ?? [];
+    this.#early = undefined;
+    for (const copy of undelivered) if (copy.undelivered !== undefined) this.#reportUndelivered(copy.value, copy);
+  }
+
   /** Removes a consumer, through `afterOffer`. */
   leave({ substream, queue: outlet }: Subscriber): void {
     this.afterOffer(() => {
@@ -125,9 +161,13 @@ export class Fanout<In> {
     try {
       return this.#tryAcceptValue(value, functions);
     } finally {
-      this.#isOffering = false;
-      for (let task = this.#due.shift(); task !== undefined; task = this.#due.shift()) task();
+      this.#endOffer();
     }
+  }
+
+  #endOffer(): void {
+    this.#isOffering = false;
+    for (let task = this.#due.shift(); task !== undefined; task = this.#due.shift()) task();
   }
 
   /** Passes the values of this tick to the consumers, through `afterOffer`. */
@@ -165,10 +205,15 @@ export class Fanout<In> {
     const fitting = this.#matchingSubstreams(value, functions);
     const isWaiting = this.#options.limits.lagging === "wait";
     if (isWaiting && fitting.some((substream) => substream.queues.size > 0 && substream.isFull)) return "full";
-    const isWanted = this.#encodeIntoSubstreams(value, fitting, functions);
+    const early = this.#early;
+    if (isWaiting && early?.isFull === true) return "full";
+    const copy = early?.isFull === false ? early.copy(value, functions) : undefined;
+    const isWanted = this.#encodeIntoSubstreams(value, fitting, copy ?? functions);
     if (this.#count === 0) this.#options.onGathered();
     this.#count++;
-    if (!isWanted) this.#reportUndelivered(value, functions);
+    this.#total++;
+    if (copy !== undefined) early?.add(copy, fitting, isWanted);
+    else if (!isWanted) this.#reportUndelivered(value, functions);
     return "taken";
   }
 

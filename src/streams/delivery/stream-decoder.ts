@@ -126,7 +126,10 @@ export class StreamDecoder {
         return { message: { value: checked.value, from: this.#options.from, sequence, missed }, bytes };
       }
       this.invalid++;
-      if (this.#options.onInvalid === "disconnect") throw new InvalidValue("a value does not match the schema");
+      this.missed++;
+      this.#gap++;
+      if (this.#options.onInvalid === "disconnect")
+        throw new InvalidValue("a value cannot be decoded or does not match the schema");
     }
     return undefined;
   }

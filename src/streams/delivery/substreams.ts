@@ -21,6 +21,8 @@ export class Substream {
   roomBytes = Number.POSITIVE_INFINITY;
   /** When the last consumer left. Meaningless while there is one. */
   emptySinceMs = 0;
+  /** True until its sequence includes the values that were sent before it existed. */
+  isNew = true;
 
   constructor(token: string, criteria: { readonly value: unknown } | undefined, buffers: BatchBufferPool) {
     this.token = token;

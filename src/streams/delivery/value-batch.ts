@@ -175,9 +175,9 @@ export class ValueBatchWriter {
     return chunk;
   }
 
-  /** Counts a value that has no consumer. It gets a sequence, but is not encoded. */
-  skip(): void {
-    this.#first++;
+  /** Counts values that have no consumer. They get sequences, but are not encoded. */
+  skip(count = 1): void {
+    this.#first += count;
   }
 
   #beginValue(): void {

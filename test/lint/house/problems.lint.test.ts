@@ -27,7 +27,7 @@ test("every code of a problem has a test that reads its sentence, and one that s
   const tested = { told: new Set<string>(), over: new Set<string>() };
   for (const { tree } of [
     ...readSources("test/features/groups", "test/support/groups"),
-    ...readSources("test/features/collections"),
+    ...readSources("test/features/collections", "test/features/streams"),
     ...readSources("test/features/access"),
     ...readSources("test/features/queues", "test/features/gateway"),
     ...readSources("test/features/services", "test/features/sqlite"),

@@ -188,9 +188,9 @@ describe("streams over TLS, between processes", () => {
     await Promise.all([consumer.close(), producer.close()]);
   });
 
-  it("malformed values close that link with 400, are counted, and affect no other link", async () => {
+  it("with `onInvalid`, malformed values close that link with 400, are counted, and affect no other link", async () => {
     const ada = await start();
-    const consumer = ada.streams.consume(Parcels);
+    const consumer = ada.streams.consume(Parcels, { onInvalid: "disconnect" });
     const Garbage = defineStream<number>("parcels", {
       codec: { name: "msgpack/1", encode: () => Uint8Array.of(0xc1), decode: () => 0 },
     });

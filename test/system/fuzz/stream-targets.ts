@@ -40,6 +40,7 @@ export const streamTargets: readonly FuzzTarget[] = [
         codec: text(chance, 30),
         criteria,
         criteriaForm: chance.pick([1, 2] as const),
+        history: { waitedMs: chance.below(1_000_000), substream: chance.pick(["", SUBSTREAM]) },
       };
       const range = { versionMin: 1, versionMax: 1, features: 0, network: id(chance), proof: new Uint8Array(0) };
       return wire.encodeHello({ ...range, ...encodeConsumerHello(opening) });

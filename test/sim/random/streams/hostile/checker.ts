@@ -36,8 +36,7 @@ export class HostileJudge {
     const whence = `${what}, after ${last.sequence} by the same link (value ${place})`;
     if (sequence === last.sequence) throw new RunViolation("stream-once", whence);
     if (sequence < last.sequence) throw new RunViolation("stream-order", whence);
-    // Values that the schema refused lie between the two, and were not lost.
-    if (missed > sequence - last.sequence - 1) throw new RunViolation("stream-gap", whence);
+    if (missed !== sequence - last.sequence - 1) throw new RunViolation("stream-gap", whence);
   }
 }
 

@@ -101,6 +101,10 @@ const DOUBTFUL: Record<string, Script> = {
     line.values(3_002, line.parcels(1));
     await line.part();
   },
+  "makes no sense": (line, substream) => {
+    line.accept(substream, 1);
+    line.values(1, [...line.parcels(line.random.below(3)), undecodable(line.random)]);
+  },
   "size limit": (line, substream) => {
     line.accept(substream, 1);
     const { streamValueBytesMax, streamFrameBytesMax } = LIMITS;
@@ -150,10 +154,6 @@ const BROKEN: Record<string, Script> = {
       STREAM_FRAME.values,
       valuesFrame(1, line.parcels(1), ({ length }) => length + lie),
     );
-  },
-  "makes no sense": (line, substream) => {
-    line.accept(substream, 1);
-    line.values(1, [...line.parcels(line.random.below(3)), undecodable(line.random)]);
   },
   "accepts wrongly": (line) => {
     const { random } = line;
