@@ -30,7 +30,10 @@ services:
     environment:
       MOSAIK_DATA_DIR: /data
     volumes: ["data:/data", "backups:/backups"]
+    # Compose stops this container first, so its last backup still reaches the service.
     depends_on: [orders]
+    # Allows 25 s for that backup.
+    stop_grace_period: 35s
     restart: unless-stopped
 volumes:
   data: {}

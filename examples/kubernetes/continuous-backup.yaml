@@ -13,6 +13,8 @@ spec:
       labels:
         app: orders-backup
     spec:
+      # Allows 25 s for the last backup. Kubernetes stops pods in no particular order, so stop this one before the service.
+      terminationGracePeriodSeconds: 35
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

@@ -22,6 +22,8 @@ export function isBrokenPipe(code: string | undefined): boolean {
 /** Handles termination signals. The first starts a graceful shutdown, and the second exits immediately. */
 export class EndSignals {
   readonly #asked = new AbortController();
+  readonly #stopping = new AbortController();
+  #graceMs = 0;
   #receiver: ((name: NodeJS.Signals) => void) | undefined;
 
   constructor() {
@@ -33,7 +35,7 @@ export class EndSignals {
       process.on("message", (message) => message === "shutdown" && this.#onSignal("SIGTERM"));
   }
 
-  /** Aborts with the first signal. */
+  /** Aborts with the first signal, or after the grace period of `delayTermination`. */
   get asked(): AbortSignal {
     return this.#asked.signal;
   }
@@ -45,9 +47,15 @@ export class EndSignals {
     return reason === "SIGPIPE" ? EXIT.done : exitCodeOfSignal(reason);
   }
 
+  /** Lets the command's work continue for `graceMs` after SIGTERM. @returns a signal that aborts without that delay */
+  delayTermination(graceMs: number): AbortSignal {
+    this.#graceMs = graceMs;
+    return this.#stopping.signal;
+  }
+
   /** Stops the command quietly, because its output is no longer read. */
   endQuietly(): void {
-    this.#asked.abort("SIGPIPE");
+    this.#stop("SIGPIPE");
   }
 
   /** Forwards all signals to `receiver` until the returned function is called. */
@@ -60,7 +68,13 @@ export class EndSignals {
 
   #onSignal(name: NodeJS.Signals): void {
     if (this.#receiver !== undefined) this.#receiver(name);
-    else if (this.#asked.signal.aborted) process.exit(exitCodeOfSignal(name));
+    else if (this.#stopping.signal.aborted) process.exit(exitCodeOfSignal(name));
+    else this.#stop(name);
+  }
+
+  #stop(name: NodeJS.Signals): void {
+    if (name === "SIGTERM" && this.#graceMs > 0) setTimeout(() => this.#asked.abort(name), this.#graceMs);
     else this.#asked.abort(name);
+    this.#stopping.abort(name);
   }
 }

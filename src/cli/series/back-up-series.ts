@@ -6,12 +6,12 @@ import { realFileSystem } from "../../storage/file/index.ts";
 import { reportStored } from "../backup/report.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
-import { failureOf, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, failureOf, wrongUsage } from "../cli-failure.ts";
 import { isBucket, openDestination } from "../destination/open-destination.ts";
 import { countOf, durationMs } from "../settings.ts";
 import { DAY_MS } from "./names.ts";
 import type { SeriesPoint } from "./point.ts";
-import { repeatRounds } from "./rounds.ts";
+import { runRounds } from "./rounds.ts";
 import { SeriesWriter } from "./series-writer.ts";
 
 const DEFAULT_KEEP_DAYS = 7;
@@ -38,7 +38,8 @@ export async function backUpSeries(
   const destination = openDestination(path, settings.variables, signal);
   let mayCreateFolder = !isBucket(path);
   const writer = new SeriesWriter({ destination, except, keepDays, intervalMs, output, nowMs: Date.now });
-  const round = async (): Promise<void> => {
+  let missing: readonly string[] = [];
+  const round = async (isLast: boolean): Promise<void> => {
     await withSource(async (source) => {
       if (mayCreateFolder) {
         // Wait for the service, because its `restore --if-empty` would take a new folder to mean that there is no backup.
@@ -47,19 +48,29 @@ export async function backUpSeries(
         if (created !== undefined) await realFileSystem().syncDirectory(dirname(resolve(created)));
         mayCreateFolder = false;
       }
+      if (isLast) await checkJoined(source, missing);
       const { point, groups } = await writer.addPoint(source);
+      missing = point?.missing ?? missing;
       if (point !== undefined) printPoint(call, point);
       const stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
       await reportStored(call, source, stored);
     });
+    if (isLast) return;
     await writer.expire().catch((error: unknown) => {
       if (signal.aborted) return;
       output.note(`mosaik: the backup is complete, but expired ones were not deleted: ${failureOf(error).message}`);
     });
   };
-  await (intervalMs === undefined ? round() : repeatRounds({ env: realEnv(), intervalMs, output, signal }, round));
-  // A closed output is no request to stop, so a supervisor should restart the command.
-  return intervalMs !== undefined && signal.reason === "SIGPIPE" ? EXIT.no : EXIT.done;
+  if (intervalMs !== undefined) return runRounds(call, { env: realEnv(), intervalMs }, round);
+  await round(false);
+  return EXIT.done;
+}
+
+/** A second point without a group counts as complete, so it must not follow immediately while the service is closing its groups. */
+async function checkJoined(source: BackupSource, names: readonly string[]): Promise<void> {
+  const { groups } = await source.list();
+  const absent = names.find((name) => !groups.some((group) => group.name === name));
+  if (absent !== undefined) throw new CliFailure(EXIT.no, "no-group", `the node has left \`${absent}\``);
 }
 
 function intervalMsOf(text: string): number {

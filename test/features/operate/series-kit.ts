@@ -3,10 +3,10 @@ import { main } from "../../../src/cli/main.ts";
 import type { EndSignals } from "../../../src/cli/signals.ts";
 
 export function callOf(asked = new AbortController().signal): { signals: EndSignals } {
-  return { signals: { asked } as EndSignals };
+  return { signals: { asked, delayTermination: (_graceMs) => asked } as EndSignals };
 }
 
-/** @param isDone - sees the output so far, and stops the command like SIGTERM */
+/** @param isDone - sees the output so far, and stops the command like Ctrl-C */
 export async function run(
   args: readonly string[],
   variables: Record<string, string> = {},
@@ -17,7 +17,7 @@ export async function run(
   const stream = {
     write(more: string): void {
       text += more;
-      if (isDone(text)) stop.abort("SIGTERM");
+      if (isDone(text)) stop.abort("SIGINT");
     },
   };
   const exitCode = await main(args, { variables, stdout: stream, stderr: stream, ...callOf(stop.signal) });
