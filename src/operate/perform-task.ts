@@ -27,6 +27,7 @@ export interface OperatedNode extends Voters {
   readonly clock: { nowMs(): number };
   readonly collections: {
     controlOutbox(group: UniqueId, request: OutboxRequest, signal: AbortSignal): Promise<DeliveryMarks>;
+    positionBeforeRenewals(group: UniqueId, position: number): number;
   };
 }
 
@@ -50,7 +51,7 @@ export async function* performTask(
       completeBackup(node, joined);
       return { group };
     case "read-revision":
-      return { revision: await readRevision(joined, intervalMs, signal) };
+      return { revision: await readRevision(node, joined, intervalMs, signal) };
     case "control-outbox":
       return controlOutbox(node, joined, outbox, signal);
     case "read-sql":
