@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { VERSION } from "../../../src/env/index.ts";
 import { type Build, CURRENT, defineMap, releaseOf } from "../../compat/builds/builds.ts";
 import { Nodes } from "../../support/groups/nodes.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 import { SECRET, statusOf } from "./cluster-status.ts";
 
 const release = await releaseOf("0.7.0");
@@ -12,7 +13,7 @@ const MINUTE_MS = 60_000;
 const Prices = defineMap<string, number>("prices");
 
 it("a reading observer of 0.7.0 gets changes an hour after its voters were upgraded", async () => {
-  const nodes = new Nodes(1, { eventsMax: 10_000_000, virtualMsMax: 120 * MINUTE_MS });
+  const nodes = new Nodes(FIRST_SEED, { eventsMax: 10_000_000, virtualMsMax: 120 * MINUTE_MS });
   const deploy = async (name: string, { createNode: create, memoryStorageFactory }: Build) => {
     if (nodes.has(name)) await nodes.network(name).close();
     const storage = memoryStorageFactory(nodes.world.env(name));

@@ -81,7 +81,8 @@ scenario("an observer behind a chain of others delays the switch, until a while 
   await eve.when.online();
   await shop.upgradeVoters();
   equal(await shop.versionAfter(4 * DELAY_MS), 1);
-  equal((nodes.network("eve").inspect().groups[0] as { distance: number }).distance, 3);
+  const { distance } = nodes.network("eve").inspect().groups[0] as { distance: number };
+  ok(distance === 3 || distance === 4, "eve follows left or right, and one of those may follow the other");
   nodes.kill("eve");
   equal(await shop.versionAfter(DELAY_MS / 2), 1, "it may only be restarting");
   equal(await shop.versionAfter(DELAY_MS), 2);
