@@ -18,6 +18,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     "docs/guides/access.md",
     "docs/guides/jobs.md",
     "docs/guides/services.md",
+    "docs/guides/streams.md",
   ]) {
     it(page, async () => {
       await using reader = await Reader.open();

@@ -39,7 +39,8 @@ before(async () => {
   await pack(folder);
   mkdirSync(join(folder, "node_modules"));
   renameSync(join(folder, "package"), join(folder, "node_modules", "mosaik"));
-  writeFileSync(join(folder, "readme.json"), JSON.stringify(stepsOf("README.md").map(withoutTypeScript)));
+  const steps = [...stepsOf("README.md"), ...stepsOf("docs/guides/streams.md")];
+  writeFileSync(join(folder, "readme.json"), JSON.stringify(steps.map(withoutTypeScript)));
   const entryPoints = [join(ROOT, "test/system/wine/scenarios.ts")];
   await build({ entryPoints, outfile: join(folder, "scenarios.mjs"), bundle: true, platform: "node", format: "esm" });
 });
