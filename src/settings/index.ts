@@ -7,8 +7,10 @@
  * of files, but count as part of a tag or name. In `MOSAIK_DATA_DIR`, they are ignored only on Windows.
  */
 export { readGiven, readKey } from "./key-files.ts";
+export { runProgram } from "./run-program.ts";
 export {
   claimsOf,
+  commandLineOf,
   HOW_TO_REQUIRE,
   HOW_TO_SHOW,
   refuseWholeIssuer,
@@ -16,4 +18,4 @@ export {
   ticketSources,
   ticketValidators,
 } from "./ticket-settings.ts";
-export { isWrongSetting, NodeSettings, type Variables, withSettingNames, wrongSetting } from "./variables.ts";
+export { isOn, isWrongSetting, NodeSettings, type Variables, withSettingNames, wrongSetting } from "./variables.ts";

@@ -6,7 +6,7 @@
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { readKey } from "./key-files.ts";
-import { runTicketProgram } from "./ticket-program.ts";
+import { runProgram } from "./run-program.ts";
 import { type Given, isOn, type NodeSettings, withSettingNames, wrongSetting } from "./variables.ts";
 
 export type TicketFunction = (self: PeerId) => Promise<Ticket>;
@@ -51,7 +51,8 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
   }
   if (program !== undefined) {
     const commandLine = commandLineOf(program);
-    sources.push([program, async (self) => jwtTicket(await runTicketProgram(commandLine, self))]);
+    const howToDebug = "run it manually with a peer id as its last argument";
+    sources.push([program, async (self) => jwtTicket(await runProgram([...commandLine, self], howToDebug))]);
   }
   // A ticket function's error is shown only if it is a `TicketObjection`, because others may contain secrets. These messages contain none.
   return sources.map(([{ name }, source]) => async (self) => {
@@ -152,7 +153,7 @@ function objectOf(given: Given): Readonly<Record<string, unknown>> {
 }
 
 /** A program and its arguments. No shell reads them, so a path may have any character. */
-function commandLineOf(given: Given): readonly string[] {
+export function commandLineOf(given: Given): readonly string[] {
   if (!given.text.startsWith("[")) return [given.text];
   const words = jsonOf(given);
   if (Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === "string")) return words;

@@ -39,7 +39,7 @@ export function withSettingNames<T>(settings: readonly Pick<Given, "name">[], ma
 const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
 /** No valid value of these variables has quotes around it. In a name or tag they are valid, so there they stay. */
 const NEVER_QUOTED =
-  /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|KUBERNETES_TICKET|\w+_CLAIMS)$/;
+  /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|KUBERNETES_TICKET|S3_VIRTUAL_HOST|\w+_CLAIMS)$/;
 
 /** True if the value cannot work with its quotes. A data directory may already exist under such a name, except on Windows. */
 function hasInvalidQuotes(variable: string, text: string): boolean {

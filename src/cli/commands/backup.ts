@@ -59,11 +59,19 @@ each outbox consistent with the queues it feeds. With --every, --keep-days or
     };
     if (!all) return withSource(planOne(call));
     const path = destinationOf(call);
-    if ((every ?? keepDays) === undefined && !isUrl(path)) return withSource(planAll(call, keep, except));
+    const { checkDestination } = await import("../destination/check-destination.ts");
+    let isChecked = false;
+    // The check may need the bucket, so it is part of a round, which `--every` retries.
+    const withCheck: typeof withSource = async (work) => {
+      if (!isChecked) await checkDestination(call, path);
+      isChecked = true;
+      return withSource(work);
+    };
+    if ((every ?? keepDays) === undefined && !isUrl(path)) return withCheck(planAll(call, keep, except));
     if (keep !== undefined)
       throw wrongUsage("`--keep` cannot be used with a bucket, `--every` or `--keep-days`: use only `--keep-days N`");
     const { backUpSeries } = await import("../series/back-up-series.ts");
-    return backUpSeries(call, { path, every, keepDays, except: excepted.names }, withSource);
+    return backUpSeries(call, { path, every, keepDays, except: excepted.names }, withCheck);
   },
 });
 

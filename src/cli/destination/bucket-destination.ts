@@ -153,7 +153,7 @@ export class BucketDestination implements Destination {
   }
 
   #invalidReply(action: string): CliFailure {
-    return this.#failure(action, "the server sent an invalid S3 reply: check AWS_ENDPOINT_URL");
+    return this.#failure(action, `the server sent an invalid S3 reply: check ${this.#settings.names.endpoint}`);
   }
 
   #failure(action: string, cause: string): CliFailure {

@@ -4,7 +4,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
-import type { BucketSettings } from "./bucket-settings.ts";
+import { CREDENTIALS_PROGRAM, type Credentials } from "./bucket-credentials.ts";
+import type { BucketSettings, VariableNames } from "./bucket-settings.ts";
 import { textOf } from "./bucket-xml.ts";
 import { printable } from "./destination.ts";
 
@@ -47,16 +48,6 @@ export interface BucketReply {
 
 const MAX_REPLY_BYTES = 16 << 20;
 const TRANSIENT_ERRORS = new Set(["RequestTimeout", "InternalError", "SlowDown", "OperationAborted", "BadDigest"]);
-const FIXES: ReadonlyMap<string, string> = new Map([
-  ["NoSuchBucket", "create the bucket, or check its name and AWS_ENDPOINT_URL"],
-  ["InvalidAccessKeyId", "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL"],
-  ["SignatureDoesNotMatch", "check AWS_SECRET_ACCESS_KEY"],
-  ["ExpiredToken", "restart the command with a new AWS_SESSION_TOKEN"],
-  ["AccessDenied", "allow the key to list the bucket, and to get, put and delete its objects"],
-  ["RequestTimeTooSkewed", "correct this host's clock"],
-  ["PermanentRedirect", "set AWS_REGION to the bucket's region"],
-  ["AuthorizationHeaderMalformed", "set AWS_REGION to the bucket's region"],
-]);
 
 /** Follows no redirect, so that the credentials reach only the configured host. @throws `CliFailure`, or the signal's reason */
 export async function sendToBucket(
@@ -65,23 +56,25 @@ export async function sendToBucket(
   limits: BucketLimits,
   signal: AbortSignal,
 ): Promise<BucketReply> {
-  const failure = (exitCode: number, code: string, cause: string): CliFailure =>
-    new CliFailure(exitCode, code, `cannot ${request.action} ${settings.label}: ${redact(cause, settings)}`);
   for (let attempt = 1; ; attempt++) {
     signal.throwIfAborted();
-    const reply = await exchange(settings, request, limits, signal).catch(
-      (error: NodeJS.ErrnoException) => error.message || String(error.code),
-    );
+    const credentials = await settings.credentials.get(signal);
+    const failure = (exitCode: number, code: string, cause: string): CliFailure =>
+      new CliFailure(exitCode, code, `cannot ${request.action} ${settings.label}: ${redact(cause, credentials)}`);
+    const reply = await exchange(settings, credentials, request, limits, signal).catch(describeError);
     signal.throwIfAborted();
     if (typeof reply !== "string") {
       const { status, errorCode } = reply;
       if (errorCode === undefined || request.expectedErrors?.includes(errorCode)) return reply;
       const isTransient = status >= 500 || status === 408 || status === 429 || TRANSIENT_ERRORS.has(errorCode);
       const code = errorCode === "NoSuchBucket" ? "no-destination" : "destination-failed";
-      if (!isTransient) throw failure(EXIT.no, code, describe(reply));
+      if (!isTransient) {
+        settings.credentials.invalidate?.();
+        throw failure(EXIT.no, code, describe(reply, settings.names));
+      }
     }
     if (attempt >= limits.attempts) {
-      const cause = typeof reply === "string" ? reply : describe(reply);
+      const cause = typeof reply === "string" ? reply : describe(reply, settings.names);
       throw failure(EXIT.unreachable, "destination-failed", `${cause} (${attempt} attempts)`);
     }
     const delayMs = limits.retryDelayMs * 2 ** (attempt - 1);
@@ -91,13 +84,14 @@ export async function sendToBucket(
 
 async function exchange(
   settings: BucketSettings,
+  credentials: Credentials,
   request: BucketRequest,
   limits: BucketLimits,
   signal: AbortSignal,
 ): Promise<BucketReply> {
   const { method } = request;
   const url = urlOf(settings, request);
-  const headers = await signHeaders(url, settings, request);
+  const headers = await signHeaders(url, settings.region, credentials, request);
   const http = await (url.startsWith("https:") ? import("node:https") : import("node:http"));
   const outgoing = http.request(url, { method, headers, signal, timeout: limits.idleMs });
   let timeout: Error | undefined;
@@ -131,7 +125,8 @@ function urlOf({ url }: BucketSettings, { key, query = {} }: BucketRequest): str
 
 async function signHeaders(
   url: string,
-  { credentials, region }: BucketSettings,
+  region: string,
+  credentials: Credentials,
   { method, headers: extra, body }: BucketRequest,
 ): Promise<Record<string, string>> {
   const { AwsV4Signer } = await import("aws4fetch");
@@ -162,14 +157,32 @@ async function readReply(incoming: IncomingMessage, method: string): Promise<Buc
   return hasFailed ? { ...reply, errorCode: textOf(reply.body.toString(), "Code") ?? "" } : reply;
 }
 
-function describe({ status, errorCode = "", body }: BucketReply): string {
+function describeError({ message, code = "" }: NodeJS.ErrnoException): string {
+  const isUntrusted = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/.test(code);
+  return isUntrusted ? `${message}: for a private certificate authority, set NODE_EXTRA_CA_CERTS` : message || code;
+}
+
+function findFix(errorCode: string, { keyId, secret, token, region, endpoint }: VariableNames): string | undefined {
+  return new Map([
+    ["NoSuchBucket", `create the bucket, or check its name and ${endpoint}`],
+    ["InvalidAccessKeyId", `check ${keyId} and ${endpoint}`],
+    ["SignatureDoesNotMatch", `check ${secret}`],
+    ["ExpiredToken", token === CREDENTIALS_PROGRAM ? `check ${token}` : `restart the command with a new ${token}`],
+    ["AccessDenied", "allow the key to list the bucket, and to get, put and delete its objects"],
+    ["RequestTimeTooSkewed", "correct this host's clock"],
+    ["PermanentRedirect", `set ${region} to the bucket's region`],
+    ["AuthorizationHeaderMalformed", `set ${region} to the bucket's region`],
+  ]).get(errorCode);
+}
+
+function describe({ status, errorCode = "", body }: BucketReply, names: VariableNames): string {
   if (errorCode === "") return `the store replied with HTTP ${status}`;
-  const detail = FIXES.get(errorCode) ?? textOf(body.toString(), "Message");
+  const detail = findFix(errorCode, names) ?? textOf(body.toString(), "Message");
   return `the store replied with ${errorCode} (HTTP ${status})${detail ? `: ${detail}` : ""}`;
 }
 
 /** A store's error message may quote the request. */
-function redact(text: string, { credentials }: BucketSettings): string {
+function redact(text: string, credentials: Credentials): string {
   const secrets = [credentials.secretAccessKey, credentials.sessionToken].flatMap((secret) =>
     secret === undefined ? [] : [secret, encodeURIComponent(secret)],
   );

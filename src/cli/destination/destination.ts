@@ -27,6 +27,25 @@ export interface Destination {
   delete(name: string): Promise<void>;
 }
 
+const MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [
+    /^\s*["'“‘]|["'”’]\s*$/,
+    "has quotes around it: remove them, because `kubectl` and `docker run` keep those of an environment file",
+  ],
+  [
+    /\$(\(\w+\)|\{\w|[A-Z_]{2})|%[A-Z_]{3,}%/,
+    "has a variable that was not expanded: check that it is set, and the syntax that your platform expects",
+  ],
+  [/^\s|\s$/, "starts or ends with white space, which counts as part of it: remove the space or the line ending"],
+  [/\s#\s/, "ends with a comment, which counts as part of it: move the comment to its own line"],
+];
+
+/** Describes what an environment file or a manifest has left in a destination, if anything. */
+export function findMistake(text: string): string | undefined {
+  const mistake = MISTAKES.find(([pattern]) => pattern.test(text))?.[1];
+  return mistake && `the backup's location ${mistake}`;
+}
+
 /** Names come from listings and stored manifests, so they must neither leave a folder nor control a terminal. */
 export function isSafeName(name: string): boolean {
   return /^[^/\\\p{C}]{1,255}$/u.test(name) && name !== "." && name !== "..";

@@ -17,6 +17,8 @@ export function openDestination(text: string, env: NodeJS.ProcessEnv, signal: Ab
   if (isBucket(text)) return new BucketDestination(readBucketSettings(text, env), signal);
   // A mistyped URL must not become a local folder, because the backups would then never leave the host.
   if (text === "" || /^(s3:|[a-z][a-z\d+.-]+:\/\/)/i.test(text))
-    throw wrongUsage("the destination must be a folder or s3://BUCKET/PREFIX: for another store, set AWS_ENDPOINT_URL");
+    throw wrongUsage(
+      "the destination must be a folder or s3://BUCKET/PREFIX: for another store, set MOSAIK_S3_ENDPOINT_URL",
+    );
   return new FolderDestination(text, signal);
 }

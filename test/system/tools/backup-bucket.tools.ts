@@ -62,6 +62,9 @@ describe("a bucket of rclone", () => {
 
   it("does not mistake a missing bucket or a wrong key for an empty bucket", async () => {
     await rejects(open("s3://missing/shop").list(), { code: "no-destination" });
-    await rejects(open("s3://bucket/shop", { AWS_SECRET_ACCESS_KEY: "wrong" }).list(), /check AWS_SECRET_ACCESS_KEY/);
+    await rejects(
+      open("s3://bucket/shop", { MOSAIK_S3_SECRET_ACCESS_KEY: "wrong" }).list(),
+      /check MOSAIK_S3_SECRET_ACCESS_KEY/,
+    );
   });
 });

@@ -33,9 +33,9 @@ export class S3Server {
 
   get env(): NodeJS.ProcessEnv {
     return {
-      AWS_ENDPOINT_URL: `http://127.0.0.1:${this.#port}`,
-      AWS_ACCESS_KEY_ID: KEY_ID,
-      AWS_SECRET_ACCESS_KEY: SECRET,
+      MOSAIK_S3_ENDPOINT_URL: `http://127.0.0.1:${this.#port}`,
+      MOSAIK_S3_ACCESS_KEY_ID: KEY_ID,
+      MOSAIK_S3_SECRET_ACCESS_KEY: SECRET,
     };
   }
 
