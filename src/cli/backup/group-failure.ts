@@ -9,8 +9,20 @@ const GROUP_CODES = new Set(["snapshot-refused", "machine-failed", "group-offlin
 
 type GroupSource = Pick<BackupSource, "controlOutbox" | "read">;
 
-export function exceptAdvice(group: string): string {
-  return `To save the other groups, pass \`--except ${shellWord(group) ?? "GROUP"}\``;
+function exceptOption(group: string): string {
+  return `\`--except ${shellWord(group) ?? "GROUP"}\``;
+}
+
+/** A group that cannot be saved now, but may recover. Every group is in this state during a restore. */
+export class GroupUnavailable extends CliFailure {
+  /** The message for a command that retries. It does not advise `--except`, which would leave the group out of all later backups. */
+  readonly reason: string;
+
+  constructor(group: string, code: string, reason: string) {
+    const advice = `If the group is starting or being restored, wait for it. Otherwise, ${exceptOption(group)} saves the other groups`;
+    super(EXIT.no, code, `${reason}. ${advice}`);
+    this.reason = reason;
+  }
 }
 
 export function withGroupFailures(source: GroupSource): GroupSource {
@@ -30,7 +42,9 @@ function throwFor(group: string, error: unknown): never {
   const { code, message } = failureOf(error);
   if (!GROUP_CODES.has(code)) throw error;
   // A node sends only the code and the message of an error.
-  const fix = message.includes("does not support") ? "add `snapshot` and `restore` to it" : "see `mosaik status`";
-  const reason = message.includes(fix) ? message : `${message}: ${fix}`;
-  throw new CliFailure(EXIT.no, code, `cannot back up group \`${group}\`: ${reason}. ${exceptAdvice(group)}`);
+  const isPermanent = message.includes("does not support");
+  const fix = isPermanent ? "add `snapshot` and `restore` to it" : "see `mosaik status`";
+  const reason = `cannot back up group \`${group}\`: ${message.includes(fix) ? message : `${message}: ${fix}`}`;
+  if (!isPermanent) throw new GroupUnavailable(group, code, reason);
+  throw new CliFailure(EXIT.no, code, `${reason}. To save the other groups, pass ${exceptOption(group)}`);
 }

@@ -6,6 +6,7 @@ import { MANIFEST_BYTES_MAX, MANIFEST_FILE, type Manifest, parseManifest } from 
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 import { isPipe, readPipe } from "../pipes.ts";
+import { pointIdOf } from "../series/names.ts";
 
 const ENTRIES_MAX = 100_000;
 /** Leaves out the `._NAME` files in which macOS stores attributes. */
@@ -62,8 +63,10 @@ async function readArchive(pieces: AsyncGenerator<Uint8Array, void, void>, reade
   });
   const names = new Set<string>();
   let manifest: Manifest | undefined;
+  let hasSeries = false;
   for await (const { header, body } of explained(input.pipeThrough(createTarDecoder({ strict: true })))) {
     const name = header.name.slice(header.name.lastIndexOf("/") + 1);
+    hasSeries ||= pointIdOf(name) !== undefined;
     if (header.type !== "file" || !(name === MANIFEST_FILE || GROUP_FILE.test(name))) {
       // The decoder reads ahead, so cancelling this body could drop that of a later entry, which would then never end.
       for await (const _ of explained(body));
@@ -75,6 +78,10 @@ async function readArchive(pieces: AsyncGenerator<Uint8Array, void, void>, reade
     if (name === MANIFEST_FILE) manifest = await readManifest(entry, reader);
     else await reader.onEntry(entry);
   }
+  if (manifest === undefined && hasSeries)
+    throw badBackup(
+      "the archive has a series of backups: unpack it and pass the folder, or archive the output of `--into`",
+    );
   if (manifest === undefined) throw badBackup(`the archive has no ${MANIFEST_FILE}, so it is not a complete backup`);
   return manifest;
 }

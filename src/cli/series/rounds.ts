@@ -1,5 +1,6 @@
 /** The schedule of `mosaik backup --every`. */
 import { type Env, endsWithin } from "../../env/index.ts";
+import { GroupUnavailable } from "../backup/group-failure.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { failureOf } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
@@ -36,7 +37,7 @@ export async function runRounds(
     output.note("mosaik: the last backup before stopping is complete");
   } catch (error) {
     const isLate = signals.asked.reason === "SIGTERM";
-    const cause = isLate ? `it took more than ${LAST_BACKUP_MS / 1_000} seconds` : failureOf(error).message;
+    const cause = isLate ? `it took more than ${LAST_BACKUP_MS / 1_000} seconds` : reasonOf(error);
     output.note(`mosaik: the last backup before stopping failed, so recent writes may have no backup: ${cause}`);
   }
   return EXIT.done;
@@ -55,13 +56,16 @@ export async function repeatRounds(
       failures = 0;
     } catch (error) {
       if (signal.aborted) return;
-      const { exitCode, message } = failureOf(error);
-      if (exitCode === EXIT.usage) throw error;
-      output.note(`mosaik: the backup failed, and will be tried again: ${message}`);
+      if (failureOf(error).exitCode === EXIT.usage) throw error;
+      output.note(`mosaik: the backup failed, and will be tried again: ${reasonOf(error)}`);
       failures++;
     }
     const ranMs = env.clock.monotonicMs() - startMs;
     const periodMs = failures === 0 ? intervalMs : Math.min(intervalMs, FIRST_RETRY_MS * 2 ** (failures - 1));
     await endsWithin(env, Math.max(ranMs, periodMs - ranMs), new Promise(() => {}), signal).catch(() => undefined);
   }
+}
+
+function reasonOf(error: unknown): string {
+  return error instanceof GroupUnavailable ? error.reason : failureOf(error).message;
 }

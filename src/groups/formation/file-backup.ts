@@ -1,4 +1,4 @@
-import { orAborted } from "../../env/index.ts";
+import { MosaikError, mosaikError, orAborted } from "../../env/index.ts";
 import { holdsCommands } from "../log/entry-codec.ts";
 import type { StateFile } from "../machine/state-file.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
@@ -6,7 +6,7 @@ import type { Currency, ExportSummary } from "./state-export.ts";
 
 const READ_BYTES = 1_024 * 1_024;
 
-/** The backup of a state in a file is that file, with every command that this member has applied, or up to one that blocks it. @throws `storage-full`; the reason of `signal` */
+/** The backup of a state in a file is that file, with every command that this member has applied, or up to one that blocks it. @throws `snapshot-refused`, `storage-full`; the reason of `signal` */
 export async function* backUpFile(
   file: StateFile,
   { driver: { raft }, replica }: RaftNode,
@@ -35,6 +35,11 @@ export async function* backUpFile(
     const { blockedAt = Number.POSITIVE_INFINITY } = frozen;
     if (blockedAt <= position) return { position: blockedAt - 1, entriesLeftOut: position - blockedAt + 1 + later };
     return { position: filePosition, entriesLeftOut: mayLackWrites ? later : undefined };
+  } catch (cause) {
+    // The file reports every failed call as `storage-full`.
+    if (file.damage === undefined || !MosaikError.is(cause, "storage-full")) throw cause;
+    const text = `${file.damage}, so check the disk, and back up a different member or restore an earlier backup`;
+    throw mosaikError("snapshot-refused", text, { outcome: "not-applied", details: { reason: "damaged" }, cause });
   } finally {
     signal?.removeEventListener("abort", thaw);
     void thaw();

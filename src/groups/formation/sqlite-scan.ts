@@ -14,6 +14,12 @@ export function isSqliteFile(start: Uint8Array): boolean {
   return String.fromCharCode(...start.subarray(0, MAGIC.length)) === MAGIC;
 }
 
+/** @param start - the first bytes of a file, as Latin-1 @throws `snapshot-refused` if they are SQL statements */
+export function checkNotSqlDump(start: string): void {
+  if (!/^(\xef\xbb\xbf)?\s*(--|\/\*|(PRAGMA|BEGIN|CREATE|DROP|INSERT|SET)[\s;])/i.test(start)) return;
+  throw damaged("this is a SQL dump, not a SQLite database: convert it with `sqlite3 new.sqlite < dump.sql`");
+}
+
 /** Returns the size that a SQLite file has according to its header, or 0 if `start` has no such header. */
 export function declaredBytes(start: Uint8Array): number {
   if (start.length < HEADER.bytes || !isSqliteFile(start)) return 0;
@@ -45,7 +51,10 @@ export class SqliteScan {
 
   /** @throws `snapshot-refused` */
   push(bytes: Uint8Array): void {
-    if (this.#bytes < HEADER.bytes) this.#header.set(bytes.subarray(0, HEADER.bytes - this.#bytes), this.#bytes);
+    if (this.#bytes < HEADER.bytes) {
+      this.#header.set(bytes.subarray(0, HEADER.bytes - this.#bytes), this.#bytes);
+      checkNotSqlDump(this.#header.toString("latin1"));
+    }
     this.#bytes += bytes.length;
     if (!this.isSqlite) return;
     if (this.#bytes >= MAGIC.length && !isSqliteFile(this.#header)) throw damaged("the data is not a backup");

@@ -1,7 +1,9 @@
 /** Reads the bytes that the application passes as `from`. */
 import { type ErrorDetails, type MosaikError, mosaikError } from "../../env/index.ts";
+import { checkNotSqlDump } from "../../groups/index.ts";
 
 const CHUNK_BYTES_MAX = 1_024 * 1_024;
+const START_BYTES = 100;
 const EXPORT_MAGIC = "mosaikex";
 
 export function importRefused(
@@ -21,12 +23,14 @@ export async function* chunksOfSource(
   try {
     for await (const bytes of source instanceof Uint8Array ? [source] : source) {
       if (!(bytes instanceof Uint8Array)) throw new TypeError(`\`from\` must yield bytes, got a ${typeof bytes}`);
-      start += String.fromCharCode(...bytes.subarray(0, EXPORT_MAGIC.length - start.length));
-      if (start === EXPORT_MAGIC) break;
+      start += String.fromCharCode(...bytes.subarray(0, START_BYTES - start.length));
+      if (start.startsWith(EXPORT_MAGIC)) break;
       for (let at = 0; at < bytes.length; at += CHUNK_BYTES_MAX) yield bytes.subarray(at, at + CHUNK_BYTES_MAX);
     }
   } catch (cause) {
     throw importRefused("source-failed", `reading the file to import failed: ${cause}`, cause);
   }
-  if (start === EXPORT_MAGIC) throw importRefused("other-machine", "this is an export of a group, not a SQLite file");
+  checkNotSqlDump(start);
+  if (start.startsWith(EXPORT_MAGIC))
+    throw importRefused("other-machine", "this is an export of a group, not a SQLite file");
 }

@@ -47,6 +47,7 @@ test("`from` says what is wrong with its bytes", async () => {
   const cases: [unknown[], string, RegExp][] = [
     [[], "damaged", /is empty/],
     [[Buffer.from("id,item\n1,tea\n")], "damaged", /not a SQLite database/],
+    [[Buffer.from("PRAGMA foreign_keys=OFF;\n")], "damaged", /SQL dump.*`sqlite3 /],
     [[backup.subarray(0, -4_096)], "damaged", /truncated/],
     [[flipped], "damaged", /wrong checksum in page/],
     [[Buffer.from("mosaikex and more")], "other-machine", /export of a group/],
