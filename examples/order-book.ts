@@ -4,65 +4,8 @@
 //
 // For a second member, set MOSAIK_EXPECT=2 for both. Start one with `--serve` and MOSAIK_LISTEN, and pass that address to the other in MOSAIK_BOOTSTRAP.
 import { randomUUID } from "node:crypto";
-import { command, defineMachine, defineStream, MosaikError, Network, Rejection } from "mosaik";
-import { z } from "zod";
-
-const Order = z.object({
-  id: z.string(),
-  side: z.enum(["bid", "ask"]),
-  price: z.number().int(),
-  quantity: z.number().int().positive(),
-});
-type Order = z.output<typeof Order>;
-type Fill = Readonly<{ bid: string; ask: string; price: number; quantity: number }>;
-
-/** The matching logic. The state machine below is a thin wrapper around it. */
-class Book {
-  readonly #open: Order[];
-
-  constructor(open: Iterable<Order> = []) {
-    this.#open = [...open];
-  }
-
-  /** The open orders, oldest first. */
-  get orders(): readonly Order[] {
-    return this.#open;
-  }
-
-  place(taker: Order): Fill[] {
-    if (this.#open.some(({ id }) => id === taker.id)) throw new Rejection("duplicate-order", { id: taker.id });
-    const fills: Fill[] = [];
-    let left = taker.quantity;
-    for (const maker of this.#crossing(taker)) {
-      const quantity = Math.min(left, maker.quantity);
-      const [bid, ask] = taker.side === "bid" ? [taker.id, maker.id] : [maker.id, taker.id];
-      fills.push({ bid, ask, price: maker.price, quantity });
-      maker.quantity -= quantity;
-      if (maker.quantity === 0) this.cancel(maker.id);
-      left -= quantity;
-      if (left === 0) return fills;
-    }
-    this.#open.push({ ...taker, quantity: left });
-    return fills;
-  }
-
-  cancel(id: string): boolean {
-    const index = this.#open.findIndex((order) => order.id === id);
-    return index >= 0 && this.#open.splice(index, 1).length === 1;
-  }
-
-  best(side: Order["side"]): number | undefined {
-    const prices = this.#open.filter((order) => order.side === side).map(({ price }) => price);
-    return prices.sort((a, b) => (side === "bid" ? b - a : a - b))[0];
-  }
-
-  /** Returns the opposite side's orders that match this one, best price first, and oldest first at the same price. */
-  #crossing({ side, price }: Order): Order[] {
-    return this.#open
-      .filter((maker) => maker.side !== side && (side === "bid" ? maker.price <= price : maker.price >= price))
-      .sort((a, b) => (side === "bid" ? a.price - b.price : b.price - a.price));
-  }
-}
+import { command, defineMachine, defineStream, MosaikError, Network } from "mosaik";
+import { Book, type Fill, Order } from "./exchange/book.ts";
 
 const OrderBook = defineMachine("order-book", {
   state: () => new Book(),
@@ -73,7 +16,7 @@ const OrderBook = defineMachine("order-book", {
   queries: { top: (book) => ({ bid: book.best("bid"), ask: book.best("ask") }) },
   // A class is not plain data. Without these two, the log would grow forever and the group could not be backed up.
   snapshot: (book) => book.orders,
-  restore: (orders) => new Book(orders),
+  restore: (orders) => new Book([...orders]),
 });
 
 // Streams deliver at most once, so a crash, a failover or a lost connection can drop an order or a fill. Only the book is replicated. A client that
@@ -87,7 +30,9 @@ const book = network.groups.join("eth-usdc", { machine: OrderBook });
 
 /** Places incoming orders in the book. */
 async function placeOrders(signal: AbortSignal): Promise<void> {
-  for await (const { value: order, missed } of network.streams.consume(Orders).messages({ signal })) {
+  // An abort ends the loop but leaves the consumer open, so without `using`, traders would keep sending to a previous leader.
+  await using orders = network.streams.consume(Orders);
+  for await (const { value: order, missed } of orders.messages({ signal })) {
     if (missed > 0) console.warn(`${missed} orders were lost`);
     try {
       await book.execute({ place: order });

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { defineStream, Network } from "../../../src/index.ts";
 import { endOf, freePort, linesOf, spawnProgram } from "../../support/children.ts";
 import { listOrders, logIn, placeOrder, send } from "./stock-client.ts";
 
@@ -38,6 +39,24 @@ describe("the examples run as they are", () => {
     await trade("cyd", { MOSAIK_EXPECT: "2", MOSAIK_BOOTSTRAP: address });
     member.kill("SIGTERM");
     equal((await ended).exitCode, 0);
+  });
+
+  it("order-book.ts stops consuming orders when it stops leading", async (t) => {
+    await using trader = await Network.create("exchange", { logger: false });
+    const env = { MOSAIK_EXPECT: "2", MOSAIK_BOOTSTRAP: trader.status().addresses[0] };
+    const members = ["a", "b"].map((tag) => {
+      const child = spawnProgram("examples/order-book.ts", ["--serve"], { ...env, MOSAIK_TAGS: tag });
+      t.after(() => child.kill("SIGKILL"));
+      return { tag, child };
+    });
+    const signal = AbortSignal.timeout(60_000);
+    const orders = trader.streams.produce(defineStream("orders"));
+    const leader = await Promise.any(
+      members.map((one) => orders.when.subscribed({ tags: one.tag, signal }).then(() => one)),
+    );
+    members.find((one) => one !== leader)?.child.kill("SIGKILL");
+    await orders.when.unsubscribed({ signal });
+    equal(leader.child.exitCode, null);
   });
 
   it("cron-leader.ts runs its job while it leads, and exits on a signal", async () => {

@@ -1,24 +1,31 @@
-import { deepEqual, ok } from "node:assert/strict";
+import { deepEqual, ok, throws } from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
-import { transformSync } from "esbuild";
+import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
 import type { AnyMachine } from "../../../src/groups/index.ts";
 import * as mosaik from "../../../src/index.ts";
-import { checkMachine } from "../../../src/testing/index.ts";
+import { checkMachine, localMachine } from "../../../src/testing/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
 const DEFINITION = /const (\w+) = define(?:State)?Machine\b/;
 
+const orderOf = (n: number) => ({
+  id: `${n}`,
+  side: n % 2 === 0 ? "bid" : "ask",
+  price: 98 + (n % 5),
+  quantity: 1 + (n % 3),
+});
+
 /** Makes a command from a number. Where commands have no results, `query` shows the state. */
 const WORKLOADS: Record<string, { command(n: number): unknown; query?: string; runs?: number }> = {
+  // Some orders are sent again after the backup.
+  "exchange/matcher.ts": { command: (n) => ({ place: orderOf(n % 30) }) },
   "http-service.ts": { command: () => "add" },
   "order-book.ts": {
-    command: (n) =>
-      n % 7 === 0
-        ? { cancel: `${n - 3}` }
-        : { place: { id: `${n}`, side: n % 2 === 0 ? "bid" : "ask", price: 98 + (n % 5), quantity: 1 + (n % 3) } },
+    command: (n) => (n % 7 === 0 ? { cancel: `${n - 3}` } : { place: orderOf(n) }),
   },
   "own-store/counter.ts": { command: (n) => ({ add: n }) },
   // Each run compares 8,192 chunks.
@@ -39,15 +46,40 @@ const sourceOf = (path: string): string => readFileSync(new URL(path, EXAMPLES),
 /** Runs an example up to the line that starts its node. */
 function machineOf(path: string): AnyMachine {
   const [source = ""] = sourceOf(path).split(/^const network = /m);
-  const { code } = transformSync(source, { loader: "ts", format: "cjs" });
+  const contents = `${source}\nexport default ${DEFINITION.exec(source)?.[1]};`;
+  const resolveDir = fileURLToPath(new URL(".", new URL(path, EXAMPLES)));
+  const { outputFiles } = buildSync({
+    stdin: { contents, resolveDir, loader: "ts" },
+    bundle: true,
+    packages: "external",
+    tsconfigRaw: {},
+    format: "cjs",
+    write: false,
+  });
   const load = (name: string): unknown => (name === "mosaik" ? mosaik : createRequire(EXAMPLES)(name));
-  return new Function("require", "module", `${code}; return ${DEFINITION.exec(source)?.[1]}`)(load, {});
+  return new Function("require", "module", `${outputFiles[0]?.text}; return module.exports.default`)(load, {});
 }
 
 test("every example with a state machine has a workload", () => {
   const paths = readdirSync(EXAMPLES, { recursive: true, encoding: "utf8" }).map((path) => path.replaceAll("\\", "/"));
   const found = paths.filter((path) => /\.(ts|mjs)$/.test(path) && DEFINITION.test(sourceOf(path)));
   deepEqual(found.sort(), Object.keys(WORKLOADS));
+});
+
+test("exchange/matcher.ts trades a repeated order only once, and forgets its id after an hour", () => {
+  const book = localMachine(machineOf("exchange/matcher.ts"));
+  const place = (id: string, side: string, quantity: number) =>
+    book.execute({ place: { id, side, price: 100, quantity } } as never);
+  const fill = { bid: "bob/1", ask: "ada/1", price: 100, quantity: 3 };
+  for (const waitMs of [3_599_999, 0]) {
+    deepEqual([place("ada/1", "ask", 9), place("bob/1", "bid", 3)], [[], [fill]]);
+    book.restart();
+    book.advance(waitMs);
+  }
+  deepEqual(book.emitted(mosaik.defineQueue("fills")), [{ value: fill }]);
+  throws(() => place("bob/1", "bid", 4), { reason: "id-in-use" });
+  book.advance(1);
+  deepEqual(place("bob/1", "bid", 4), [{ ...fill, quantity: 4 }]);
 });
 
 for (const [path, { command, query, runs = 100 }] of Object.entries(WORKLOADS)) {
