@@ -12,6 +12,7 @@ const MANUAL = {
     "start/development",
     "start/service",
     "guides/web-application",
+    "guides/several-programs",
   ],
   Coordination: ["guides/leader", "guides/locks"],
   Data: [
