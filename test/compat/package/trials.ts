@@ -1,5 +1,6 @@
 import { APPLICATION } from "./application.ts";
 import { BUNDLERS } from "./bundlers.ts";
+import { EXCHANGE } from "./exchange.ts";
 import { FRAMEWORKS } from "./frameworks.ts";
 import { KEYV } from "./keyv.ts";
 import { MANAGERS } from "./managers.ts";
@@ -21,6 +22,7 @@ export const TRIALS: readonly Trial[] = [
   ...NODES,
   NEWEST,
   APPLICATION,
+  EXCHANGE,
   FRAMEWORKS,
   NESTJS,
   BUNDLERS,
