@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Bench, found, range, type TestNode } from "../../test/features/discovery/fixtures.ts";
+import { type Bench, found, range, type TestNode, until } from "../../test/features/discovery/fixtures.ts";
 import { underSeeds } from "../../test/features/discovery/under-seeds.ts";
 import { LIMITS, MosaikError } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
@@ -14,18 +14,6 @@ async function trio(bench: Bench): Promise<[TestNode, TestNode, TestNode]> {
   const nodes = await Promise.all(range(3).map((number) => bench.open(number, { bootstrap: ["n1:1", "n2:1"] })));
   await found(nodes, 2);
   return nodes as [TestNode, TestNode, TestNode];
-}
-
-/** Resolves when the condition holds after a change of the catalog of this node. */
-function until(node: TestNode, holds: () => boolean): Promise<void> {
-  return new Promise((resolve) => {
-    if (holds()) return resolve();
-    const unsubscribe = node.directory.onChange(() => {
-      if (!holds()) return;
-      unsubscribe();
-      resolve();
-    });
-  });
 }
 
 const producers = (node: TestNode, stream: UniqueId): string[] => node.directory.producing(stream).map(({ id }) => id);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Bench, found, range, type TestNode } from "../../../test/features/discovery/fixtures.ts";
+import { Bench, found, range, type TestNode, until } from "../../../test/features/discovery/fixtures.ts";
 import { underSeeds } from "../../../test/features/discovery/under-seeds.ts";
 import { LIMITS } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
@@ -31,18 +31,6 @@ function record(bench: Bench, node: TestNode): { of: string; rttMs: number; atMs
     told.push({ of: entry.id, rttMs: peer.rttMs, atMs: bench.nowMs });
   });
   return told;
-}
-
-/** Resolves when the condition holds after a change of the catalog or of a round trip. */
-function until(node: TestNode, holds: () => boolean): Promise<void> {
-  return new Promise((resolve) => {
-    if (holds()) return resolve();
-    const unsubscribe = node.directory.onChange(() => {
-      if (!holds()) return;
-      unsubscribe();
-      resolve();
-    });
-  });
 }
 
 story("round trips are measured for as long as somebody needs them, and to those that matter alone", async (bench) => {

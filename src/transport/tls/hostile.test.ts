@@ -10,6 +10,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { never, newIdentity, PROTOCOL } from "../../../test/features/transport/conformance-kit.ts";
+import { until } from "../../../test/support/until.ts";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
 import type { TransportLimits } from "../connection-limits.ts";
@@ -100,13 +101,6 @@ function tlsClient(target: Victim, options: ConnectionOptions): TLSSocket {
 }
 
 const closed = (socket: Socket): Promise<void> => new Promise((resolve) => socket.once("close", () => resolve()));
-/**
- * Polls a condition, since no event crosses from one end of a socket to the other. The time limit of the test runner is
- * the deadline.
- */
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
-}
 const goodCredentials = (): TlsCredentials => makeCredentials(newIdentity());
 
 async function p256Credentials(): Promise<TlsCredentials> {

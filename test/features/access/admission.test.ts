@@ -15,7 +15,7 @@ import { defineStream, type Network, type TicketValidator } from "../../../src/i
 import { createEndpoint, type LinkRefused } from "../../../src/transport/index.ts";
 import { CLOSE, type Link } from "../../../src/wire/index.ts";
 import { Counter, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { countersOf, Issuer, knows, meet, ticking } from "./kit.ts";
 
 const secret = "the secret of this network";
@@ -104,13 +104,13 @@ scenario("both sides say that a node is not admitted, until it has a ticket", as
   const issuer = new Issuer(nodes);
   const ada = await nodes.start("ada", issuer.member());
   const eve = await nodes.start("eve", { ...issuer.member(), tickets: issuer.ticket(ada.peerId) });
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "refused",
     /^a node from 10\.0\.0\.2 is not admitted \(its ticket is for another peer\): give it `tickets`/,
   );
-  await told(
+  await expectProblem(
     nodes,
     "eve",
     "refused",
@@ -120,7 +120,7 @@ scenario("both sides say that a node is not admitted, until it has a ticket", as
   equal(eve.status().problems.length, 1);
   await eve.update({ tickets: (self) => issuer.ticket(self) });
   await meet(nodes, [ada, eve], 1_500);
-  for (const name of ["ada", "eve"]) await over(nodes, name, "refused", 1);
+  for (const name of ["ada", "eve"]) await expectResolved(nodes, name, "refused", 1);
 });
 
 scenario("an unauthenticated peer gets 429 if it runs 0.1.0, and 401 for each other protocol", async (nodes) => {
@@ -256,7 +256,7 @@ scenario("while a validator has no keys, hellos are refused with 429, and the pr
   issuer.isAway = true;
   const all = [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())];
   equal((await byHand(nodes).refusal(DISCOVERY_PROTOCOL))?.code, CLOSE.overloaded);
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "ticket",
@@ -265,7 +265,7 @@ scenario("while a validator has no keys, hellos are refused with 429, and the pr
   await nodes.sleep(30_000);
   issuer.isAway = false;
   await meet(nodes, all);
-  await over(nodes, "ada", "ticket", 1_000);
+  await expectResolved(nodes, "ada", "ticket", 1_000);
 });
 
 scenario(
@@ -281,10 +281,10 @@ scenario(
     const lone = cyd.groups.join("counter", { machine: Counter, expect: 1 });
     await nodes.sleep(540_000);
     deepEqual([knows(ada, bob), cyd.status().peers, lone.leader], [true, 0, undefined]);
-    await told(nodes, "ada", "ticket", /cannot validate tickets/);
+    await expectProblem(nodes, "ada", "ticket", /cannot validate tickets/);
     issuer.isAway = false;
     await meet(nodes, [ada, bob, cyd]);
-    await over(nodes, "ada", "ticket", 5_000);
+    await expectResolved(nodes, "ada", "ticket", 5_000);
     deepEqual([await stream.lost(), countersOf(bob).linksDown], [0, 0]);
   },
   [1],

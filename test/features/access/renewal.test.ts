@@ -3,7 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { TicketObjection } from "../../../src/discovery/index.ts";
 import type { PeerId, Ticket } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { countersOf, HOUR_MS, Issuer, knows, linksWith, meet, ticking } from "./kit.ts";
 
 for (const delayMs of [undefined, 300]) {
@@ -41,7 +41,7 @@ scenario(
     const ada = await nodes.start("ada", issuer.member());
     const bob = await nodes.start("bob", { ...issuer.member(), tickets });
     isBroken = true;
-    await told(
+    await expectProblem(
       nodes,
       "bob",
       "ticket",
@@ -58,7 +58,7 @@ scenario(
     ok(calls < 45, `${calls} calls`);
     isBroken = false;
     await meet(nodes, [ada, bob], 8_000);
-    await over(nodes, "bob", "ticket", 1);
+    await expectResolved(nodes, "bob", "ticket", 1);
   },
 );
 
@@ -72,8 +72,8 @@ scenario(
       () => new Promise<Ticket>(() => {}),
     ];
     await nodes.start("ada", { tickets: (self) => answers.shift()?.(self) ?? issuer.ticket(self) });
-    await told(nodes, "ada", "ticket", /\(its function threw\): check its issuer/);
-    await over(nodes, "ada", "ticket", 40_000);
+    await expectProblem(nodes, "ada", "ticket", /\(its function threw\): check its issuer/);
+    await expectResolved(nodes, "ada", "ticket", 40_000);
     ok(!JSON.stringify(nodes.log).includes("hunter2"));
   },
 );
@@ -82,7 +82,7 @@ scenario("a ticket that is no function is a problem before it ends, until an upd
   const issuer = new Issuer(nodes);
   const ada = await nodes.start("ada");
   await ada.update({ tickets: issuer.ticket(ada.peerId, 60_000) });
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "ticket",

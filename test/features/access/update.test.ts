@@ -3,7 +3,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { TicketObjection } from "../../../src/discovery/index.ts";
 import { defineStream, type Network, type Ticket, type TicketValidator, UniqueId } from "../../../src/index.ts";
 import { Counter, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { countersOf, Issuer, knows, linksWith, meet, ticking } from "./kit.ts";
 
 const OLD = "the old secret of this network";
@@ -55,7 +55,7 @@ scenario(
       nodes.until(() => all.every((network) => linksWith(network, old) === 0)),
     );
     // Either side may have dialed last.
-    await told(
+    await expectProblem(
       nodes,
       "old",
       "refused",
@@ -64,7 +64,7 @@ scenario(
     await meet(nodes, all, 20_000);
     await old.update({ secret: NEW });
     await meet(nodes, [...all, old], 3_000);
-    await over(nodes, "old", "refused");
+    await expectResolved(nodes, "old", "refused");
   },
 );
 
@@ -181,7 +181,7 @@ scenario(
 scenario("addresses change: a node learns those of the others, and advertises its own", async (nodes) => {
   const ada = await nodes.start("ada");
   const bob = await nodes.start("bob", { bootstrap: "10.0.7.7:7000" });
-  await told(nodes, "bob", "no-bootstrap", /10\.0\.7\.7/);
+  await expectProblem(nodes, "bob", "no-bootstrap", /10\.0\.7\.7/);
   await bob.update({ bootstrap: "10.0.0.1:7000", advertise: ["10.0.0.2:7000", "10.0.8.8:7000"] });
   await meet(nodes, [ada, bob], 100);
   deepEqual(ada.discovery.get(bob.peerId)?.addresses, ["10.0.0.2:7000", "10.0.8.8:7000"]);

@@ -3,7 +3,7 @@ import type { CollectionGroup } from "../../../src/collections/index.ts";
 import { defineMap, MosaikError } from "../../../src/index.ts";
 import { type NodeDisk, SimDisk } from "../../../src/storage/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const Texts = defineMap<string, string>("texts");
 const BYTES_MAX = 64 * 1024;
@@ -52,7 +52,8 @@ scenario("a full group refuses what adds to it, goes on with the rest, and resta
   const texts = (groups[0] as CollectionGroup).collection(Texts);
   const { size } = texts;
   ok(size > 50 && size < 64, `${size} entries`);
-  for (const name of NAMES) await told(nodes, name, "group-full", /nearly all of the 65536 bytes that .* allows/);
+  for (const name of NAMES)
+    await expectProblem(nodes, name, "group-full", /nearly all of the 65536 bytes that .* allows/);
   equal((await texts.set("0-0", VALUE)).result, true);
   equal((await texts.touch("0-0", { ttlMs: 600_000 })).result, true);
   equal((await texts.delete("0-1")).result, true);
@@ -71,7 +72,7 @@ scenario("a full group refuses what adds to it, goes on with the rest, and resta
   await rejects(after.set("one more", VALUE), { code: "group-full" });
   for (let i = 2; i < 14; i++) await after.delete(`0-${i}`);
   await after.set("one more", VALUE);
-  for (const name of NAMES) await over(nodes, name, "group-full");
+  for (const name of NAMES) await expectResolved(nodes, name, "group-full");
 });
 
 scenario("a lifetime goes on after a restart from a snapshot", async (nodes) => {
@@ -115,7 +116,7 @@ scenario("the smallest bound of the voters counts, until its voter is gone for a
   const full = await fill(groups[0] as CollectionGroup, "a");
   ok(MosaikError.is(full, "group-full"));
   equal(full.details.bytesMax, BYTES_MAX);
-  await told(nodes, "ada", "group-full", /10\.0\.0\.3:7000 allows/);
+  await expectProblem(nodes, "ada", "group-full", /10\.0\.0\.3:7000 allows/);
   await nodes.network("cyd").close();
   await nodes.sleep(70_000);
   const later = await fill(groups[0] as CollectionGroup, "b");
@@ -136,7 +137,7 @@ scenario(
     ok(MosaikError.is(error, "group-full"));
     match(error.message, /raise it/);
     await rejects(lower.when.online(), { code: "group-full" });
-    await told(nodes, "cyd", "ended", /this member's `maxBytes` is 32768: raise it/);
+    await expectProblem(nodes, "cyd", "ended", /this member's `maxBytes` is 32768: raise it/);
     equal((await (groups[1] as CollectionGroup).collection(Texts).delete("a-0")).result, true);
     expectErrors(nodes, "the group's member stopped");
   },

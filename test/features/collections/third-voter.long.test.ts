@@ -4,7 +4,7 @@ import { VOTER_OPTIONS } from "../../../src/cli/commands/vote.ts";
 import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 
 const Orders = defineMap<string, string>("orders");
 const LIMIT = { timeoutMs: 60_000 };
@@ -87,7 +87,7 @@ scenario("on disk, the group continues after a stop of both replicas", async (no
 
 scenario("after a stop of both in-memory replicas, `recover` on the third voter keeps the data", async (nodes) => {
   const { orders, voter } = await restartBoth(nodes, service(nodes, 3));
-  await told(nodes, "voter", "no-quorum", /run `mosaik recover`/);
+  await expectProblem(nodes, "voter", "no-quorum", /run `mosaik recover`/);
   await nodes.sleep(31_000);
   await voter.recover({ acceptDataLoss: true });
   await orders.set("2", "new", LIMIT);

@@ -226,3 +226,15 @@ export const idsOf = (node: TestNode): PeerId[] => node.discovery.peers().map((p
 export async function event(node: TestNode, type: "joined" | "changed" | "left", id: PeerId): Promise<void> {
   for await (const item of node.discovery.events()) if (item.type === type && item.peer.id === id) return;
 }
+
+/** Resolves when the condition holds after a change of the catalog or of a round trip. */
+export function until(node: TestNode, holds: () => boolean): Promise<void> {
+  return new Promise((resolve) => {
+    if (holds()) return resolve();
+    const unsubscribe = node.directory.onChange(() => {
+      if (!holds()) return;
+      unsubscribe();
+      resolve();
+    });
+  });
+}

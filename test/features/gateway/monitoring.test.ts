@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { defineList } from "../../../src/index.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { runMain } from "../cli/in-process.ts";
 import { post, serveHere, TOKEN, untilReady } from "../cli/serve-kit.ts";
 
@@ -50,9 +50,9 @@ scenario(
       reply = await (await fetch("", { headers, body })).text();
     }
     match(reply, /"overloaded"/);
-    await told(nodes, "ada", "sessions-full", /group `shop`.*: reuse clients/);
+    await expectProblem(nodes, "ada", "sessions-full", /group `shop`.*: reuse clients/);
     match(network.metrics(), /^mosaik_gateway_sessions_full.* 1$/m);
-    await over(nodes, "ada", "sessions-full", 150_000);
+    await expectResolved(nodes, "ada", "sessions-full", 150_000);
     await group.close();
     doesNotMatch(network.metrics(), /mosaik_gateway/);
   },

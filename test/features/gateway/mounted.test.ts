@@ -13,6 +13,7 @@ import { LIMITS } from "../../../src/env/index.ts";
 import { gateway } from "../../../src/gateway/index.ts";
 import { handler } from "../../../src/http/index.ts";
 import { type CollectionGroup, Network } from "../../../src/index.ts";
+import { until } from "../../support/until.ts";
 import { COLLECTIONS, Doors, Orders, SESSION, TOKEN } from "./kit.ts";
 
 const headers = { authorization: `Bearer ${TOKEN}` };
@@ -29,10 +30,7 @@ before(async () => {
 });
 after(() => network.close());
 
-async function until(isMet: () => boolean): Promise<void> {
-  const signal = AbortSignal.timeout(10_000);
-  while (!isMet()) await setImmediate(undefined, { signal });
-}
+const POLLING = { withinMs: 10_000 };
 
 async function start() {
   await group.collection(Orders).clear();
@@ -41,7 +39,7 @@ async function start() {
   const post = async (body: object, init?: RequestInit) =>
     app.request("/mosaik", { method: "POST", headers, body: JSON.stringify(body), ...init });
   const openRequests = () => internalsOf(group)?.member.remoteStats?.openRequests;
-  const untilOpen = (count: number) => until(() => openRequests() === count);
+  const untilOpen = (count: number) => until(() => openRequests() === count, POLLING);
   return { calls, app, post, openRequests, untilOpen, [Symbol.asyncDispose]: () => calls.close() };
 }
 
@@ -206,7 +204,7 @@ describe("a mounted gateway", () => {
     for (const { raw } of replies) equal(raw.req.socket.listenerCount("close"), 0);
     await group.collection(Orders).set("a", "x".repeat(200_000));
     const stalled = (await inject(WATCH, { payloadAsStream: true })).stream();
-    await until(() => stalled.readableLength >= 200_000);
+    await until(() => stalled.readableLength >= 200_000, POLLING);
     await shop.calls.close();
     equal(shop.openRequests(), 0);
   });

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { Fleet, namesOf } from "./fleet-kit.ts";
 
 const DEAD_MS = 12_000;
@@ -42,14 +42,14 @@ scenario(
     await nodes.sleep(DEAD_MS);
     deepEqual(recoverers(nodes), []);
     await nodes.within(10_000, (a as Counters).when.online());
-    await told(nodes, "a", "auto-recovered", /last acknowledged writes may be missing/);
+    await expectProblem(nodes, "a", "auto-recovered", /last acknowledged writes may be missing/);
     for (const group of replacements) equal(await counted(group, "strong"), 7);
     await nodes.within(
       10_000,
       nodes.until(() => a?.voters === 3),
     );
     equal(problemsOf(nodes, "a", "waiting"), "");
-    await over(nodes, "a", "auto-recovered", 310_000);
+    await expectResolved(nodes, "a", "auto-recovered", 310_000);
   },
 );
 

@@ -3,7 +3,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { defineStateMachine } from "../../../src/groups/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 
 const SEEDS = [1];
 const REPAIRED = "replicas differ, so the minority will copy the majority's state";
@@ -74,7 +74,7 @@ scenario(
     for (const { host } of members) host.isSlow = true;
     second.host.extra = 1;
     await leader.group.execute(1);
-    await told(nodes, leader.name, "replicas-differ", /the minority will copy/);
+    await expectProblem(nodes, leader.name, "replicas-differ", /the minority will copy/);
     for (const { host } of members) host.isSlow = false;
     await nodes.sleep(5_000);
     equal((await second.group.query(undefined)).result, 1);

@@ -4,7 +4,7 @@ import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { type AnyMachine, defineMachine, type Group, type GroupCode } from "../../../src/groups/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const TUNING = { snapshotEveryEntries: 16, heartbeatIntervalMs: 50, electionTimeoutMs: 300 };
@@ -147,7 +147,12 @@ scenario("a difference that no result reveals is found when the states are compa
     "the difference is told",
   );
   deepEqual(linesOf(nodes, REPAIRED)[0]?.fields.commands, ["(state)"]);
-  await told(nodes, leader.name, "replicas-differ", /copy the majority's state; see `differences`.* deterministic/);
+  await expectProblem(
+    nodes,
+    leader.name,
+    "replicas-differ",
+    /copy the majority's state; see `differences`.* deterministic/,
+  );
   await leader.group.execute({ count: 1 });
   await nodes.within(
     10_000,
@@ -155,7 +160,7 @@ scenario("a difference that no result reveals is found when the states are compa
     "it is repaired",
   );
   await areEqual(nodes, members);
-  await over(nodes, leader.name, "replicas-differ");
+  await expectResolved(nodes, leader.name, "replicas-differ");
 });
 
 scenario("a replica is repaired although a voter has a snapshot in the place of the results", async (nodes) => {

@@ -2,7 +2,7 @@ import { deepEqual, doesNotMatch, match } from "node:assert/strict";
 import { defineMachine, type Group } from "../../../src/groups/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 
@@ -85,7 +85,7 @@ for (const size of [1, 3]) {
         await Promise.all(groups.map((group) => group.query("all")));
         for (const name of names) {
           const network = nodes.network(name);
-          await told(nodes, name, "command-in-doubt", /command `add` threw after a crash/);
+          await expectProblem(nodes, name, "command-in-doubt", /command `add` threw after a crash/);
           const [group] = network.inspect().groups as { commandsInDoubt: { name: string; input: unknown }[] }[];
           deepEqual(
             group?.commandsInDoubt.map(({ name, input }) => [name, input]),
@@ -93,7 +93,7 @@ for (const size of [1, 3]) {
           );
           doesNotMatch(JSON.stringify(group?.commandsInDoubt), /last/);
         }
-        if (size === 1 && !isWorse) await over(nodes, "ada", "command-in-doubt", 310_000);
+        if (size === 1 && !isWorse) await expectResolved(nodes, "ada", "command-in-doubt", 310_000);
         await Promise.all(names.map((name) => nodes.network(name).close()));
       }
     },

@@ -2,7 +2,7 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { inspect } from "node:util";
 import { defineStateMachine } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const BUGS = [
   ["returns nothing", () => undefined, /one result for each/],
@@ -29,9 +29,9 @@ for (const [bug, applyBatch, error] of BUGS) {
       const logged = nodes.log.filter(({ message }) => message.startsWith("`applyBatch` failed"));
       equal(logged.length, 1);
       match(inspect(logged[0]?.fields["cause"]), error);
-      await told(nodes, "ada", "batch-failing", /keeps failing in group `sum`/);
+      await expectProblem(nodes, "ada", "batch-failing", /keeps failing in group `sum`/);
       await nodes.sleep(300_000);
-      await over(nodes, "ada", "batch-failing");
+      await expectResolved(nodes, "ada", "batch-failing");
     });
   }
 }

@@ -1,7 +1,7 @@
 // A member returns with a volume from before the group was restored, or formed again.
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 import { TwoGroups } from "../../support/groups/two-groups.ts";
 
 const OLD = ["ada", "bob", "cyd"];
@@ -45,7 +45,7 @@ scenario("next to a restored group, `recover` is rejected and the problem advise
       peers: NEW.filter((name) => fleet.group(name).isLeader).map((name) => nodes.network(name).peerId),
     },
   });
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "no-quorum",
@@ -53,7 +53,12 @@ scenario("next to a restored group, `recover` is rejected and the problem advise
       `restored or recovered, so drop this member's incarnation \\(${discard}\\): stop all its members, run \`mosaik discard\``,
     ),
   );
-  await told(nodes, "dan", "rival", /which has no leader .*follow the advice of that node's `no-quorum` problem$/);
+  await expectProblem(
+    nodes,
+    "dan",
+    "rival",
+    /which has no leader .*follow the advice of that node's `no-quorum` problem$/,
+  );
   fleet.kill(["ada"]);
   await fleet.start(["ada"], { join: { expect: 3, discard } });
   equal(await counted(fleet.group("ada"), "strong"), 105);
@@ -63,7 +68,7 @@ scenario("next to a restored group, `recover` is rejected and the problem advise
 scenario("next to a group that started empty, the problem advises a backup, which has the data", async (nodes) => {
   const fleet = await returnTo(nodes, "empty");
   await rejects(fleet.group("ada").recover({ acceptDataLoss: true }), REFUSED);
-  await told(nodes, "ada", "no-quorum", /which started empty: back this member up first/);
+  await expectProblem(nodes, "ada", "no-quorum", /which started empty: back this member up first/);
   const from = await backupOf(fleet, "ada");
   fleet.kill(["ada", ...NEW]);
   await fleet.start(["gus"], { join: { expect: 1, from }, node: { bootstrap: [] } });

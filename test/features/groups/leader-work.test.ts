@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { Counter, type Counters, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const OUTAGE = new Error("the API rejected the key hunter2");
@@ -83,12 +83,12 @@ scenario("work that has stopped is reported until the next call, or until its ha
   const second = nodes.network("ada").groups.join("counter", { expect: 1, machine: Counter });
   await rejects(group.whileLeader(fail), OUTAGE);
   await nodes.sleep(100_000);
-  await told(nodes, "ada", "leader-work-stopped", /no longer runs that work.*`onError`/);
+  await expectProblem(nodes, "ada", "leader-work-stopped", /no longer runs that work.*`onError`/);
   ok(!stoppedOn(nodes, "ada")[0]?.message.includes("hunter2"));
   equal(nodes.network("ada").status().ready, true);
 
   const again = second.whileLeader(fail, { onError: () => Promise.reject(new Error("fatal")) });
-  await over(nodes, "ada", "leader-work-stopped", 1);
+  await expectResolved(nodes, "ada", "leader-work-stopped", 1);
   await rejects(again, /fatal/);
   await rejects(second.whileLeader(fail, { onError: "log" as never }), /`onError` must be a function, got a string/);
   equal(stoppedOn(nodes, "ada").length, 1);

@@ -1,7 +1,7 @@
 // How `mosaik status` presents this problem is tested in ../inspection/fleet.test.ts.
 import { hashBytes } from "../../../src/identity/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 scenario("a group is lost while its last member is down, but not while that node runs without it", async (nodes) => {
   const options = { identitySeed: hashBytes("ada"), nodeName: "ada" };
@@ -10,8 +10,13 @@ scenario("a group is lost while its last member is down, but not while that node
   await nodes.sleep(5_000);
   for (let crashes = 0; crashes < 2; crashes++) {
     nodes.kill("ada");
-    await told(nodes, "gateway", "group-lost", /^group \w{10} has no reachable member: the last one, `ada` .* Restart/);
+    await expectProblem(
+      nodes,
+      "gateway",
+      "group-lost",
+      /^group \w{10} has no reachable member: the last one, `ada` .* Restart/,
+    );
     await nodes.start("ada", options);
-    await over(nodes, "gateway", "group-lost", 3_000);
+    await expectResolved(nodes, "gateway", "group-lost", 3_000);
   }
 });

@@ -4,7 +4,7 @@ import { NetworkHealth } from "../../../src/http/health.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import { Folder } from "../../support/groups/backup-folder.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const THREE = ["ada", "bob", "cyd"];
 /** Longer than any wait for silent nodes. */
@@ -111,14 +111,14 @@ for (const expect of [1, 3])
     cluster.damage(["ada"]);
     const names = ["ada", ...["dan", "eve", "fay"].slice(0, expect)];
     await cluster.start("ada");
-    await told(nodes, "ada", "store-lost", /was damaged/);
+    await expectProblem(nodes, "ada", "store-lost", /was damaged/);
     for (const name of names.slice(1)) await cluster.start(name);
     await nodes.sleep(LONG_MS);
     deepEqual(
       names.map((name) => cluster.groups.get(name)?.state),
       names.map(() => "joining"),
     );
-    await told(nodes, "dan", "waiting", /has lost its store: see that node's problems/);
+    await expectProblem(nodes, "dan", "waiting", /has lost its store: see that node's problems/);
 
     await cluster.stop(["dan"]);
     nodes.invariants.onExtinct();
@@ -135,13 +135,13 @@ for (const ending of ["restores a backup", "starts empty", "stays away"])
     cluster.damage(["ada"]);
     const fresh = ["dan", "eve", "fay"];
     await cluster.start("ada");
-    await told(nodes, "ada", "store-lost", /was damaged/);
+    await expectProblem(nodes, "ada", "store-lost", /was damaged/);
     for (const name of fresh) await cluster.start(name);
     await nodes.sleep(10_000);
     await cluster.stop(["ada"]);
     await nodes.sleep(LONG_MS);
     for (const name of fresh) equal(cluster.groups.get(name)?.state, "joining");
-    await told(nodes, "dan", "waiting", /has lost its store: .* restart this node to start empty/);
+    await expectProblem(nodes, "dan", "waiting", /has lost its store: .* restart this node to start empty/);
 
     nodes.invariants.onExtinct();
     if (ending === "starts empty") for (const path of cluster.marksOf("ada")) cluster.diskOf("ada").files.lose(path);
@@ -158,7 +158,7 @@ scenario("a restore that fails does not make new nodes forget the lost store", a
   const backup = await cluster.run(THREE);
   cluster.damage(["ada"]);
   await cluster.start("ada", Object.assign(new Folder(), { bytes: backup.bytes?.slice(0, -5) }));
-  await told(nodes, "ada", "restore-failed", /./);
+  await expectProblem(nodes, "ada", "restore-failed", /./);
   for (const name of ["dan", "eve", "fay"]) await cluster.start(name);
   await nodes.sleep(10_000);
   await cluster.stop(["ada"]);
@@ -176,7 +176,7 @@ for (const early of [1, 2])
     cluster.damage(["ada"]);
     const fresh = ["dan", "eve", "fay"];
     await cluster.start("ada");
-    await told(nodes, "ada", "store-lost", /was damaged/);
+    await expectProblem(nodes, "ada", "store-lost", /was damaged/);
     for (const name of fresh.slice(0, early)) await cluster.start(name);
     await nodes.sleep(10_000);
     await cluster.stop(["ada"]);
@@ -194,7 +194,7 @@ for (const formation of ["never", 4] as const)
     await cluster.run(THREE);
     cluster.damage(["ada"]);
     const groups = [await cluster.start("ada", undefined, formation)];
-    await told(nodes, "ada", "store-lost", /was damaged/);
+    await expectProblem(nodes, "ada", "store-lost", /was damaged/);
     for (const name of ["dan", "eve", "fay"]) groups.push(await cluster.start(name));
     await nodes.sleep(LONG_MS);
     for (const group of groups) equal(group.state, "joining");
@@ -207,7 +207,7 @@ scenario("a member with a lost store does not count towards an empty group", asy
   const groups = [await cluster.start("ada"), await cluster.start("dan"), await cluster.start("eve")];
   await nodes.sleep(LONG_MS);
   for (const group of groups) deepEqual([group.state, group.voters], ["joining", 0]);
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "store-lost",
@@ -227,7 +227,7 @@ scenario("a member with a lost store does not count towards an empty group", asy
   equal(await counted(groups[0] as Counters, "strong"), 5);
   await nodes.sleep(2_000);
   deepEqual(cluster.marksOf("ada"), []);
-  await over(nodes, "ada", "store-lost");
+  await expectResolved(nodes, "ada", "store-lost");
 });
 
 scenario("members that lost their stores say so while the survivor has no quorum", async (nodes) => {
@@ -236,15 +236,20 @@ scenario("members that lost their stores say so while the survivor has no quorum
   cluster.damage(["ada", "bob"]);
   for (const name of THREE) await cluster.start(name);
   await nodes.sleep(20_000);
-  await told(nodes, "ada", "store-lost", /a recovery keeps only the survivor's writes\. To restore instead, stop all/);
-  await told(
+  await expectProblem(
+    nodes,
+    "ada",
+    "store-lost",
+    /a recovery keeps only the survivor's writes\. To restore instead, stop all/,
+  );
+  await expectProblem(
     nodes,
     "ada",
     "no-quorum",
     /; start those that are down.*their disks are permanently lost, run `mosaik recover`$/,
   );
   await cluster.groups.get("cyd")?.recover({ acceptDataLoss: true });
-  await over(nodes, "ada", "store-lost", 60_000);
+  await expectResolved(nodes, "ada", "store-lost", 60_000);
 });
 
 scenario("members that all lost their stores restore a backup together", async (nodes) => {

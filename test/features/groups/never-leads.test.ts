@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { Counter, type Counters, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const NAMES = ["ada", "bob", "cyd"] as const;
 
@@ -79,12 +79,12 @@ scenario(
     const sentence =
       /^group `counter` cannot elect a leader, .* restart `ada` at 10\.0\.0\.1:7000, or start one more member/;
     for (const name of ["bob", "cyd"]) {
-      await told(nodes, name, "no-candidate", sentence);
+      await expectProblem(nodes, name, "no-candidate", sentence);
       equal(problemsOf(nodes, name).length, 1);
     }
     await trio.join("ada", "normal");
     equal((await bob.execute({ add: 1 })).result, 2);
-    await over(nodes, "bob", "no-candidate");
+    await expectResolved(nodes, "bob", "no-candidate");
     await nodes.sleep(1_000);
     deepEqual(problemsOf(nodes, "bob"), []);
   },

@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { Counter, type Counters, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 
 scenario(
   "an in-memory group forms again after a full restart, even if its observer never met most of the voters",
@@ -62,7 +62,8 @@ scenario(
     await nodes.sleep(5_000);
     const [after] = (await nodes.join(["dan", "eve", "fay"])) as [Counters];
     await nodes.sleep(60_000);
-    for (const name of ["observer", "dan"]) await told(nodes, name, "no-quorum", /have exited, stop all observers/);
+    for (const name of ["observer", "dan"])
+      await expectProblem(nodes, name, "no-quorum", /have exited, stop all observers/);
     await observer.close();
     // The new members give up their stores after 10 s, and then wait 30 s for the silent voters.
     await after.execute({ add: 7 }, { timeoutMs: 60_000 });

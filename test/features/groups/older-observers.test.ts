@@ -5,7 +5,7 @@ import { defineMachine, type Group } from "../../../src/groups/index.ts";
 import { fetchHandler } from "../../../src/http/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { SECRET, statusOf } from "./cluster-status.ts";
 
 const VOTERS = ["ada", "bob", "cyd"];
@@ -60,12 +60,12 @@ scenario("a reading observer delays the switch under each leader, and a long del
   equal(await shop.versionAfter(3 * DELAY_MS), 1);
   deepEqual(problemsOf(nodes, ...VOTERS, "eve"), []);
 
-  await told(nodes, "bob", "version-delayed", /switch to version 2 .*such as `eve`/);
+  await expectProblem(nodes, "bob", "version-delayed", /switch to version 2 .*such as `eve`/);
   await shop.lead("cyd");
   await nodes.sleep(3_000);
   deepEqual([problemsOf(nodes, "ada", "bob"), problemsOf(nodes, "cyd")], [[], ["version-delayed"]]);
   await shop.deploy("eve", 2);
-  await over(nodes, "cyd", "version-delayed");
+  await expectResolved(nodes, "cyd", "version-delayed");
   equal(await shop.versionAfter(2 * DELAY_MS), 2);
 });
 
@@ -117,7 +117,7 @@ scenario("observers that missed the switch fail their group's probe, and the sta
   nodes.heal();
 
   const sentence = /observer `eve` at \S+ gets no changes from group `shop`.*upgrade to a build with version 2/;
-  await told(nodes, "eve", "observer-outdated", sentence);
+  await expectProblem(nodes, "eve", "observer-outdated", sentence);
   await nodes.sleep(90_000);
   deepEqual(problemsOf(nodes, "eve"), ["observer-outdated"]);
   deepEqual([probe("/readyz").status, probe("/readyz?group=shop").status], [200, 503]);
@@ -127,6 +127,6 @@ scenario("observers that missed the switch fail their group's probe, and the sta
   match(problems.map(({ message }) => message).join("\n"), sentence);
 
   for (const name of observers) await (await shop.deploy(name, 2)).when.online();
-  for (const name of VOTERS) await over(nodes, name, "observer-outdated", 65_000);
+  for (const name of VOTERS) await expectResolved(nodes, name, "observer-outdated", 65_000);
   ok(nodes.network("eve").status().ready);
 });

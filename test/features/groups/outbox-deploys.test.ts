@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMachine, deliverJobs } from "../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 import { loggersOf, Mails, NAMES, serviceOf, shop, workOn } from "./outbox-kit.ts";
 
 const SKIPPED = /`emit` added no job to queue `mails`/;
@@ -99,9 +99,9 @@ scenario("a forgotten `version` and a removed queue are named, and a rollback un
   );
   await nodes.network("observer").close();
   await start("ada", shop());
-  await told(nodes, "ada", "ended", /increase `version`, because `emits` has changed/);
+  await expectProblem(nodes, "ada", "ended", /increase `version`, because `emits` has changed/);
   await start("ada", shop({ version: 3, emits: [] }));
-  await told(nodes, "ada", "ended", /queue `mails`, which this build does not list: keep it in `emits`/);
+  await expectProblem(nodes, "ada", "ended", /queue `mails`, which this build does not list: keep it in `emits`/);
   equal((await (await deploy("ada", shop({ emits: [Mails] }))).query("count")).result, 1);
   expectErrors(
     nodes,
@@ -117,7 +117,7 @@ scenario("the replay check covers undelivered messages", async (nodes) => {
   await deploy("ada", shop());
   deepEqual(nodes.network("ada").status().problems, []);
   await deploy("ada", shop({ suffix: "!" }));
-  await told(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);
+  await expectProblem(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);
 });
 
 for (const [way, expected] of [
@@ -136,7 +136,7 @@ for (const [way, expected] of [
     };
     let service = await deliver(shop({ suffix: "!" }));
     deepEqual([...service.values], []);
-    await told(nodes, "ada", "outbox-stuck", /different messages for old commands.*roll back/);
+    await expectProblem(nodes, "ada", "outbox-stuck", /different messages for old commands.*roll back/);
     if (way === "a rollback") service = await deliver(shop());
     else await service.group.compact({ force: true });
     await nodes.sleep(5_000);

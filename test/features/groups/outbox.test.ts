@@ -12,7 +12,7 @@ import {
 import { SimDisk } from "../../../src/storage/index.ts";
 import { asStorySim } from "../../sim/stories/story-sim.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { simulate } from "../../support/simulate.ts";
 import { backUpAll, collect } from "../sqlite/backup-kit.ts";
 import { Audits, Mails, serviceOf, shop, workOn } from "./outbox-kit.ts";
@@ -59,10 +59,10 @@ scenario("a message that no member delivers shows in a metric, and after a minut
   match(metricsOf(nodes), /^mosaik_group_outbox_max_bytes\{.*\} 16777216$/m);
   await nodes.sleep(50_000);
   deepEqual(nodes.network("ada").status().problems, []);
-  await told(nodes, "ada", "outbox-backlog", /1 undelivered message for queue `mails`: call `deliverJobs`/);
+  await expectProblem(nodes, "ada", "outbox-backlog", /1 undelivered message for queue `mails`: call `deliverJobs`/);
   ok(nodes.network("ada").status().ready);
   deliverJobs(group, workOn(nodes, "ada").jobs, Mails);
-  await over(nodes, "ada", "outbox-backlog");
+  await expectResolved(nodes, "ada", "outbox-backlog");
   match(metricsOf(nodes), /^mosaik_group_outbox_bytes\{.*\} 0$/m);
 });
 
@@ -70,7 +70,10 @@ scenario("an abandoned queue is reported early, stops commands at the limit, and
   const { deploy } = serviceOf(nodes, 1);
   let group = await deploy("ada", shop({ maxOutboxBytes: 10_000 }));
   await group.executeMany([{ audit: "kept" }, ...mails(10)]);
-  await nodes.within(2_000, told(nodes, "ada", "outbox-backlog", /^[^\n]*`mails`.* 28% of `maxOutboxBytes`[^\n]*$/));
+  await nodes.within(
+    2_000,
+    expectProblem(nodes, "ada", "outbox-backlog", /^[^\n]*`mails`.* 28% of `maxOutboxBytes`[^\n]*$/),
+  );
   await group.executeMany(mails(30));
   const message = /40 undelivered messages for queue `mails`: call `deliverJobs`.*`dropMessages`/;
   await rejects(group.execute("confirm"), { code: "group-full", outcome: "not-applied", message });
@@ -100,7 +103,7 @@ for (const way of ["maxOutboxBytes", "dropMessages"])
       };
       const group = await run(2_000);
       await group.executeMany(mails(40));
-      await told(
+      await expectProblem(
         nodes,
         "ada",
         "outbox-stuck",
@@ -112,7 +115,7 @@ for (const way of ["maxOutboxBytes", "dropMessages"])
         60_000,
         nodes.until(() => done.length + dropped >= 40),
       );
-      await over(nodes, "ada", "outbox-stuck");
+      await expectResolved(nodes, "ada", "outbox-stuck");
       ok(dropped < 40);
       deepEqual(done.sort(), numbered(40 - dropped).sort());
     },
@@ -154,7 +157,7 @@ scenario("a restored message keeps its key, and is not repeated to a queue that 
     "new",
   ]);
   await run("older-queue", { shop: first.shop }, [{ mail: "new" }]);
-  await told(nodes, "older-queue", "outbox-lost", /lacks 105 .* group `shop`.* latest commands/);
+  await expectProblem(nodes, "older-queue", "outbox-lost", /lacks 105 .* group `shop`.* latest commands/);
 });
 
 scenario("a group that starts from an older disk delivers the new messages of reused positions", async (nodes) => {

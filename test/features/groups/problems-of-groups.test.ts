@@ -4,7 +4,7 @@ import { equal } from "node:assert/strict";
 import { mosaikError } from "../../../src/env/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const SEEDS = [1];
 
@@ -19,10 +19,10 @@ scenario(
       (await nodes.start(name, { disk, nodeName: name })).groups.join("cron", { expect: 3, machine: Counter });
     };
     await start("ada");
-    await told(nodes, "ada", "waiting", /`cron`.* 1 of .*3.*(start|`expect`)/s);
+    await expectProblem(nodes, "ada", "waiting", /`cron`.* 1 of .*3.*(start|`expect`)/s);
     await start("bob");
     await start("cyd");
-    await over(nodes, "ada", "waiting");
+    await expectResolved(nodes, "ada", "waiting");
     await nodes.sleep(5_000);
 
     const kill = (name: string): void => {
@@ -30,24 +30,24 @@ scenario(
       disks.get(name)?.crash();
     };
     kill("cyd");
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "voter-lost",
       /^voter `cyd` at .* has been unreachable since .*; one more failure would stop group/,
     );
     kill("bob");
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "no-quorum",
       /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob`.*`cyd`.*`mosaik recover`/,
     );
     await start("bob");
-    await over(nodes, "ada", "no-quorum");
-    await told(nodes, "ada", "voter-lost", /^voter `cyd`/);
+    await expectResolved(nodes, "ada", "no-quorum");
+    await expectProblem(nodes, "ada", "voter-lost", /^voter `cyd`/);
     await start("cyd");
-    await over(nodes, "ada", "voter-lost");
+    await expectResolved(nodes, "ada", "voter-lost");
   },
   SEEDS,
 );
@@ -73,12 +73,12 @@ scenario(
     const sentence = new RegExp(
       `has a split brain, and both incarnations are serving: ${idOf("ada")} here, ${idOf("bob")} on \`bob\`.*\`mosaik discard\``,
     );
-    await told(nodes, "ada", "rival", sentence);
+    await expectProblem(nodes, "ada", "rival", sentence);
     const discard = idOf("bob") as Counters["id"];
     await groups[1]?.close();
     nodes.network("bob").groups.join("counter", { expect: 1, machine: Counter, discard });
-    await over(nodes, "ada", "rival");
-    await over(nodes, "bob", "rival");
+    await expectResolved(nodes, "ada", "rival");
+    await expectResolved(nodes, "bob", "rival");
   },
   SEEDS,
 );
@@ -92,9 +92,14 @@ scenario(
     disk.setRoom(0);
     const padding = Array.from({ length: 60 }, () => group.execute({ note: "x".repeat(1_000) }, { timeoutMs: 60_000 }));
     const written = Promise.allSettled(padding);
-    await told(nodes, "ada", "storage-full", /this node has no disk space left for group `counter`: free some space/);
+    await expectProblem(
+      nodes,
+      "ada",
+      "storage-full",
+      /this node has no disk space left for group `counter`: free some space/,
+    );
     disk.setRoom();
-    await over(nodes, "ada", "storage-full");
+    await expectResolved(nodes, "ada", "storage-full");
     await written;
   },
   SEEDS,
@@ -117,11 +122,16 @@ scenario(
     };
     const { groups } = await nodes.start("ada", { storage });
     const group = groups.join("counter", { expect: 1, machine: Counter });
-    await told(nodes, "ada", "ended", /member of group `counter` has failed: .*no permission to write .*`join` again/);
+    await expectProblem(
+      nodes,
+      "ada",
+      "ended",
+      /member of group `counter` has failed: .*no permission to write .*`join` again/,
+    );
     isBroken = false;
     await group.close();
     const again = groups.join("counter", { expect: 1, machine: Counter });
-    await over(nodes, "ada", "ended");
+    await expectResolved(nodes, "ada", "ended");
     equal((await again.execute({ add: 1 })).result, 1);
   },
   SEEDS,

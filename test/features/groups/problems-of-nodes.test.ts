@@ -3,7 +3,7 @@ import { deepEqual, ok } from "node:assert/strict";
 import { hashBytes } from "../../../src/identity/index.ts";
 import { defineService, defineStream } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const SEEDS = [1];
 const secret = "the secret of this network";
@@ -15,25 +15,25 @@ scenario(
     await nodes.start("ada", { secret, bootstrap: "10.0.0.3:7000" });
     const identitySeed = hashBytes("eve keeps her key");
     const eve = await nodes.start("eve", { secret: "what eve believes it is", identitySeed });
-    await told(
+    await expectProblem(
       nodes,
       "eve",
       "refused",
       /the node at 10\.0\.0\.1:7000 rejected this node because its `secret` differs: use the same value on both/,
     );
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "refused",
       /a node connecting from 10\.0\.0\.2 was rejected because its `secret` differs: use the same value on both/,
     );
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "no-bootstrap",
       /^bootstrap address 10\.0\.0\.3:7000 cannot be reached .*: start a node there, or fix/,
     );
-    await told(
+    await expectProblem(
       nodes,
       "eve",
       "no-bootstrap",
@@ -41,9 +41,9 @@ scenario(
     );
     await eve.close();
     await nodes.start("eve", { secret, identitySeed });
-    await over(nodes, "ada", "refused");
+    await expectResolved(nodes, "ada", "refused");
     await nodes.start("cyd", { secret });
-    await over(nodes, "ada", "no-bootstrap", 60_000);
+    await expectResolved(nodes, "ada", "no-bootstrap", 60_000);
     for (const name of ["ada", "eve", "cyd"]) deepEqual(nodes.network(name).status().problems, []);
   },
   SEEDS,
@@ -59,9 +59,9 @@ scenario(
     await nodes.sleep(15_000);
     nodes.kill("bob");
     await nodes.sleep(60_000);
-    await told(nodes, "ada", "no-bootstrap", /10\.0\.0\.2:7000 cannot be reached/);
+    await expectProblem(nodes, "ada", "no-bootstrap", /10\.0\.0\.2:7000 cannot be reached/);
     await nodes.start("bob", bob);
-    await over(nodes, "ada", "no-bootstrap", 2_000);
+    await expectResolved(nodes, "ada", "no-bootstrap", 2_000);
   },
   SEEDS,
 );
@@ -73,16 +73,16 @@ scenario(
     nodes.world.env("bob");
     nodes.world.node("bob").jumpWallClock(600_000);
     await nodes.start("bob");
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "clock",
       /^the clock of the node at 10\.0\.0\.2 is 600 s ahead of ours.*: synchronize both clocks with NTP$/,
     );
-    await told(nodes, "bob", "clock", /^the clock of the node at 10\.0\.0\.1 is 600 s behind ours/);
+    await expectProblem(nodes, "bob", "clock", /^the clock of the node at 10\.0\.0\.1 is 600 s behind ours/);
     nodes.world.node("bob").jumpWallClock(-600_000);
-    await over(nodes, "bob", "clock", 120_000);
-    await over(nodes, "ada", "clock", 120_000);
+    await expectResolved(nodes, "bob", "clock", 120_000);
+    await expectResolved(nodes, "ada", "clock", 120_000);
   },
   SEEDS,
 );
@@ -95,8 +95,8 @@ for (const aheadS of [60, 75, 90]) {
       nodes.world.env("bob");
       nodes.world.node("bob").jumpWallClock(aheadS * 1_000);
       await nodes.start("bob");
-      await told(nodes, "ada", "clock", /ahead of ours/);
-      await told(nodes, "bob", "clock", /behind ours/);
+      await expectProblem(nodes, "ada", "clock", /ahead of ours/);
+      await expectProblem(nodes, "bob", "clock", /behind ours/);
       for (let s = 0; s < 300; s++) {
         await nodes.sleep(1_000);
         for (const name of ["ada", "bob"]) {
@@ -121,7 +121,7 @@ scenario(
     await nodes.sleep(1_000);
     const copy = await nodes.start("cyd", { identitySeed });
     for (const name of ["bob", "cyd"]) {
-      await told(
+      await expectProblem(
         nodes,
         name,
         "duplicate-identity",
@@ -130,7 +130,7 @@ scenario(
     }
     await copy.close();
     await nodes.start("cyd");
-    await over(nodes, "bob", "duplicate-identity", 400_000);
+    await expectResolved(nodes, "bob", "duplicate-identity", 400_000);
   },
   SEEDS,
 );
@@ -145,13 +145,13 @@ scenario(
     const ada = await nodes.start("ada", wrong);
     ada.streams.produce(Ticks);
     nodes.network("bob").streams.consume(Ticks);
-    await told(
+    await expectProblem(
       nodes,
       "bob",
       "unreachable",
       /^peer .* is in the network but does not answer at 10\.9\.9\.9:7000; .* set its `advertise` option/,
     );
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "unreachable",
@@ -160,7 +160,7 @@ scenario(
     await ada.close();
     const again = await nodes.start("ada", { identitySeed });
     again.streams.produce(Ticks);
-    await over(nodes, "bob", "unreachable");
+    await expectResolved(nodes, "bob", "unreachable");
     await nodes.sleep(30_000);
     for (const name of ["ada", "bob"]) deepEqual(nodes.network(name).status().problems, []);
   },
@@ -190,7 +190,7 @@ scenario(
   "no-bootstrap names `listen` if the node listens on a random port",
   async (nodes) => {
     await nodes.start("ada", { listen: "10.0.0.1:0", bootstrap: "10.0.0.1:7000, 10.0.0.2:7000" });
-    await told(nodes, "ada", "no-bootstrap", /listens on a random port: if this node is .*, set `listen`/);
+    await expectProblem(nodes, "ada", "no-bootstrap", /listens on a random port: if this node is .*, set `listen`/);
   },
   SEEDS,
 );
@@ -212,14 +212,14 @@ scenario(
       .connect(Report)
       .call(undefined, { timeoutMs: 100 })
       .catch(() => {});
-    await told(
+    await expectProblem(
       nodes,
       "ada",
       "handler-stuck",
       /service `report` are still running 10 seconds after .* pass `call.signal`/,
     );
     finish();
-    await over(nodes, "ada", "handler-stuck");
+    await expectResolved(nodes, "ada", "handler-stuck");
   },
   SEEDS,
 );

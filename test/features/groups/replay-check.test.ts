@@ -2,7 +2,7 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { type AnyMachine, defineMachine, defineStateMachine } from "../../../src/groups/index.ts";
 import { expectErrors, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import {
   type Booking,
   type Bookings,
@@ -34,9 +34,9 @@ scenario("a new rule is reported after a crash, until the next snapshot", async 
   await nodes.sleep(1_000);
   crash("ada");
   const group = await deploy("ada", bookings(4));
-  await told(nodes, "ada", "history-changed", /`booked`/);
+  await expectProblem(nodes, "ada", "history-changed", /`booked`/);
   await book(group, 45);
-  await over(nodes, "ada", "history-changed", 1_000);
+  await expectResolved(nodes, "ada", "history-changed", 1_000);
   await group.execute({ book: { guest: "trio", seats: 3 } });
   await deploy("ada", bookings(2));
   match(reportOf(nodes), /`booked`/, "it logs digests again");

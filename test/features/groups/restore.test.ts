@@ -6,7 +6,7 @@ import { ENTRY_VERSION } from "../../../src/groups/log/entry-codec.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../../src/storage/index.ts";
 import { Folder } from "../../support/groups/backup-folder.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const backupOf5 = (nodes: Nodes): Promise<Uint8Array> => backupOf(nodes, 5);
 
@@ -88,7 +88,7 @@ scenario(
     const ada = await start();
     deepEqual(await stateOf(nodes, ada), [0, 5]);
     equal(removals, 1);
-    await over(nodes, "ada", "waiting");
+    await expectResolved(nodes, "ada", "waiting");
     deepEqual(nodes.network("ada").status().problems, []);
     await ada.execute({ add: 1 });
     nodes.kill("ada");
@@ -110,15 +110,15 @@ scenario(
       groups.push(network.groups.join("counter", { expect: 2, machine: Counter }));
     }
     const [ada, bob] = groups as [Counters, Counters];
-    await told(nodes, "ada", "restore-failed", /`counter` cannot form.*not an export.*run `mosaik restore`/);
-    await told(nodes, "bob", "waiting", /`counter` is waiting for .* to restore a backup/);
+    await expectProblem(nodes, "ada", "restore-failed", /`counter` cannot form.*not an export.*run `mosaik restore`/);
+    await expectProblem(nodes, "bob", "waiting", /`counter` is waiting for .* to restore a backup/);
     await nodes.sleep(30_000);
     deepEqual(
       groups.map(({ state }) => state),
       ["joining", "joining", "joining"],
     );
     backups.bytes = bytes;
-    await over(nodes, "ada", "restore-failed");
+    await expectResolved(nodes, "ada", "restore-failed");
     deepEqual(await stateOf(nodes, ada), [0, 5]);
     deepEqual(await stateOf(nodes, bob), [0, 5]);
   },
@@ -134,11 +134,16 @@ for (const fix of ["the node joins its group", "it is deleted"]) {
       const network = await nodes.start("ada", { bootstrap: [], backups });
       await nodes.sleep(5_000);
       deepEqual(network.status().problems, [], "the application may still be starting");
-      await told(nodes, "ada", "backup-unused", /group `counter` was not restored.*delete \/data\/restore\/counter$/);
+      await expectProblem(
+        nodes,
+        "ada",
+        "backup-unused",
+        /group `counter` was not restored.*delete \/data\/restore\/counter$/,
+      );
       ok(network.status().ready);
       if (fix === "it is deleted") backups.bytes = undefined;
       else network.groups.join("counter", { expect: 2, machine: Counter });
-      await over(nodes, "ada", "backup-unused");
+      await expectResolved(nodes, "ada", "backup-unused");
     },
     SEEDS,
   );
@@ -152,7 +157,7 @@ scenario(
     backups.bytes = Uint8Array.from(await backupOf5(nodes)).with(formatOffset, 9);
     const network = await nodes.start("ada", { network: "shop", bootstrap: [], backups });
     network.groups.join("counter", { expect: 1, machine: Counter });
-    await told(nodes, "ada", "restore-failed", /newer version.*start the build.*restore an earlier backup$/);
+    await expectProblem(nodes, "ada", "restore-failed", /newer version.*start the build.*restore an earlier backup$/);
   },
   SEEDS,
 );
@@ -165,7 +170,7 @@ scenario(
     backups.bytes = bytes.subarray(1);
     const network = await nodes.start("ada", { network: "shop", bootstrap: [], backups });
     const ada = network.groups.join("counter", { expect: 1, machine: Counter });
-    await told(nodes, "ada", "restore-failed", /cannot form/);
+    await expectProblem(nodes, "ada", "restore-failed", /cannot form/);
     backups.bytes = undefined;
     deepEqual(await stateOf(nodes, ada), [0, 0]);
     await ada.execute({ add: 7 });
@@ -175,7 +180,7 @@ scenario(
     const other = await nodes.start("bob", { network: "shop", backups: later });
     const bob = other.groups.join("counter", { expect: 1, machine: Counter });
     deepEqual(await stateOf(nodes, bob), [1, 7]);
-    await told(nodes, "bob", "restore-failed", /already existed.*counter\.refused/);
+    await expectProblem(nodes, "bob", "restore-failed", /already existed.*counter\.refused/);
     deepEqual([later.bytes, later.aside], [undefined, bytes]);
   },
   SEEDS,
@@ -244,7 +249,7 @@ scenario(
     // It brings the two together.
     await join("cyd");
     deepEqual(await stateOf(nodes, ada), [1, 7]);
-    await told(nodes, "ada", "restore-failed", /already existed/);
+    await expectProblem(nodes, "ada", "restore-failed", /already existed/);
   },
   SEEDS,
 );
@@ -279,7 +284,7 @@ scenario(
     backups.bytes = later;
     deepEqual(await stateOf(nodes, ada), [0, 5]);
     deepEqual([backups.bytes, backups.aside], [undefined, later]);
-    await told(nodes, "ada", "restore-failed", /already existed/);
+    await expectProblem(nodes, "ada", "restore-failed", /already existed/);
   },
   SEEDS,
 );
@@ -334,7 +339,7 @@ scenario(
     await bob.execute({ add: 7 });
 
     deepEqual(await stateOf(nodes, await startAda()), [1, 7]);
-    await told(nodes, "ada", "restore-failed", /already existed/);
+    await expectProblem(nodes, "ada", "restore-failed", /already existed/);
     await nodes.sleep(10_000);
     const { problems } = nodes.network("bob").status();
     deepEqual(
@@ -367,7 +372,7 @@ scenario(
     await nodes.start("beacon", { network: "shop" });
     const ada = await start("ada");
     await rejects(ada.execute({ add: 1 }, { timeoutMs: 5_000 }), { outcome: "not-applied" });
-    await told(nodes, "ada", "waiting", /once 3 members are connected/);
+    await expectProblem(nodes, "ada", "waiting", /once 3 members are connected/);
     await Promise.all([start("bob"), start("cyd")]);
     equal((await ada.execute({ add: 1 })).result, 6);
     equal(ada.members.filter(({ role }) => role === "voter").length, 3);
@@ -389,7 +394,12 @@ scenario(
     for (const isRestarted of [false, true]) {
       if (isRestarted) ada = await start("ada");
       await rejects(ada.execute({ add: 1 }, { timeoutMs: 4_000 }), { outcome: "not-applied" });
-      await told(nodes, "ada", "waiting", /will serve once 3 voters have the state.*waiting for 2 more to start/);
+      await expectProblem(
+        nodes,
+        "ada",
+        "waiting",
+        /will serve once 3 voters have the state.*waiting for 2 more to start/,
+      );
       equal(ada.isLeader, false);
       nodes.kill("ada");
     }
@@ -490,7 +500,7 @@ scenario(
     const restored = await first.start();
     await rejects(restored.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
     equal(incarnationAt(nodes, first.name), incarnation);
-    await told(nodes, first.name, "rival", /has a split brain/);
+    await expectProblem(nodes, first.name, "rival", /has a split brain/);
     const rival =
       "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
     expectErrors(nodes, rival, rival, rival, rival);
@@ -570,7 +580,7 @@ scenario(
     await nodes.sleep(1_000);
     nodes.kill(first.name);
     await rejects(late.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
-    await told(nodes, "late", "waiting", /will serve once 5 voters have the state/);
+    await expectProblem(nodes, "late", "waiting", /will serve once 5 voters have the state/);
   },
   SEEDS,
 );
@@ -612,7 +622,7 @@ scenario(
     nodes.kill("ada");
     await (await start("bob", { bootstrap: [] })).execute({ add: 7 });
     deepEqual(await stateOf(nodes, await start("ada", { backups, disk })), [1, 7]);
-    await told(nodes, "ada", "restore-failed", /formed without the restored state.*`mosaik restore`/);
+    await expectProblem(nodes, "ada", "restore-failed", /formed without the restored state.*`mosaik restore`/);
   },
   SEEDS,
 );

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { THIS_CODE } from "../../../src/groups/index.ts";
 import { Counter, type Counters, counted, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import {
   ALL,
   BadgeValidator,
@@ -26,18 +26,23 @@ scenario(
     await nodes.sleep(70_000);
     for (const name of ["strict", "lax", "watcher"]) equal(inspected(nodes, name).incarnation, undefined, name);
     deepEqual(inspected(nodes, "ada").bonds, []);
-    await told(
+    await expectProblem(
       nodes,
       "strict",
       "refused",
       /`require` of group `counter` does not admit this node \(it lacks the tag `in`\)/,
     );
-    await told(nodes, "lax", "waiting", / at .* does not admit this node to group `counter`/);
-    await told(nodes, "ada", "refused", /`lax` .* this node's `require` rule rejects it: it lacks the tag `in`/);
+    await expectProblem(nodes, "lax", "waiting", / at .* does not admit this node to group `counter`/);
+    await expectProblem(
+      nodes,
+      "ada",
+      "refused",
+      /`lax` .* this node's `require` rule rejects it: it lacks the tag `in`/,
+    );
     for (const name of ["strict", "lax", "watcher"]) retag(nodes, name, ["in"]);
     await nodes.within(6_000, Promise.all([strict, lax, watcher].map((group) => group.when.online())));
     deepEqual([await counted(lax, "strong"), await counted(watcher, "strong")], [7, 7]);
-    await over(nodes, "strict", "refused", 70_000);
+    await expectResolved(nodes, "strict", "refused", 70_000);
   },
 );
 
@@ -74,7 +79,7 @@ scenario(
       nodes.until(() => votersAmong(nodes, ada, names).join() === "ada,bob,dan"),
     );
     equal(await counted(cyd), 1);
-    await told(nodes, "cyd", "waiting", /does not admit this node/);
+    await expectProblem(nodes, "cyd", "waiting", /does not admit this node/);
     retag(nodes, "cyd", ALL);
     await nodes.within(6_000, cyd.when.reaches(2));
   },
@@ -95,7 +100,7 @@ for (const away of ["the member", "the newcomer"]) {
       const cyd = await join("cyd", theirs);
       await nodes.sleep(60_000);
       equal(inspected(nodes, "cyd").incarnation, undefined);
-      await told(nodes, "cyd", "waiting", /is waiting for .* and this node to check each other's credentials/);
+      await expectProblem(nodes, "cyd", "waiting", /is waiting for .* and this node to check each other's credentials/);
       ok(
         !nodes
           .network("cyd")
@@ -116,13 +121,13 @@ scenario("problems name the voters that do not enforce the rule, until they do",
   await member(nodes, "lax", ALL, { require: { tags: "in" } });
   await ada.when.online();
   await nodes.sleep(2_000);
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "not-enforced",
     /`require`, `require.write`, `require.vote`, because voter `old` .* older version/,
   );
-  await told(
+  await expectProblem(
     nodes,
     "ada",
     "not-enforced",
@@ -133,7 +138,7 @@ scenario("problems name the voters that do not enforce the rule, until they do",
     await member(nodes, name, ALL);
     await nodes.network(name).when.ready();
   }
-  await over(nodes, "ada", "not-enforced");
+  await expectResolved(nodes, "ada", "not-enforced");
 });
 
 scenario(
@@ -165,7 +170,7 @@ scenario("nodes that come with a rule found no second group beside members that 
   const late = await member(nodes, "late", ALL, { expect: 1 });
   await nodes.sleep(100_000);
   equal(inspected(nodes, "late").incarnation, undefined);
-  await told(nodes, "late", "waiting", /serves group `counter`, but does not satisfy this node's `require`/);
+  await expectProblem(nodes, "late", "waiting", /serves group `counter`, but does not satisfy this node's `require`/);
   retag(nodes, "ada", ALL);
   await nodes.within(10_000, late.when.online());
   equal(await counted(late, "strong"), 7);
@@ -203,7 +208,12 @@ scenario(
     const late = await member(nodes, "late", ["new"], { expect: 1, require: { tags: "new" } });
     await nodes.sleep(70_000);
     equal(inspected(nodes, "late").incarnation, undefined);
-    await told(nodes, "late", "waiting", /may be serving group `counter`, but does not satisfy this node's `require`/);
+    await expectProblem(
+      nodes,
+      "late",
+      "waiting",
+      /may be serving group `counter`, but does not satisfy this node's `require`/,
+    );
     for (const name of ["ada", "late"]) retag(nodes, name, ["old", "new"]);
     await nodes.within(10_000, late.when.online());
     equal(await counted(late, "strong"), 7);

@@ -2,7 +2,7 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { THIS_CODE } from "../../../src/groups/index.ts";
 import type { PeerId } from "../../../src/index.ts";
 import { type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { told } from "../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 import {
   ALL,
   BadgeValidator,
@@ -39,7 +39,7 @@ scenario("a group's secret is rotated in three steps under load, and no bond is 
   const late = await member(nodes, "late", ALL, { secret: NEW });
   await nodes.within(5_000, late.when.online());
   await member(nodes, "stale", ALL, { secret: OLD });
-  await told(nodes, "stale", "refused", /wrong or missing secret|wrong or missing group secret/);
+  await expectProblem(nodes, "stale", "refused", /wrong or missing secret|wrong or missing group secret/);
 });
 
 for (const [who, node] of [

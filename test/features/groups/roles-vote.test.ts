@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { MosaikError } from "../../../src/index.ts";
 import { type Counters, counted, expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import {
   ALL,
   BadgeValidator,
@@ -37,7 +37,7 @@ scenario("only members that fit `vote` found the group, and the others are ready
   const ada = await member(nodes, "ada", ALL);
   await member(nodes, "bob", ALL);
   await nodes.sleep(15_000);
-  await told(nodes, "ada", "waiting", /2 of 3 connected/);
+  await expectProblem(nodes, "ada", "waiting", /2 of 3 connected/);
   equal(inspected(nodes, "ada").incarnation, undefined);
   await member(nodes, "cyd", ALL);
   await nodes.within(30_000, ada.when.online());
@@ -56,7 +56,7 @@ for (const count of [1, 3, 5]) {
       const { ada } = (await initialMembers(nodes, names)) as { ada: Counters };
       await ada.transferLeadership(idOf(nodes, "ada"));
       retag(nodes, "ada", WRITER);
-      await told(
+      await expectProblem(
         nodes,
         "ada",
         "unfit-voter",
@@ -66,7 +66,7 @@ for (const count of [1, 3, 5]) {
       equal(ada.isLeader, count === 1);
       await member(nodes, "new", ALL);
       equal(await untilVoters(nodes, ada, [...names.slice(1), "new"]), count);
-      await over(nodes, "ada", "unfit-voter");
+      await expectResolved(nodes, "ada", "unfit-voter");
       deepEqual([ada.isLeader, (await ada.execute({ add: 1 })).result], [false, 1]);
     },
     [count],
@@ -138,7 +138,7 @@ scenario("a member that may not vote forms no group from an export or a backup",
   };
   const backups = { find: async () => backup } as never;
   const cyd = await member(nodes, "cyd", WRITER, { expect: 1 }, { bootstrap: [], backups });
-  await told(nodes, "cyd", "restore-failed", /cannot be restored: this node may not vote \(`not-allowed`/);
+  await expectProblem(nodes, "cyd", "restore-failed", /cannot be restored: this node may not vote \(`not-allowed`/);
   retag(nodes, "cyd", ALL);
   equal(await counted(cyd, "strong"), 3);
 });

@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { defineMachine } from "../../../src/groups/index.ts";
 import { expectErrors, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { backUp, deployer, nodesThatLogged, repeat, restoring } from "../../support/groups/redeploy.ts";
 
 type State = Record<string, number>;
@@ -89,9 +89,9 @@ for (const [kind, Next] of Object.entries({
     await repeat(100, () => bob.execute("sell"));
     for (const [name, options] of Object.entries({ cyd: {}, eve: OBSERVER })) {
       const outdated = await deploy(name, First, options);
-      await told(nodes, name, "upgrade-needed", /upgrade it to version 2/);
+      await expectProblem(nodes, name, "upgrade-needed", /upgrade it to version 2/);
       await outdated.close();
-      await over(nodes, name, "upgrade-needed");
+      await expectResolved(nodes, name, "upgrade-needed");
       deepEqual((await (await deploy(name, Next, options)).query("all")).result, { sales: 130 });
     }
     deepEqual(nodesThatLogged(nodes, /has gained|lacks the field/), []);

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 interface Member {
   readonly name: string;
@@ -34,7 +34,7 @@ scenario("under light load a leader with a stuck disk steps down, keeps serving,
   stuck.disk.stick();
   equal((await stuck.group.execute({ add: 1 })).result, 4);
   await soon(nodes, () => bob.group.isLeader || cyd.group.isLeader);
-  await told(
+  await expectProblem(
     nodes,
     stuck.name,
     "storage-stuck",
@@ -50,7 +50,7 @@ scenario("under light load a leader with a stuck disk steps down, keeps serving,
   equal(bob.group.term, term);
 
   stuck.disk.unstick();
-  await over(nodes, stuck.name, "storage-stuck");
+  await expectResolved(nodes, stuck.name, "storage-stuck");
   nodes.kill(bob.name);
   equal((await nodes.within(20_000, cyd.group.execute({ add: 1 }))).result, 15);
 });

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMap } from "../../../src/collections/index.ts";
 import { Counter, counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { TwoGroups } from "../../support/groups/two-groups.ts";
 
 const OLD = ["ada", "bob", "cyd"];
@@ -98,7 +98,7 @@ scenario("a young group with a command keeps it and is not ready, until the oper
   await meetAsRivals(nodes, fleet);
   deepEqual(fleet.ready(ALL), OLD);
   const discard = fleet.inspect("dan").incarnation;
-  await told(
+  await expectProblem(
     nodes,
     "dan",
     "outranked",
@@ -131,7 +131,7 @@ scenario(
     await meetAsRivals(nodes, fleet);
     deepEqual(fleet.ready(ALL), OLD);
     for (const name of OLD) await nodes.network(name).close();
-    await over(nodes, "dan", "outranked");
+    await expectResolved(nodes, "dan", "outranked");
     await fleet.untilReady(NEW);
     await fleet.endAsRivals();
   },

@@ -10,7 +10,7 @@ import {
   Rejection,
 } from "../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { countsOf, local, outcomeOf, soon, times, voter } from "./setup.ts";
 
 const SEEDS = [1];
@@ -263,12 +263,12 @@ scenario(
     await nodes.sleep(3_000);
     deepEqual(nodes.network("ada").status().problems, []);
     await queue.addMany(times(6, () => ({ value: LARGE })));
-    await told(nodes, "ada", "failed-jobs", /`mosaik jobs delete shop\/mail --failed`/);
+    await expectProblem(nodes, "ada", "failed-jobs", /`mosaik jobs delete shop\/mail --failed`/);
     const { ready, problems } = nodes.network("ada").status();
     deepEqual([ready, problems.length], [true, 1]);
     equal(metric(nodes, "mosaik_queue_problem"), 1);
     await queue.clear({ state: "failed" });
-    await over(nodes, "ada", "failed-jobs");
+    await expectResolved(nodes, "ada", "failed-jobs");
   },
   SEEDS,
 );
@@ -278,9 +278,9 @@ scenario(
   async (nodes) => {
     const queue = (await voter(nodes, "ada")).collection(defineQueue<string>("mail", { maxBytes: QUEUE_BYTES }));
     while (typeof (await outcomeOf(queue.add("v"))) !== "string");
-    await told(nodes, "ada", "queue-full", /queue `mail` of group `shop` .* 32768/);
+    await expectProblem(nodes, "ada", "queue-full", /queue `mail` of group `shop` .* 32768/);
     queue.work(() => {});
-    await over(nodes, "ada", "queue-full");
+    await expectResolved(nodes, "ada", "queue-full");
   },
   SEEDS,
 );
@@ -294,13 +294,13 @@ scenario(
       return queue.schedule("sales", () => (++calls > 1 ? fail() : null), "v");
     };
     const broken = open();
-    await told(nodes, "ada", "schedule-stopped", /schedule `sales` in queue `reports`/);
+    await expectProblem(nodes, "ada", "schedule-stopped", /schedule `sales` in queue `reports`/);
     await broken.close();
-    await over(nodes, "ada", "schedule-stopped");
+    await expectResolved(nodes, "ada", "schedule-stopped");
     open();
-    await told(nodes, "ada", "schedule-stopped", /`next` threw/);
+    await expectProblem(nodes, "ada", "schedule-stopped", /`next` threw/);
     queue.schedule("sales", 60_000, "v");
-    await over(nodes, "ada", "schedule-stopped");
+    await expectResolved(nodes, "ada", "schedule-stopped");
     expectErrors(nodes, ...times(2, () => "a schedule of `reports` has stopped"));
   },
   SEEDS,

@@ -4,7 +4,7 @@ import { defineQueue } from "../../../src/collections/index.ts";
 import { LIMITS } from "../../../src/env/index.ts";
 import { Rejection } from "../../../src/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const SEEDS = [1];
 
@@ -38,7 +38,7 @@ scenario(
       stuck(),
       names.map((name) => `no-worker ${name}`),
     );
-    await told(nodes, "ada", "no-worker", /of group `shop`.*: start a process that calls `work` on it/);
+    await expectProblem(nodes, "ada", "no-worker", /of group `shop`.*: start a process that calls `work` on it/);
     ok(network.status().ready);
 
     queue("worked").work(() => {});
@@ -47,7 +47,7 @@ scenario(
     await nodes.sleep(2_000);
     deepEqual(stuck(), ["no-worker closed"]);
     await group.close();
-    await over(nodes, "ada", "no-worker", 1_000);
+    await expectResolved(nodes, "ada", "no-worker", 1_000);
   },
   SEEDS,
 );

@@ -6,7 +6,7 @@ import { internalsOf } from "../../../src/collections/collection-group.ts";
 import { overviewOf } from "../../../src/collections/status-overview.ts";
 import { defineList, defineQueue } from "../../../src/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 
 const SEEDS = [1];
 const Billing = defineQueue<string>("billing");
@@ -48,7 +48,7 @@ scenario(
     const state = internalsOf(shop)?.member.requireState();
     ok(state);
     match(queueTable(overviewOf(state, 0, 10).queues ?? []), /LAG\nbilling +none .* 40$/m);
-    await told(nodes, "shop", "no-worker", /queue `billing`.*calls `follow` and `work`/);
+    await expectProblem(nodes, "shop", "no-worker", /queue `billing`.*calls `follow` and `work`/);
     await rejects(events.push("x".repeat(800_000)), {
       code: "group-full",
       message: /queue `billing` has not taken 40 of the items in `events`/,
@@ -56,7 +56,7 @@ scenario(
 
     queue.follow(billing.collection(eventsOf(3)));
     queue.work(() => {});
-    await over(nodes, "shop", "no-worker");
+    await expectResolved(nodes, "shop", "no-worker");
     await nodes.sleep(2_000);
     match(nodes.network("shop").metrics(), /^mosaik_queue_lag_items.*"billing"\} 0$/m);
     equal((await events.push("next")).result, 3);

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { defineService, Rejection } from "../../../src/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { nodes, serveName, underSeeds, Work } from "./kit.ts";
 
 const codesOf = ({ network }: SimulatedNode): string[] => network.status().problems.map(({ code }) => code);
@@ -57,12 +57,17 @@ it("`service-failing` follows failures and timeouts, but not rejections or abort
 scenario("both problems name the service and the fix", async (started) => {
   const { services } = await started.start("ada");
   const client = services.connect(Work);
-  await told(started, "ada", "no-server", /service `work` has clients but no server.*calls `serve`/);
+  await expectProblem(started, "ada", "no-server", /service `work` has clients but no server.*calls `serve`/);
   services.serve(Work, () => Promise.reject(new Error("down")));
-  await over(started, "ada", "no-server");
+  await expectResolved(started, "ada", "no-server");
   for (let left = 5; left > 0; left--) await client.call(1).catch(() => {});
-  await told(started, "ada", "service-failing", /most calls to service `work` fail or time out: check the logs/);
-  await over(started, "ada", "service-failing", 62_000);
+  await expectProblem(
+    started,
+    "ada",
+    "service-failing",
+    /most calls to service `work` fail or time out: check the logs/,
+  );
+  await expectResolved(started, "ada", "service-failing", 62_000);
 });
 
 for (const part of ["request", "reply"]) {
@@ -80,7 +85,7 @@ for (const part of ["request", "reply"]) {
       await started.sleep(3_000);
       deepEqual(bob.status().problems, []);
       for (let left = 5; left > 0; left--) await rejects(client.call(1), { code: "schema-rejected" });
-      await told(started, "bob", "service-failing", /`risk` fail with `schema-rejected`/);
+      await expectProblem(started, "bob", "service-failing", /`risk` fail with `schema-rejected`/);
     },
     [1],
   );

@@ -6,11 +6,12 @@ import { defineQueue } from "../../../src/index.ts";
 import type { Sim, SimNode } from "../../../src/sim/index.ts";
 import type { Director } from "../../../src/sim/simulate.ts";
 import { OUTBOX_MIGRATION, openDatabase, openOutbox } from "../../../src/sqlite/index.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { SEEDS } from "../../support/seeds.ts";
 import { simulate } from "../../support/simulate.ts";
 import { type Backups, backUpAll, collect, sourceOf } from "./backup-kit.ts";
 import { column } from "./kit.ts";
-import { over, problemOf, told } from "./member-kit.ts";
+import { problemOf } from "./member-kit.ts";
 
 const migrations = ["CREATE TABLE orders (id TEXT)", OUTBOX_MIGRATION];
 const Jobs = defineQueue<string>("jobs", { keepDoneMs: 0 });
@@ -157,9 +158,9 @@ it("reports the messages that fell between separate backups once, but not those 
     node.crash();
     const restored = (await restore(sim, "restored", backups)).node;
     await sim.sleep(3_000);
-    await told({ sim }, restored, "outbox-lost", /^`mail\/jobs` lacks 2 of [^\n]* `books`[^\n]*$/);
+    await expectProblem({ sim }, restored, "outbox-lost", /^`mail\/jobs` lacks 2 of [^\n]* `books`[^\n]*$/);
     await sim.sleep(30 * 60_000);
-    await over({ sim }, restored, "outbox-lost");
+    await expectResolved({ sim }, restored, "outbox-lost");
     restored.crash();
     await restored.restart();
     await (await openShop(restored)).order("new").then(() => sim.sleep(3_000));

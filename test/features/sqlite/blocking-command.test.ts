@@ -6,8 +6,9 @@ import type { SimNode } from "../../../src/sim/index.ts";
 import { Freeze } from "../../../src/sqlite/file/freeze.ts";
 import { openDatabase } from "../../../src/sqlite/index.ts";
 import { SqlConnection } from "../../../src/sqlite/sql/connection.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { type Cluster, column, withDatabase } from "./kit.ts";
-import { COMPACTING, insert, over, problemOf, replacing, told } from "./member-kit.ts";
+import { COMPACTING, insert, problemOf, replacing } from "./member-kit.ts";
 
 const POISON = "UPDATE t /* poison */ SET padding = ? WHERE n < 0";
 const ROWS = "SELECT n FROM t ORDER BY rowid";
@@ -54,25 +55,25 @@ async function restored({ sim }: Cluster, chunks: Uint8Array[], sql: string): Pr
 it("a problem names the command without its parameters, and blames no disk", () =>
   whileBlocked(async (cluster, position, cure) => {
     for (const node of cluster.nodes) {
-      await told(cluster, node, "database-behind", /UPDATE t \/\* poison.* has failed, .*a bug/);
+      await expectProblem(cluster, node, "database-behind", /UPDATE t \/\* poison.* has failed, .*a bug/);
       match(problemOf(node, "database-behind"), new RegExp(`the write at position ${position} `));
       doesNotMatch(JSON.stringify(node.network.status().problems), /secret|storage-full/);
     }
     cure();
-    for (const node of cluster.nodes) await over(cluster, node, "database-behind");
+    for (const node of cluster.nodes) await expectResolved(cluster, node, "database-behind");
     deepEqual(await column(cluster.dbs[1], ROWS), [-1, 1, 2, 3]);
   }));
 
 it("a backup has the earlier commands of the same batch, also after a restart", () =>
   whileBlocked(async (cluster, position) => {
     const [, node] = cluster.nodes;
-    await told(cluster, node, "database-behind", /poison/);
+    await expectProblem(cluster, node, "database-behind", /poison/);
     const summary = { position: position - 1, entriesLeftOut: 2 };
     deepEqual((await backUp(node)).summary, summary);
     node.crash();
     await node.restart();
     cluster.open(node);
-    await told(cluster, node, "database-behind", /poison/);
+    await expectProblem(cluster, node, "database-behind", /poison/);
     const backup = await backUp(node);
     deepEqual(backup.summary, summary);
     deepEqual(await restored(cluster, backup.chunks, ROWS), [-1, 1, 2]);
@@ -81,12 +82,12 @@ it("a backup has the earlier commands of the same batch, also after a restart", 
 it("a backup keeps its state if the command succeeds meanwhile", () =>
   whileBlocked(async (cluster, _position, cure) => {
     const [node] = cluster.nodes;
-    await told(cluster, node, "database-behind", /poison/);
+    await expectProblem(cluster, node, "database-behind", /poison/);
     const backup = backUp(node, async () => {
       // A second backup ends first.
       await backUp(node);
       cure();
-      for (const one of cluster.nodes) await over(cluster, one, "database-behind");
+      for (const one of cluster.nodes) await expectResolved(cluster, one, "database-behind");
       await cluster.dbs[0].when.online();
       await insert(cluster.dbs[0], 40);
     });
@@ -108,7 +109,7 @@ it("writes wait for a backup that began before the command succeeded", () => {
       await cluster.sim.sleep(31_000);
       await backUp(node, async () => {
         cure();
-        for (const one of cluster.nodes) await over(cluster, one, "database-behind");
+        for (const one of cluster.nodes) await expectResolved(cluster, one, "database-behind");
         await cluster.dbs[0].when.online();
         await rejects(insert(cluster.dbs[0], 60), { code: "overloaded" });
       });
@@ -118,7 +119,7 @@ it("writes wait for a backup that began before the command succeeded", () => {
 
 it("a weak backup has the state before the command", () =>
   whileBlocked(async (cluster) => {
-    await told(cluster, cluster.nodes[1], "database-behind", /poison/);
+    await expectProblem(cluster, cluster.nodes[1], "database-behind", /poison/);
     const chunks: Uint8Array[] = [];
     for await (const chunk of cluster.dbs[1].backup({ consistency: "weak" })) chunks.push(chunk);
     deepEqual(await restored(cluster, chunks, ROWS), [-1, 1, 2]);

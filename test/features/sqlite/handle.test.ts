@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 import { MosaikError, type Receipt } from "../../../src/index.ts";
 import type { SimNode } from "../../../src/sim/index.ts";
 import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { simulate } from "../../support/simulate.ts";
 import { column, withDatabase } from "./kit.ts";
-import { over, told } from "./member-kit.ts";
 
 const migrations = ["CREATE TABLE t (id INTEGER PRIMARY KEY)"];
 const alone = { migrations, members: 1 };
@@ -209,9 +209,9 @@ describe("migrations", () => {
         const error = { code: "command-rejected", details: { reason: "migration" }, message };
         for (const call of [db.when.online, node.network.when.ready, () => ids(db)]) await rejects(call(), error);
         equal(node.network.status().ready, false);
-        await told({ sim }, node, "migration-failed", message);
+        await expectProblem({ sim }, node, "migration-failed", message);
         await db.close();
-        await over({ sim }, node, "migration-failed");
+        await expectResolved({ sim }, node, "migration-failed");
       }
       const db = open(node, { migrations: [...migrations, "CREATE TABLE u (a); INSERT INTO t VALUES (7)"] });
       await node.network.when.ready();

@@ -5,9 +5,10 @@ import { SnapshotSchedule } from "../../../src/groups/replica/snapshot-schedule.
 import { Freeze } from "../../../src/sqlite/file/freeze.ts";
 import type { Database } from "../../../src/sqlite/index.ts";
 import { DatabaseFile } from "../../../src/sqlite/member/database-file.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { FILLED, FragileFiles, nextRound, TestEngine } from "./engine-kit.ts";
 import { type Cluster, column, withDatabase } from "./kit.ts";
-import { byRole, COMPACTING, insert, over, replacing, rowCount, told, watchingFreezes } from "./member-kit.ts";
+import { byRole, COMPACTING, insert, replacing, rowCount, watchingFreezes } from "./member-kit.ts";
 
 const PADDING = "INSERT INTO t (padding) VALUES (zeroblob(2500000))";
 const HELD = { code: "overloaded", outcome: "not-applied", message: /until a backup or a member's copy has finished/ };
@@ -58,7 +59,8 @@ for (const [role, at] of [
       const { [at]: holder, 2: other } = byRole(cluster);
       const { finish, written } = await hold(holder.db, other.db);
       for (const db of dbs) deepEqual([await tryWrite(db), await rowCount(db)], [false, written + 1]);
-      for (const node of nodes) await told(cluster, node, "database-behind", /writes to database `shop` wait or fail/);
+      for (const node of nodes)
+        await expectProblem(cluster, node, "database-behind", /writes to database `shop` wait or fail/);
       await rejects(
         other.db.transaction(() => insert(other.db, 1), { timeoutMs: 1_000 }),
         HELD,
@@ -74,7 +76,7 @@ for (const [role, at] of [
       await Promise.all(writes);
       deepEqual(await column(holder.db, "SELECT n FROM t WHERE n > 0 ORDER BY rowid"), [1, 3, 4]);
       equal(await rowCount(holder.db), written + 4);
-      for (const node of nodes) await over(cluster, node, "database-behind");
+      for (const node of nodes) await expectResolved(cluster, node, "database-behind");
     }));
 
 it("an observer's writes wait for a backup, and the others' for its backup", () =>

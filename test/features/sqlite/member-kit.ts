@@ -1,5 +1,5 @@
 /** Reaches the disks and the `StateFile` of the members of a simulated cluster. */
-import { match, ok } from "node:assert/strict";
+import { ok } from "node:assert/strict";
 import type { SimNode } from "../../../src/sim/index.ts";
 import type { Director } from "../../../src/sim/simulate.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
@@ -46,22 +46,6 @@ export function byRole({ nodes, dbs }: Cluster): Record<0 | 1 | 2, { node: SimNo
 export function problemOf({ network }: SimNode, code: string): string {
   const problems = network.status().problems.filter((problem) => problem.code === code);
   return problems.map(({ message }) => message).join("\n");
-}
-
-/** Waits until this node reports such a problem, and checks its message. */
-export async function told(
-  { sim }: Pick<Cluster, "sim">,
-  node: SimNode,
-  code: string,
-  sentence: RegExp,
-): Promise<void> {
-  await sim.until(() => problemOf(node, code) !== "", { withinMs: 10_000 });
-  match(problemOf(node, code), sentence);
-}
-
-/** Waits until this node no longer reports such a problem. */
-export function over({ sim }: Pick<Cluster, "sim">, node: SimNode, code: string): Promise<void> {
-  return sim.until(() => problemOf(node, code) === "", { withinMs: 30_000 });
 }
 
 /** Reads the whole file, which finds any damaged page, and makes all commands durable. */

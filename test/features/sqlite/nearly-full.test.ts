@@ -3,8 +3,9 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import type { SimNode } from "../../../src/sim/index.ts";
 import type { Database } from "../../../src/sqlite/index.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { withDatabase } from "./kit.ts";
-import { diskOf, over, told } from "./member-kit.ts";
+import { diskOf } from "./member-kit.ts";
 
 const MIB = 2 ** 20;
 const migrations = ["CREATE TABLE photos (id INTEGER PRIMARY KEY, body BLOB)"];
@@ -83,10 +84,10 @@ it("only the member whose volume is nearly full reports it, although it sends no
       for (let time = 0; time < 6; time++) await db.query(sql, [new Uint8Array(MIB / 2)]);
     };
     await write("INSERT INTO photos (body) VALUES (?)");
-    await told(cluster, bob, "storage-low", /^database `shop` uses most of the space .*: enlarge the volume/);
+    await expectProblem(cluster, bob, "storage-low", /^database `shop` uses most of the space .*: enlarge the volume/);
     ok(metricOf(bob, "used_bytes") > 0.75 * metricOf(bob, "space_bytes"));
     deepEqual([warningsOf(ada), bob.network.status().ready], [[], true]);
     freeBytes = 1_000 * MIB;
     await write("DELETE FROM photos WHERE id = length(?)");
-    await over(cluster, bob, "storage-low");
+    await expectResolved(cluster, bob, "storage-low");
   }));

@@ -5,8 +5,9 @@ import type { MosaikError } from "../../../src/env/index.ts";
 import type { Sim } from "../../../src/sim/index.ts";
 import type { EngineRequest } from "../../../src/sqlite/file/messages.ts";
 import { EngineClient } from "../../../src/sqlite/member/engine-client.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { type Cluster, withDatabase } from "./kit.ts";
-import { insert, over, problemOf, replacing, rowCount, told } from "./member-kit.ts";
+import { insert, problemOf, replacing, rowCount } from "./member-kit.ts";
 
 const TABLE = "CREATE TABLE t (n)";
 
@@ -63,13 +64,13 @@ it("rejects the writes that exceed its capacity, completes the others, and repor
     const applied = ends.filter((end) => end === "ok").length;
     ok(applied >= 90, `only ${applied} writes were applied`);
     equal(await rowCount(dbs[0]), applied);
-    await over(cluster, nodes[0], "database-behind");
+    await expectResolved(cluster, nodes[0], "database-behind");
   }));
 
 it("rejects no write because of one long statement or a burst, and reports the long statement", () =>
   withSlowThread(async (cluster) => {
     const long = await offer(cluster, 1, 1, 6_000);
-    const reported = told(cluster, cluster.nodes[0], "database-behind", /unless a migration is running/);
+    const reported = expectProblem(cluster, cluster.nodes[0], "database-behind", /unless a migration is running/);
     const behind = await offer(cluster, 140, 50, 5);
     await reported;
     const burst = await offer(cluster, 100, 5, 20);

@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { SeededRandom } from "../../../src/env/index.ts";
 import type { Sim } from "../../../src/sim/index.ts";
 import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
+import { expectProblem } from "../../support/groups/problem-kit.ts";
 import { FIRST_SEED } from "../../support/seeds.ts";
 import { simulate } from "../../support/simulate.ts";
 import { commandAt, TestEngine } from "./engine-kit.ts";
@@ -16,7 +17,6 @@ import {
   recover,
   rowCount,
   simulationOf,
-  told,
   watchingFreezes,
 } from "./member-kit.ts";
 
@@ -100,7 +100,7 @@ for (const migrations of [COMPACTING.migrations, []])
       const db = await restart(cluster, 0);
       await rejects(db.query("INSERT INTO t (n) VALUES (7)", [], SOON), { outcome: "not-applied" });
       await rejects(db.query("SELECT n FROM t", [], SOON));
-      await told(cluster, cluster.nodes[0], "file-damaged", /log lacks.*`recover`/);
+      await expectProblem(cluster, cluster.nodes[0], "file-damaged", /log lacks.*`recover`/);
       await recover(cluster, db);
       equal(await rowCount(db), 3);
       await db.query("INSERT INTO t (n) VALUES (8)");
@@ -122,7 +122,7 @@ it("members that are ahead by different amounts keep their files for a recovery"
     const dbs = await Promise.all([restart(cluster, 0), restart(cluster, 1), restart(cluster, 2)]);
     const [db] = dbs;
     await Promise.all(dbs.map((one) => rejects(one.query("SELECT n FROM t"), { outcome: "not-applied" })));
-    for (const node of cluster.nodes) await told(cluster, node, "file-damaged", /`recover`/);
+    for (const node of cluster.nodes) await expectProblem(cluster, node, "file-damaged", /`recover`/);
     await recover(cluster, db);
     equal(await rowCount(db), 4);
   }));
@@ -158,7 +158,7 @@ it("the receiver of a file with writes that the log lacks serves nothing until i
     const [lender, receiver] = await returnLagging(cluster, 3);
     await rejects(insert(receiver, 1), { outcome: "not-applied" });
     await rejects(receiver.query("SELECT n FROM t", [], SOON));
-    await told(cluster, cluster.nodes[2], "file-damaged", /log lacks/);
+    await expectProblem(cluster, cluster.nodes[2], "file-damaged", /log lacks/);
     await restart(cluster, 1);
     for (const db of [lender, receiver]) {
       await db.when.online();

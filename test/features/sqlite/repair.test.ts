@@ -4,6 +4,7 @@ import { it } from "node:test";
 import type { SimNode } from "../../../src/sim/index.ts";
 import type { Database } from "../../../src/sqlite/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { type Cluster, withDatabase } from "./kit.ts";
 import {
   byRole,
@@ -11,13 +12,11 @@ import {
   diskOf,
   filesOf,
   insert,
-  over,
   problemOf,
   readWholeFile,
   replacing,
   rowCount,
   simulationOf,
-  told,
 } from "./member-kit.ts";
 
 async function restartWithoutFiles(cluster: Cluster, nodes: readonly SimNode[]): Promise<Database[]> {
@@ -74,7 +73,7 @@ it("two members without their files, the leader included, copy that of the third
     await insert(leader.db, 40);
     cluster.sim.cut(third.node, [leader.node, follower.node]);
     const dbs = await restartWithoutFiles(cluster, [leader.node, follower.node]);
-    await told(
+    await expectProblem(
       cluster,
       leader.node,
       "file-damaged",
@@ -82,7 +81,7 @@ it("two members without their files, the leader included, copy that of the third
     );
     await cluster.sim.sleep(3_000);
     cluster.sim.heal();
-    await over(cluster, leader.node, "file-damaged");
+    await expectResolved(cluster, leader.node, "file-damaged");
     for (const db of dbs) {
       await db.when.online();
       equal(await rowCount(db), 40);

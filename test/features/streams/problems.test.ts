@@ -2,7 +2,7 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { defineStream } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { over, told } from "../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { collect, underSeeds, Words } from "./scenario-kit.ts";
 
 it("`no-consumer` starts after 10 seconds without a break, and ends with the producer", () =>
@@ -28,9 +28,9 @@ it("`no-consumer` starts after 10 seconds without a break, and ends with the pro
 scenario("`no-consumer` names the stream and the fix, and ends with a consumer", async (nodes) => {
   const { streams } = await nodes.start("ada");
   streams.produce(Words);
-  await told(nodes, "ada", "no-consumer", /stream `words` is waiting for a consumer.*calls `consume`/);
+  await expectProblem(nodes, "ada", "no-consumer", /stream `words` is waiting for a consumer.*calls `consume`/);
   streams.consume(Words);
-  await over(nodes, "ada", "no-consumer");
+  await expectResolved(nodes, "ada", "no-consumer");
 });
 
 it("a value that cannot be decoded or validated counts as missed, and the next one arrives", () =>

@@ -24,7 +24,7 @@ test("every code of a problem is reported somewhere", () => {
 });
 
 test("every code of a problem has a test that reads its sentence, and one that sees its end", () => {
-  const tested = { told: new Set<string>(), over: new Set<string>() };
+  const tested = { expectProblem: new Set<string>(), expectResolved: new Set<string>() };
   for (const { tree } of [
     ...readSources("test/features/groups", "test/support/groups"),
     ...readSources("test/features/collections", "test/features/streams"),
@@ -36,10 +36,13 @@ test("every code of a problem has a test that reads its sentence, and one that s
       if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;
       const code = node.arguments[2];
       const name = node.expression.text;
-      if ((name === "told" || name === "over") && code !== undefined && ts.isStringLiteral(code))
+      if ((name === "expectProblem" || name === "expectResolved") && code !== undefined && ts.isStringLiteral(code))
         tested[name].add(code.text);
     });
   }
   const missing = (codes: ReadonlySet<string>): string[] => CODES.filter((code) => !codes.has(code));
-  deepEqual({ told: missing(tested.told), over: missing(tested.over) }, { told: [], over: [] });
+  deepEqual(
+    { expectProblem: missing(tested.expectProblem), expectResolved: missing(tested.expectResolved) },
+    { expectProblem: [], expectResolved: [] },
+  );
 });

@@ -8,6 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Children, nextMessage } from "../../support/children.ts";
 import { program } from "../../support/program.ts";
+import { until } from "../../support/until.ts";
 import { Tracer } from "../torture/tracer.ts";
 import type { Calls } from "./disk-member.ts";
 import { tool } from "./programs.ts";
@@ -28,10 +29,7 @@ async function call<Name extends keyof Calls>(member: ChildProcess, name: Name, 
   return result;
 }
 
-/** The runner's deadline for this file ends the wait. */
-async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isTrue())) await sleep(50);
-}
+const POLLING = { everyMs: 50 };
 
 async function findLeader(): Promise<ChildProcess> {
   for (; ; await sleep(50)) for (const member of members) if (await call(member, "leads")) return member;
@@ -78,9 +76,9 @@ describe("three members on disk", () => {
       until(async () => {
         await call(leader, "write", 20, 1_000);
         return members.every((_, at) => snapshotsOf(at) >= 3);
-      }),
+      }, POLLING),
     );
-    await until(() => members.every((_, at) => snapshotsOf(at) === 1));
+    await until(() => members.every((_, at) => snapshotsOf(at) === 1), POLLING);
   });
 
   it("replace a leader whose disk is stuck, which reports it, bounds its memory and catches up later", async () => {
@@ -89,14 +87,14 @@ describe("three members on disk", () => {
     const beforeBytes = await call(stuck, "heldBytes");
     await whileHanging("fdatasync,fsync", [stuck], async () => {
       await call(other, "write", 1, 1);
-      await until(async () => (await call(stuck, "problems")).includes("storage-stuck"));
-      await until(async () => (await findLeader()) !== stuck);
+      await until(async () => (await call(stuck, "problems")).includes("storage-stuck"), POLLING);
+      await until(async () => (await findLeader()) !== stuck, POLLING);
       await call(other, "write", 200, 0.75 * MB);
       const grownMb = ((await call(stuck, "heldBytes")) - beforeBytes) / MB;
       ok(grownMb < 100, `after 150 MB of writes it holds ${grownMb} MB more`);
     });
     await call(other, "write", 1, 7);
-    await until(async () => (await call(stuck, "read")) === 7);
-    await until(async () => !(await call(stuck, "problems")).includes("storage-stuck"));
+    await until(async () => (await call(stuck, "read")) === 7, POLLING);
+    await until(async () => !(await call(stuck, "problems")).includes("storage-stuck"), POLLING);
   });
 });

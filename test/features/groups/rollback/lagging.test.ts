@@ -3,7 +3,7 @@ import { deepEqual, match, ok } from "node:assert/strict";
 import { defineMachine } from "../../../../src/groups/index.ts";
 import type { StorageFactory } from "../../../../src/storage/index.ts";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
-import { over, told } from "../../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 import { addFive, Pod, startPods } from "./kit.ts";
 
 const isLagging = ({ problems }: Pod): boolean => problems.includes("voter-lagging");
@@ -57,10 +57,15 @@ scenario("a voter that stores nothing for 30 seconds is a problem and a metric, 
   deepEqual([leader, stuck].map(isLagging), [false, false]);
   await nodes.sleep(5_000);
   deepEqual([leader, stuck, third].map(isLagging), [true, true, false]);
-  await told(nodes, leader.name, "voter-lagging", /^voter .* lags behind in group `counter` and has made no progress/);
+  await expectProblem(
+    nodes,
+    leader.name,
+    "voter-lagging",
+    /^voter .* lags behind in group `counter` and has made no progress/,
+  );
   match(nodes.network(leader.name).metrics(), /^mosaik_group_voters_lagging\{.*\} 1$/m);
   stuck.disk.unstick();
-  for (const { name } of [leader, stuck]) await over(nodes, name, "voter-lagging", 2_000);
+  for (const { name } of [leader, stuck]) await expectResolved(nodes, name, "voter-lagging", 2_000);
   match(nodes.network(leader.name).metrics(), /^mosaik_group_voters_lagging\{.*\} 0$/m);
 });
 
@@ -89,5 +94,5 @@ scenario("a snapshot that keeps failing is no progress", async (nodes) => {
   await nodes.sleep(36_000);
   deepEqual([leader, full].map(isLagging), [true, true]);
   full.disk.setRoom();
-  await over(nodes, leader.name, "voter-lagging");
+  await expectResolved(nodes, leader.name, "voter-lagging");
 });

@@ -2,7 +2,7 @@
 import { equal, notEqual } from "node:assert/strict";
 import { releaseOf } from "../../../compat/builds/builds.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
-import { told } from "../../../support/groups/problem-kit.ts";
+import { expectProblem } from "../../../support/groups/problem-kit.ts";
 import { addFive, expectFullVoter, expectStores, PATIENT, Pod, runClone, startPods } from "./kit.ts";
 
 const OLD = { create: (await releaseOf("0.4.0")).createNode };
@@ -76,7 +76,7 @@ scenario("two stores that one member of the release rejects stay, and wait for i
     await victim.start();
   }
   await nodes.sleep(12_000);
-  await told(nodes, victims[0].name, "store-rolled-back", /upgrade or restart that node$/);
+  await expectProblem(nodes, victims[0].name, "store-rolled-back", /upgrade or restart that node$/);
   survivor.kill();
   await nodes.sleep(25_000);
   survivor.options = {};

@@ -1,7 +1,7 @@
 // Stores that go back in time: a volume snapshot is put back, or a copy of a volume runs next to its original.
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
-import { over, told } from "../../../support/groups/problem-kit.ts";
+import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 import { addFive, expectFullVoter, expectStores, PATIENT, type Pod, runClone, startPods } from "./kit.ts";
 
 const SNAPSHOTS = {
@@ -52,7 +52,12 @@ for (const [kind, snapshot] of Object.entries(SNAPSHOTS)) {
       await expectFullVoter(nodes, victim);
       equal(victim.storeId, storeId);
       if (isSilent) return;
-      await told(nodes, leader.name, "store-rolled-back", /^the store of voter .* is an older copy, and catches up/);
+      await expectProblem(
+        nodes,
+        leader.name,
+        "store-rolled-back",
+        /^the store of voter .* is an older copy, and catches up/,
+      );
     });
   }
 
@@ -65,7 +70,7 @@ for (const [kind, snapshot] of Object.entries(SNAPSHOTS)) {
     for (const victim of victims) await victim.start();
     await nodes.sleep(3_000);
     expectStores(victims, storeIds);
-    await told(nodes, leader.name, "store-rolled-back", /is an older copy/);
+    await expectProblem(nodes, leader.name, "store-rolled-back", /is an older copy/);
     await victims[1].ready();
     await expectFullVoter(nodes, victims[0], leader);
     expectStores(victims, storeIds);
@@ -94,11 +99,11 @@ scenario(
     third.kill();
     rollBack();
     await victim.start();
-    await told(nodes, leader.name, "store-rolled-back", /is an older copy/);
+    await expectProblem(nodes, leader.name, "store-rolled-back", /is an older copy/);
     await third.start();
     await nodes.sleep(295_000);
     deepEqual(leader.problems, ["store-rolled-back"]);
-    await over(nodes, leader.name, "store-rolled-back", 6_000);
+    await expectResolved(nodes, leader.name, "store-rolled-back", 6_000);
     equal(victim.storeId, storeId);
   },
 );
